@@ -69,11 +69,15 @@ const objects = Object.fromEntries(
   }),
 );
 
-const change = z.looseObject({
-  service: text,
+const wayBack = z.looseObject({
   number: count,
   former: z.custom((one) => isObject('service', one)),
   formerImage: image.nullable(),
+});
+
+const change = wayBack.extend({
+  service: text,
+  earlier: wayBack.optional(),
   isFirst: z.literal(true).optional(),
   isBack: z.literal(true).optional(),
   isDone: z.literal(true).optional(),

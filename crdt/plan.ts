@@ -68,6 +68,8 @@ export interface ServiceChange {
   readonly former: Service;
   /** The image of that, where the cluster held it. */
   readonly formerImage: ImageEntry | null;
+  /** The last change that was more than a restart, where this one is none: `service rollback` takes that back. */
+  readonly earlier?: Pick<ServiceChange, 'number' | 'former' | 'formerImage'>;
   /** The service was made by it: there is no former description, and `former` is the present one. */
   readonly isFirst?: true;
   /** All instances go back to the former description, because the new one did not serve. */

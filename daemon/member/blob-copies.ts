@@ -11,6 +11,7 @@ import type { PlanInputs } from '../../crdt/plan.ts';
 import type { Blobs } from '../../plugins/api.ts';
 import { referencedBlobs } from '../../plugins/docker/manifest.ts';
 import type { NodeApi } from '../node-api.ts';
+import { formersOf } from '../plan/changes.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 
 export const copiesMin = 2;
@@ -27,7 +28,9 @@ export function neededBlobs(
   const names = new Set(chosen.map(({ image }) => image));
   const images = (inputs.images ?? []).filter(({ reference }) => names.has(reference));
   const ids = new Set(chosen.map(({ id }) => id));
-  const former = (inputs.changes ?? []).filter(({ service }) => ids.has(service));
+  const former = (inputs.changes ?? [])
+    .filter(({ service }) => ids.has(service))
+    .flatMap(formersOf);
   return [
     ...new Set([
       ...images.map(({ manifest }) => manifest),

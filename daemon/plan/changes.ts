@@ -8,7 +8,8 @@ import type { ObjectId } from '../../crdt/ids.ts';
 import type { ImageEntry } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs, ServiceChange } from '../../crdt/plan.ts';
-import { revisionOf } from './revisions.ts';
+import { describedAs, revisionOf } from './revisions.ts';
+import { versionNews } from './version-words.ts';
 
 /** From here on plans say what services were before. */
 export const changesLevel = 5;
@@ -43,10 +44,43 @@ export function changesAfter(
         return change === undefined ? [] : [change];
       const former = formerOf(was, { change, committed, known });
       if (former === null) return [...firstOf(service, next, known)];
+      const isRestart = isSameVersion({ service, image: imageOf(service, next.images) }, former);
+      const earlier = isRestart ? wayBackOf(change, was, committed.images) : null;
+      const made = earlier === null ? former : { ...former, earlier };
       // Nothing runs that would have to be replaced in turns.
-      return [was.isEnabled ? former : { ...former, isDone: true }];
+      return [was.isEnabled ? made : { ...made, isDone: true }];
     })
     .toSorted((a, b) => compareText(a.service, b.service));
+}
+
+export type WayBack = NonNullable<ServiceChange['earlier']>;
+
+/** The version that a rollback leads to; null: there is none. A restart changes nothing that could be taken back. */
+export function wayBackOf(
+  change: ServiceChange | undefined,
+  service: Service,
+  images: readonly ImageEntry[] | undefined,
+): WayBack | null {
+  if (change === undefined || change.isFirst === true) return null;
+  const now = { service, image: imageOf(service, images) };
+  const found = formersOf(change).find((one) => !isSameVersion(now, one));
+  if (found === undefined) return null;
+  return { number: found.number, former: found.former, formerImage: found.formerImage };
+}
+
+/** All descriptions that a change keeps, the newest first. */
+export function formersOf(change: ServiceChange): readonly WayBack[] {
+  return change.earlier === undefined ? [change] : [change, change.earlier];
+}
+
+function isSameVersion(
+  { service, image }: { readonly service: Service; readonly image: ImageEntry | undefined },
+  { former, formerImage }: WayBack,
+): boolean {
+  return versionNews(
+    { service, image: image ?? null },
+    { service: describedAs(former, service), image: formerImage },
+  ).every((word) => word === 'restart');
 }
 
 /** Every host replaces instances of the named services by itself, as far as a change of them is under way. The same where none is. */

@@ -8,7 +8,8 @@ import { isSameDecision, isSamePlaces, decidedOf } from '../../crdt/decided.ts';
 import type { DecidedInputs } from '../../crdt/decided.ts';
 import { hex } from '../../crdt/ids.ts';
 import type { ClusterId, Hash, NodeId, SessionId } from '../../crdt/ids.ts';
-import type { Plan, PlanHost, PlanInputs } from '../../crdt/plan.ts';
+import type { Service } from '../../crdt/objects.ts';
+import type { Plan, PlanHost, PlanInputs, ServiceChange } from '../../crdt/plan.ts';
 import { openAs, signedBytes } from '../../crdt/records.ts';
 import type { Opened } from '../../crdt/records.ts';
 import type { Crypto } from '../ports.ts';
@@ -116,10 +117,14 @@ function areFormersKnown(
   const known = [
     ...services,
     ...(before?.services ?? []),
-    ...(before?.changes ?? []).map(({ former }) => former),
+    ...(before?.changes ?? []).flatMap(formersIn),
   ].map((service) => encode(service));
-  return changes.every(({ former }) => {
+  return changes.flatMap(formersIn).every((former) => {
     const bytes = encode(former);
     return known.some((one) => equalBytes(one, bytes));
   });
+}
+
+function formersIn({ former, earlier }: ServiceChange): readonly Service[] {
+  return earlier === undefined ? [former] : [former, earlier.former];
 }

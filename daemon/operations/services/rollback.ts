@@ -13,8 +13,9 @@ import type { Service } from '../../../crdt/objects.ts';
 import type { ServiceChange } from '../../../crdt/plan.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
+import { wayBackOf } from '../../plan/changes.ts';
 import { describedAs } from '../../plan/revisions.ts';
-import { formerName, versionNews } from '../../plan/version-words.ts';
+import { formerName } from '../../plan/version-words.ts';
 import { define, params } from '../define.ts';
 import { putOf } from '../images/image.ts';
 import { nodeOf } from '../member-access.ts';
@@ -59,27 +60,25 @@ export const rollbackOperations: readonly Operation[] = [
 /** The way back of one service. */
 interface Back {
   readonly service: Service;
+  /** Of the change that is taken back. */
+  readonly number: number;
   readonly former: Service;
   /** Writes that let the name of its image lead to the former one. */
   readonly images: readonly LeafPut[];
 }
 
-/** Null: there is nothing to go back to. A restart changes nothing that could be taken back. */
+/** Null: there is nothing to go back to. */
 function wayBack(node: NodeApi, service: Service): Back | null {
   const change = changesOf(node).find((one) => one.service === service.id);
-  if (change === undefined || change.isFirst === true) return null;
-  const former = describedAs(change.former, service);
-  const held = node.envView().images.get(service.image) ?? null;
-  const news = versionNews(
-    { service, image: held },
-    { service: former, image: change.formerImage },
-  );
-  if (news.every((word) => word === 'restart')) return null;
-  const { formerImage } = change;
+  const held = node.envView().images.get(service.image);
+  const way = wayBackOf(change, service, held === undefined ? [] : [held]);
+  if (way === null) return null;
+  const { number, formerImage } = way;
+  const former = describedAs(way.former, service);
   const isOther =
     formerImage !== null &&
     node.envView().images.get(formerImage.reference)?.manifest !== formerImage.manifest;
-  return { service, former, images: isOther ? [putOf(node, formerImage)] : [] };
+  return { service, number, former, images: isOther ? [putOf(node, formerImage)] : [] };
 }
 
 function changesOf(node: NodeApi): readonly ServiceChange[] {
@@ -99,16 +98,14 @@ function backOf(node: NodeApi, service: Service): Back {
 /** All that changed with the newest change which can be taken back. Fails with CONFLICT. */
 function lastChanged(node: NodeApi): readonly Back[] {
   const services = new Map([...node.envView().services.values()].map((one) => [one.id, one]));
-  const backs = changesOf(node).flatMap(({ service: id, number }) => {
+  const backs = changesOf(node).flatMap(({ service: id }) => {
     const service = services.get(id);
-    const back = service === undefined ? null : wayBack(node, service);
-    return back === null ? [] : [{ back, number }];
+    return (service === undefined ? null : wayBack(node, service)) ?? [];
   });
   const newest = Math.max(...backs.map(({ number }) => number));
   if (backs.length > 0)
     return backs
       .filter(({ number }) => number === newest)
-      .map(({ back }) => back)
       .toSorted((a, b) => compareText(a.service.name, b.service.name));
   throw new ClusterError('CONFLICT', {
     reason: 'no service has a former version',

@@ -113,6 +113,19 @@ services:
     });
   });
 
+  test('leads past restarts, with or without a name', async () => {
+    await update('agent', { image: 'demo/agent:2' });
+    await update('site', { image: 'demo/site:2' });
+    for (const service of ['site', 'site', 'agent']) {
+      await run('service/restart', { service });
+      settle();
+    }
+    await run('service/rollback', {});
+    expect(['site', 'agent'].map(imageOf)).toEqual(['demo/site:1', 'demo/agent:2']);
+    await run('service/rollback', { service: 'agent' });
+    expect(imageOf('agent')).toBe('demo/agent:1');
+  });
+
   test('lets the name of an image lead to the former one again', async () => {
     const push = (digit: string): void => {
       const value = [digit.repeat(64) as Hash, `sha256:${digit}`, 5];
