@@ -1,8 +1,7 @@
 /**
  * The fate of each instance when a plan is carried out. Pure.
  *
- * Every host changes its own instances, as soon as it has the plan: all instances of a service that are to be made anew stop at
- * about the same time. An instance that moves runs on until the other host serves, unless its files are on one host. Work under
+ * An instance that moves runs on until the other host serves, unless its files are on one host. Work under
  * a lease is handed over, which ends it here before it begins there. A container is made anew when its hash changes, see
  * `container-hash.ts`.
  */
@@ -20,6 +19,7 @@ import { isDrainedReason } from './eligibility.ts';
 import { committedInputs, leaseNameOfService, leaseSubjects, storageOf } from './leases.ts';
 import { compareSlots } from './order.ts';
 import { containerSpec } from './render.ts';
+import { revisionOf } from './revisions.ts';
 
 export interface Planned {
   readonly plan: Plan;
@@ -34,6 +34,8 @@ export interface Carrying {
   readonly steps: readonly PlanStep[];
   readonly clusterId: ClusterId;
   readonly sha256: (bytes: Uint8Array) => Uint8Array;
+  /** Revision that an instance runs by the word of its host, which a change may never have reached. Absent: nobody has said. */
+  readonly revisionOf?: (instance: PlacedInstance) => string | undefined;
 }
 
 export interface PlacedInstance {
@@ -158,21 +160,29 @@ function servicesOf({ inputs }: Planned): ReadonlyMap<string, Service> {
 /** Would its host make another container? Hashes are worked out only for services of which anything has changed. */
 function remadeBy(
   before: Planned,
-  { after, clusterId, sha256 }: Carrying,
+  { after, clusterId, sha256, revisionOf: runs }: Carrying,
 ): (service: Service, instance: PlacedInstance) => boolean {
   const former = servicesOf(before);
   const isSameAround = isSameValue(around(before.inputs), around(after.inputs));
   const changed = new Map<ObjectId, boolean>();
   const [earlier, later] = [new Surroundings(before.inputs), new Surroundings(after.inputs)];
-  const hasChanged = (service: Service, was: Service): boolean =>
+  const isOtherAround = (service: Service, was: Service): boolean =>
     (!isSameAround && looksAround(service)) ||
-    !isSameValue(madeFrom(was, earlier), madeFrom(service, later));
-  return (service, { host, slot }) => {
+    !isSameValue(storageOf(was, earlier.inputs), storageOf(service, later.inputs));
+  const imageOf = ({ image }: Service, { images }: Surroundings) => images.get(image);
+  const hasChanged = (service: Service, was: Service): boolean =>
+    !isSameValue(was, service) ||
+    !isSameValue(imageOf(was, earlier), imageOf(service, later)) ||
+    isOtherAround(service, was);
+  return (service, instance) => {
+    const { host, slot } = instance;
     const was = former.get(service.name);
     const self = later.hosts.get(host);
     if (was === undefined || self === undefined) return false;
     if (!changed.has(service.id)) changed.set(service.id, hasChanged(service, was));
     if (changed.get(service.id) !== true) return false;
+    const isThere = runs?.(instance) === revisionOf(service, imageOf(service, later), sha256);
+    if (isThere && !isOtherAround(service, was)) return false;
     const specOf = (one: Service, { inputs, hosts }: Surroundings): string =>
       containerSpec(one, inputs, {
         clusterId,
@@ -192,11 +202,6 @@ function around({ numbers, hosts }: PlanInputs): readonly unknown[] {
 function looksAround({ command, env }: Service): boolean {
   const refs = referencesOf([...command, ...Object.values(env)]);
   return refs.some(({ kind }) => ['service-port', 'host-name', 'host-meta'].includes(kind));
-}
-
-/** The service itself, its storage and its image: the other things that its container is made from. */
-function madeFrom(service: Service, { inputs, images }: Surroundings): readonly unknown[] {
-  return [service, storageOf(service, inputs) ?? null, images.get(service.image) ?? null];
 }
 
 /** Hosts and images of a plan, which are asked for with each instance. */

@@ -101,7 +101,11 @@ function placesOf(steps: readonly PlanStep[]): string {
 
 function howOf({ steps, is, after, window }: Change): string {
   const anew = steps.filter(({ effect }) => effect === 'anew');
-  const isChanged = steps.some(({ effect }) => effect === 'change');
+  const staying = steps.filter(({ effect }) => effect === 'change').length;
+  const stay =
+    anew.length === 0
+      ? 'without a stop'
+      : `${staying} ${staying === 1 ? 'stays as it is' : 'stay as they are'}`;
   const reasons = steps
     .filter(
       ({ effect, object }) => object === 'storage' || (effect !== 'anew' && effect !== 'change'),
@@ -111,7 +115,7 @@ function howOf({ steps, is, after, window }: Change): string {
     ...(anew.length === 0 || is === null
       ? []
       : [replacedWords(anew.length, { is, after, window })]),
-    ...(isChanged && reasons.length === 0 ? ['without a stop'] : []),
+    ...(staying > 0 && reasons.length === 0 ? [stay] : []),
     ...new Set(reasons),
   ].join('; ');
 }
@@ -128,9 +132,12 @@ function replacedWords(
   const { onFailure = updateDefaults.onFailure } = service.update ?? {};
   const failing = `if ${count === 1 ? 'it' : 'the first'} does not serve`;
   // A version that never served on all its places is none to go back to.
-  const former = inputs.changes?.find((change) => change.service === service.id)?.former;
+  const change = inputs.changes?.find((one) => one.service === service.id);
+  const { former, formerImage = null } = change ?? {};
+  const isFormer =
+    former !== undefined && versionNews({ service: former, image: formerImage }, is).length === 0;
   const back =
-    onFailure === 'halt' || former === undefined
+    onFailure === 'halt' || former === undefined || isFormer
       ? `it stands still ${failing}`
       : `back to ${formerName(former, service)} ${failing}`;
   const placed = plan.placements.filter((one) => one.service === service.id).length;

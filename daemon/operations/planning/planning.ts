@@ -32,7 +32,11 @@ import { waitForSpread } from '../until.ts';
 import { heldSteps } from './held-steps.ts';
 import type { OperationContext } from '../operation.ts';
 import { inputsAfter } from './plan-after.ts';
-import { runningInstances, withFirstStarts } from '../services/running-instances.ts';
+import {
+  runningInstances,
+  runningRevisions,
+  withFirstStarts,
+} from '../services/running-instances.ts';
 import { stepLines } from './step-words.ts';
 
 const planIdChars = 12;
@@ -110,7 +114,8 @@ function outcomeOf(
     holderOf: (lease) => names.get(holderOf(lease) ?? ('' as HostId)) ?? null,
   });
   const { clusterId } = node;
-  const judge = judgeOf({ before, after, steps: differences, clusterId, sha256 });
+  const revisionOf = runningRevisions(node);
+  const judge = judgeOf({ before, after, steps: differences, clusterId, sha256, revisionOf });
   return { plan, steps: completeSteps(differences, { before, after, judge, holderOf }), judge };
 }
 

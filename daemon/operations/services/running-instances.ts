@@ -1,8 +1,10 @@
 /** Instances that run now, by the word of hosts that answer, and how long they took to come up. */
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
+import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { PlanStep } from '../../../crdt/plan.ts';
 import type { NodeApi } from '../../node-api.ts';
+import type { PlacedInstance } from '../../plan/fates.ts';
 import type { RunningInstance } from '../../plan/interruptions.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
 
@@ -29,6 +31,18 @@ export function runningInstances(node: NodeApi): readonly RunningInstance[] {
           })
       );
     });
+}
+
+/** Hosts are looked up only when somebody asks: most plans change no service. */
+export function runningRevisions(node: NodeApi): (instance: PlacedInstance) => string | undefined {
+  let hosts: ReadonlyMap<HostId, HostView> | null = null;
+  return ({ service, slot, host: id }) => {
+    hosts ??= new Map(node.hosts().map((host) => [host.id, host]));
+    const host = hosts.get(id);
+    if (host === undefined) return undefined;
+    const { instances } = instancesOf(node, host);
+    return instances.find((one) => one.service === service && one.slot === slot)?.revision;
+  };
 }
 
 /** Nothing is made anew where there is no container yet, as after an image that was not to be had: it starts. */

@@ -175,11 +175,10 @@ function restsAfterMs({ lastEnd, restarts }: SeenInstance): number {
 
 function judgeDue(seen: SeenInstance, name: string): Verdict {
   const refusal = refusalOf(seen.reason);
-  if (refusal === null) {
-    const what =
-      seen.isWaiting === true ? 'runs as before until its turn comes' : 'is being made anew';
-    return { ...running, state: 'starting', cause: `${name} ${what}` };
-  }
+  if (refusal === null)
+    return seen.isWaiting === true
+      ? { ...running, state: 'outdated', cause: `${name} runs as before until its turn comes` }
+      : { ...running, state: 'starting', cause: `${name} is being made anew` };
   const cause = `${name} still runs as it was before: ${refusal.words}`;
   const todo = `${refusal.todo(seen)}; or take the change back: \`trellis history\` lists it for \`trellis history undo\``;
   return { state: 'outdated', cause, todo, isLasting: refusal.isLasting };

@@ -7,6 +7,8 @@ import { statusOf } from '../../../daemon/operations/overview/status.ts';
 import type { ChangeAnswer } from '../../../daemon/operations/services/change-answers.ts';
 import { progressOperations } from '../../../daemon/operations/services/progress.ts';
 import { psOperations } from '../../../daemon/operations/services/ps.ts';
+import { rollbackOperations } from '../../../daemon/operations/services/rollback.ts';
+import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import type {
   InstanceRow,
@@ -32,6 +34,7 @@ const operations = [
   ...serviceOperations,
   ...psOperations,
   ...progressOperations,
+  ...rollbackOperations,
 ];
 const run = <T>(name: string, given: object = {}): Promise<T> =>
   runOperation(operations, name, given, { node: world.node, leases: world.leases }) as Promise<T>;
@@ -103,7 +106,7 @@ describe('a change under way', () => {
     expect(rows.map(({ condition, isDue }) => [condition, isDue])).toEqual([
       ['running', false],
       ['starting', true],
-      ['starting', true],
+      ['outdated', true],
     ]);
     expect(rows[2]?.cause).toMatch(/^site-2 on h\d runs as before until its turn comes$/);
     expect(statusOf(world.node, 0).differences[0]).toContain('1 of 3 is done');
@@ -112,6 +115,16 @@ describe('a change under way', () => {
       isTrying: true,
       awaits: `site-1 on ${world.homeOf('site-1')}`,
     });
+  });
+
+  test('is taken back by a plan that leaves alone the instances which it has not reached', async () => {
+    const how = async (): Promise<string | undefined> =>
+      (await run<EditAnswer>('service/rollback', { dryRun: true })).planned?.services?.[0]?.how;
+    expect(await how()).toBe(
+      '1 instance, new before old; it stands still if it does not serve; 2 stay as they are',
+    );
+    runs('demo/site:1', 'demo/site:1', 'demo/site:1');
+    expect(await how()).toBe('without a stop');
   });
 
   test('is over when all of it is there', async () => {
