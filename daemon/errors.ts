@@ -379,6 +379,8 @@ export function reasonOf(error: unknown): string {
 
 /** The text of the table, but for cases in which its advice would be wrong. */
 function textOf(code: ErrorCode, details: ErrorDetails): string {
+  if (code === 'ENGINE_UNREACHABLE' && typeof details['todo'] === 'string')
+    return 'the container engine at {endpoint} does not answer: {reason}; {todo}';
   if (code === 'FILE_INVALID' && details['isTaken'] === true)
     return '{file} is not applied, because a port is taken: {reason}; nothing was changed';
   const { image } = details;

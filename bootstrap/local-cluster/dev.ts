@@ -7,8 +7,10 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { asClusterError, ClusterError, errorTable } from '../../daemon/errors.ts';
+import { lastLines } from './last-lines.ts';
 import type { LocalHost } from './local-host.ts';
 import { LocalLan } from './local-lan.ts';
+import { isBeingMade, whileMaking } from './maker.ts';
 import type { CommandResult } from './run-command.ts';
 import { readRecord, removeRun, runsDir } from './run-record.ts';
 
@@ -31,6 +33,8 @@ export interface DevHost {
 
 export interface DevStatus {
   readonly isUp: boolean;
+  /** `trellis dev up` is at work. Absent: it is not. */
+  readonly isStarting?: true;
   readonly hosts: readonly DevHost[];
   /** On the machine, readable by root; null when it is down. */
   readonly passphraseFile: string | null;
@@ -51,10 +55,16 @@ export async function devUp({ hosts, progress }: DevUpOptions): Promise<DevStatu
     throw new ClusterError('INVALID', { reason: `a local cluster has 1 to ${hostsMax} hosts` });
   }
   checkTools();
-  if (isThere()) {
-    await startAgain(progress);
-    return devStatus();
-  }
+  if (isBeingMade(lanName))
+    throw new ClusterError('CONFLICT', {
+      reason: 'another `trellis dev up` is making the local cluster',
+      todo: 'wait for it, and look with `trellis dev status`',
+    });
+  await whileMaking(lanName, () => (isThere() ? startAgain(progress) : make({ hosts, progress })));
+  return devStatus();
+}
+
+async function make({ hosts, progress }: DevUpOptions): Promise<void> {
   progress(`starting ${hosts} ${hosts === 1 ? 'host' : 'hosts'} with engines`);
   const lan = await LocalLan.create({
     name: lanName,
@@ -65,7 +75,6 @@ export async function devUp({ hosts, progress }: DevUpOptions): Promise<DevStatu
   });
   try {
     await foundCluster(lan, progress);
-    return devStatus();
   } catch (error) {
     await lan.destroy();
     throw error;
@@ -120,6 +129,8 @@ export async function devDown(): Promise<boolean> {
 }
 
 export function devStatus(): DevStatus {
+  if (isBeingMade(lanName))
+    return { isUp: false, isStarting: true, hosts: [], passphraseFile: null };
   const lan = LocalLan.open(lanName);
   if (lan === null) return { isUp: false, hosts: [], passphraseFile: null };
   const hosts = lan.hosts.map(({ name, ip, isOn, initPid }) => ({
@@ -169,7 +180,7 @@ async function startDaemon(host: LocalHost): Promise<void> {
   if (hasStarted) return;
   throw new ClusterError('COMMAND_FAILED', {
     command: `trellis daemon on ${host.name}`,
-    reason: daemon.log().slice(-1000),
+    reason: lastLines(daemon.log()),
   });
 }
 
@@ -257,6 +268,8 @@ async function main(argv: readonly string[]): Promise<void> {
 }
 
 function describe(status: DevStatus): string {
+  if (status.isStarting === true)
+    return 'the local cluster is not up yet: `trellis dev up` is at work';
   if (!status.isUp) return 'no local cluster is up; make one with: trellis dev up -n 3';
   const rows = status.hosts.map(({ name, ip, enter }) => `${name}  ${ip}  ${enter ?? 'off'}`);
   const socket = status.hosts.find((host) => host.socket !== null)?.socket ?? '';

@@ -16,6 +16,7 @@ import {
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { ClusterError } from '../../daemon/errors.ts';
+import { lastLines } from './last-lines.ts';
 import { gatewayAddress, prefixLength, type LanSwitch } from './lan-switch.ts';
 import { isRunning, killProcess, processId, type ProcessId } from './process-id.ts';
 import { runCommand, type CommandOptions, type CommandResult } from './run-command.ts';
@@ -236,7 +237,8 @@ export class LocalHost {
     if (answer.code === 0 && !hasExited) return;
     throw new ClusterError('ENGINE_UNREACHABLE', {
       endpoint: `${this.name}:/run/docker.sock`,
-      reason: engine.log().slice(-500),
+      reason: `it ${hasExited ? 'has ended' : 'is not up in time'}, and said last: ${lastLines(engine.log())}`,
+      todo: hasExited ? 'mend that and try again' : 'try again when the machine is less busy',
     });
   }
 

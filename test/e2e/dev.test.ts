@@ -32,7 +32,13 @@ it(
   async () => {
     expect((await run(['dev', 'status'])).code).toBe(1);
     const start = performance.now();
-    const up = await run(['dev', 'up', '-n', '2', '--json']);
+    const making = run(['dev', 'up', '-n', '2', '--json']);
+    await eventually(() => existsSync(join(place, 'dev/h2/upper')), { withinMs: 30_000 });
+    expect(await run(['dev', 'status'])).toMatchObject({
+      code: 1,
+      stdout: expect.stringContaining('not up yet'),
+    });
+    const up = await making;
     expect(up.code, up.stderr).toBe(0);
     console.log(`dev up -n 2: ${Math.round(performance.now() - start)} ms`);
     const { hosts } = JSON.parse(up.stdout) as DevStatus;
@@ -70,7 +76,9 @@ it(
     const settings = join(place, 'dev/h2/upper/etc/docker/daemon.json');
     const good = readFileSync(settings);
     writeFileSync(settings, 'no settings');
-    expect((await run(['dev', 'up'])).stderr).toContain('ENGINE_UNREACHABLE');
+    expect((await run(['dev', 'up'])).stderr).toMatch(
+      /ENGINE_UNREACHABLE.* it has ended, and said last: unable to configure.*try again/s,
+    );
     expect(await isOff()).toBe(true);
     writeFileSync(settings, good);
     const back = await run(['dev', 'up', '--json']);

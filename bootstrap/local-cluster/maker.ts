@@ -1,0 +1,24 @@
+/** The process that makes or starts a local network right now: until it ends, hosts may be on and not yet of any use. */
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { isRunning, processId, type ProcessId } from './process-id.ts';
+import { runsDir } from './run-record.ts';
+
+const fileOf = (lan: string): string => join(runsDir(), `${lan}.maker`);
+
+export function isBeingMade(lan: string): boolean {
+  const file = fileOf(lan);
+  return existsSync(file) && isRunning(JSON.parse(readFileSync(file, 'utf8')) as ProcessId);
+}
+
+export async function whileMaking(lan: string, make: () => Promise<void>): Promise<void> {
+  const file = fileOf(lan);
+  mkdirSync(runsDir(), { recursive: true, mode: 0o755 });
+  writeFileSync(`${file}.new`, JSON.stringify(processId(process.pid)));
+  renameSync(`${file}.new`, file);
+  try {
+    await make();
+  } finally {
+    rmSync(file, { force: true });
+  }
+}
