@@ -54,46 +54,70 @@ export interface Judged<T extends PlacedInstance = PlacedInstance> {
   readonly why: string;
 }
 
-/**
- * Verdicts by name of the service. Instances that the plan before does not want are left out: they end with or without this
- * plan.
- */
-export type Judge = <T extends PlacedInstance>(
-  instances: readonly T[],
-) => ReadonlyMap<string, readonly Judged<T>[]>;
+export interface Judge {
+  /** False: all instances of the service with this name stay, and it has no verdicts. */
+  concerns(service: string): boolean;
+  /** By name of the service. Instances that the plan before does not want are left out: they end with or without this plan. */
+  verdicts<T extends PlacedInstance>(
+    instances: readonly T[],
+  ): ReadonlyMap<string, readonly Judged<T>[]>;
+}
 
 export function judgeOf(carrying: Carrying): Judge {
   const { before } = carrying;
-  if (before === null) return () => new Map();
-  const judge = judgeOne(before, carrying);
-  return <T extends PlacedInstance>(instances: readonly T[]) => {
-    const judged = new Map<string, Judged<T>[]>();
-    for (const instance of instances) {
-      const verdict = judge(instance);
-      if (verdict === null) continue;
-      const one = { instance, fate: verdict.fate, why: verdict.why };
-      const own = judged.get(instance.service);
-      if (own === undefined) judged.set(instance.service, [one]);
-      else own.push(one);
-    }
-    return withFollowers(judged, carrying.after.inputs);
+  if (before === null) return { concerns: () => false, verdicts: () => new Map() };
+  const concerned = concernedIn(before, carrying);
+  const judge = judgeOne(before, carrying, concerned);
+  return {
+    concerns: (service) => concerned.has(service),
+    verdicts: <T extends PlacedInstance>(instances: readonly T[]) => {
+      const judged = new Map<string, Judged<T>[]>();
+      for (const instance of instances) {
+        const verdict = concerned.has(instance.service) ? judge(instance) : null;
+        if (verdict === null) continue;
+        const one = { instance, fate: verdict.fate, why: verdict.why };
+        const own = judged.get(instance.service);
+        if (own === undefined) judged.set(instance.service, [one]);
+        else own.push(one);
+      }
+      return withFollowers(judged, carrying.after.inputs);
+    },
   };
+}
+
+/** Names of services to which the plan may do something: of thousands mostly a few. */
+function concernedIn(before: Planned, { after, steps }: Carrying): ReadonlySet<string> {
+  const names = new Set(steps.map(({ service }) => service));
+  const isSameAround = isSameValue(around(before.inputs), around(after.inputs));
+  const isSameImages = isSameValue(before.inputs.images, after.inputs.images);
+  const unchanged = new Set(before.inputs.services);
+  for (const service of after.inputs.services) {
+    const isAlone =
+      service.isExclusive !== true &&
+      service.follows === undefined &&
+      service.dependsOn.length === 0 &&
+      (isSameAround || !looksAround(service));
+    if (!unchanged.delete(service) || !isAlone || !isSameImages) names.add(service.name);
+  }
+  for (const { name } of unchanged) names.add(name);
+  return names;
 }
 
 /** Null: the plan before does not want the instance. */
 function judgeOne(
   before: Planned,
   carrying: Carrying,
+  concerned: ReadonlySet<string>,
 ): (instance: PlacedInstance) => Omit<Judged, 'instance'> | null {
   const { after, steps } = carrying;
-  const [was, is] = [homesOf(before), homesOf(after)];
-  const services = servicesOf(after);
-  const former = servicesOf(before);
+  const [was, is] = [homesOf(before, concerned), homesOf(after, concerned)];
+  const services = servicesOf(after, concerned);
+  const former = servicesOf(before, concerned);
   const bound = servicesOnStorage(after.inputs);
   const own = new Map(
     steps.flatMap((step) => (step.object === undefined ? [[keyOf(step), step] as const] : [])),
   );
-  const isRemade = remadeBy(before, carrying);
+  const isRemade = remadeBy(before, carrying, former);
   const [stayed, stays] = [holdersOf(before), holdersOf(after)];
   return (instance) => {
     const key = keyOf(instance);
@@ -147,22 +171,26 @@ export function keyOf({ service, slot }: Pick<PlacedInstance, 'service' | 'slot'
   return `${service}/${slot}`;
 }
 
-function homesOf({ plan }: Planned): ReadonlyMap<string, HostId> {
+function homesOf({ plan }: Planned, names: ReadonlySet<string>): ReadonlyMap<string, HostId> {
   return new Map(
-    plan.placements.map(({ serviceName: service, slot, host }) => [keyOf({ service, slot }), host]),
+    plan.placements
+      .filter(({ serviceName }) => names.has(serviceName))
+      .map(({ serviceName: service, slot, host }) => [keyOf({ service, slot }), host]),
   );
 }
 
-function servicesOf({ inputs }: Planned): ReadonlyMap<string, Service> {
-  return new Map(inputs.services.map((service) => [service.name, service]));
+function servicesOf({ inputs }: Planned, names: ReadonlySet<string>): ReadonlyMap<string, Service> {
+  return new Map(
+    inputs.services.filter(({ name }) => names.has(name)).map((service) => [service.name, service]),
+  );
 }
 
 /** Would its host make another container? Hashes are worked out only for services of which anything has changed. */
 function remadeBy(
   before: Planned,
   { after, clusterId, sha256, revisionOf: runs }: Carrying,
+  former: ReadonlyMap<string, Service>,
 ): (service: Service, instance: PlacedInstance) => boolean {
-  const former = servicesOf(before);
   const isSameAround = isSameValue(around(before.inputs), around(after.inputs));
   const changed = new Map<ObjectId, boolean>();
   const [earlier, later] = [new Surroundings(before.inputs), new Surroundings(after.inputs)];

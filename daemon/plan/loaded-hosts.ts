@@ -39,6 +39,13 @@ export class LoadedHosts {
   readonly #hasDedicated: boolean;
   readonly #platformOf: (service: Service) => string | undefined;
   readonly #lists = new Map<string, HostList>();
+  /** The list that was asked for last, without a selector: most services want the same, and a key costs more than the rest. */
+  #last: {
+    readonly role: string;
+    readonly needs: number | undefined;
+    readonly platform: string | undefined;
+    readonly list: HostList;
+  } | null = null;
   /** Lists that are sorted, oldest first. */
   readonly #sorted = new Set<HostList>();
   readonly measure: Measure;
@@ -104,16 +111,18 @@ export class LoadedHosts {
     const platform = this.#platformOf(service);
     const isPlain = needs === undefined && platform === undefined;
     if (where.length === 0 && !this.#hasDedicated && isPlain) return all;
+    const last = this.#last;
+    const isLast = last?.role === role && last.needs === needs && last.platform === platform;
+    if (isLast && where.length === 0) return last.list;
     const wanted =
       where.length === 0 ? '' : JSON.stringify(where.toSorted(([a], [b]) => compareText(a, b)));
     const key = `${role} ${needs} ${platform} ${wanted}`;
-    const known = this.#lists.get(key);
-    if (known !== undefined) return known;
-    const found = new HostList(
-      all.loads.filter(({ host }) => this.obstacleTo(service, host) === null),
-    );
-    this.#lists.set(key, found);
-    return found;
+    const list =
+      this.#lists.get(key) ??
+      new HostList(all.loads.filter(({ host }) => this.obstacleTo(service, host) === null));
+    this.#lists.set(key, list);
+    if (where.length === 0) this.#last = { role, needs, platform, list };
+    return list;
   }
 
   /** The same, ready to be asked for the best host. */

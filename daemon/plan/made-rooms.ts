@@ -32,7 +32,8 @@ export class MadeRooms {
     this.#inputs = inputs;
     this.#among = new RoomMaker(hosts);
     this.#running = new RoomMaker(hosts);
-    this.#homes = new FormerPlaces(inputs.previous);
+    const isSame = inputs.previous === hosts.inputs.previous;
+    this.#homes = isSame ? hosts.previous : new FormerPlaces(inputs.previous);
     this.#shared = new Set(inputs.services.flatMap(joinedServices));
   }
 

@@ -41,7 +41,10 @@ export function plannedServices(
     const name = step.object === 'storage' ? `storage ${step.service}` : step.service;
     groups.set(name, [...(groups.get(name) ?? []), step]);
   }
-  const versions = { before: versionsOf(before?.inputs ?? null), after: versionsOf(after.inputs) };
+  const versions = {
+    before: versionsOf(before?.inputs ?? null, groups),
+    after: versionsOf(after.inputs, groups),
+  };
   const services = [...groups]
     .toSorted(([a], [b]) => compareText(a, b))
     .map(([name, own]): PlannedService => {
@@ -61,13 +64,15 @@ interface Change {
   readonly after: Planned;
 }
 
-function versionsOf(inputs: PlanInputs | null): ReadonlyMap<string, Version> {
+function versionsOf(
+  inputs: PlanInputs | null,
+  named: ReadonlyMap<string, unknown>,
+): ReadonlyMap<string, Version> {
   const images = new Map(inputs?.images?.map((image) => [image.reference, image]));
   return new Map(
-    inputs?.services.map((service) => [
-      service.name,
-      { service, image: images.get(service.image) ?? null },
-    ]),
+    inputs?.services
+      .filter(({ name }) => named.has(name))
+      .map((service) => [service.name, { service, image: images.get(service.image) ?? null }]),
   );
 }
 

@@ -29,7 +29,7 @@ interface Placed extends PlacedInstance {
 /** `steps`: the differences of the two plans. */
 export function completeSteps(steps: readonly PlanStep[], around: Around): readonly PlanStep[] {
   const judged = new Map(
-    [...around.judge(placedBefore(around)).values()]
+    [...around.judge.verdicts(placedBefore(around)).values()]
       .flat()
       .map((one) => [keyOf(one.instance), one] as const),
   );
@@ -45,10 +45,14 @@ export function completeSteps(steps: readonly PlanStep[], around: Around): reado
   return [...noticed, ...others].toSorted(compareSteps);
 }
 
-function placedBefore({ before, holderOf }: Around): readonly Placed[] {
+function placedBefore({ before, holderOf, judge }: Around): readonly Placed[] {
   if (before === null) return [];
   const { inputs, plan } = before;
-  const enabled = new Set(inputs.services.flatMap(({ id, isEnabled }) => (isEnabled ? [id] : [])));
+  const enabled = new Set(
+    inputs.services
+      .filter(({ name, isEnabled }) => isEnabled && judge.concerns(name))
+      .map(({ id }) => id),
+  );
   return plan.placements
     .filter(({ service }) => enabled.has(service))
     .map(({ service, serviceName, slot, host }) => {

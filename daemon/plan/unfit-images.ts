@@ -3,6 +3,10 @@ import { isFor, processorIn } from '../../crdt/containers/platforms.ts';
 import type { PlanHost, PlanInputs } from '../../crdt/plan.ts';
 
 export function unfitWarnings(inputs: PlanInputs, before: PlanInputs | null): readonly string[] {
+  const platforms = [...new Set(inputs.images?.flatMap(({ platform }) => platform ?? []))];
+  const isFit = ({ processors }: PlanHost): boolean =>
+    processors === undefined || platforms.every((platform) => isFor(platform, processors));
+  if (inputs.hosts.every(isFit)) return [];
   // New services are left out: the answer to the command that applies them says it already.
   const former = new Map(before?.services.map(({ id, image }) => [id, image]));
   const unfitBefore = before === null ? () => [] : unfitFor(before);

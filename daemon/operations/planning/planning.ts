@@ -65,7 +65,7 @@ export function propose(node: NodeApi, inputs: PlanInputs = node.planInputs()): 
   ];
   const members = new Set(inputs.hosts.map((host) => host.id));
   const running = runningInstances(node).filter(({ host }) => members.has(host));
-  const interrupts = interruptions(judge(running), { inputs, plan });
+  const interrupts = interruptions(judge.verdicts(running), { inputs, plan });
   const summary = summaryOf(steps, interrupts, displaced(before?.plan ?? null, plan));
   const id = inputHash.slice(0, planIdChars);
   const powers = newPowers(inputs.services, before?.inputs.services ?? []);

@@ -187,7 +187,7 @@ describe('undo', () => {
   test('gives a field its value back, with a plan first; and is itself undone', async () => {
     await run('desired/apply', mail());
     const { hash } = await run('desired/apply', mail('mail:3.2'));
-    node.runEverything();
+    world.run({ forMs: 20_000 });
     const dry = await undo(hash.slice(0, 8), { dryRun: true });
     expect(dry).toMatchObject({
       hash: null,
