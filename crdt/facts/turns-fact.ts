@@ -27,8 +27,11 @@ export interface GivenTurns {
 /** Epoch of the planner's lease, and the run of its holder's daemon, which knows nothing of turns that an earlier run gave. */
 export type Term = readonly [epoch: number, run: number];
 
-/** A slot, as `slotKey`, the revision that it is to have, and the ticket of its host. '' instead of a revision: the turn is taken back. */
-export type Turn = readonly [slot: string, revision: string, ticket: string];
+/**
+ * A slot, as `slotKey`, the revision that it is to have, and the ticket of its host. '' instead of a revision: the turn is taken back. A
+ * free turn is given beyond what may be missing, because the slot does not serve; it holds only while that is so.
+ */
+export type Turn = readonly [slot: string, revision: string, ticket: string, isFree?: true];
 
 /** Null: as if it had not been said. */
 export function readTurnsFact(value: unknown): TurnsFact | null {
@@ -44,9 +47,7 @@ export function readTurnsFact(value: unknown): TurnsFact | null {
       ? {
           gives: {
             term,
-            turns: turns
-              .filter((one): one is [string, string, string] => areTexts(one, 3))
-              .slice(0, turnsMax),
+            turns: turns.filter((one): one is Turn => areTexts(one, 3)).slice(0, turnsMax),
           },
         }
       : {}),

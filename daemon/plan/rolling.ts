@@ -109,7 +109,8 @@ export class Rolling {
     if (!this.isInTurns()) return false;
     this.#noteDead(look.nowMs);
     const hosts = this.#heeding();
-    const proven = this.#provenIn(hosts);
+    const own = this.#ownSlots(look);
+    const proven = this.#provenIn(hosts, own);
     const isProvenAnew =
       proven.size !== this.#proven.size || [...proven].some((one) => !this.#proven.has(one));
     this.#proven = proven;
@@ -118,7 +119,7 @@ export class Rolling {
     const heard = this.#facts().flatMap(({ fact, isAlive }) => (isAlive ? (fact.gives ?? []) : []));
     this.#own = heed(this.#own, {
       heard: gives === null ? heard : [...heard, gives],
-      own: this.#ownSlots(look),
+      own,
       ticket: this.#ticket(),
       nowMs: look.nowMs,
     });
@@ -133,7 +134,10 @@ export class Rolling {
   }
 
   /** Versions that serve somewhere, and that their host does not watch any more. */
-  #provenIn(hosts: ReadonlyMap<HostId, HeedingHost>): ReadonlySet<string> {
+  #provenIn(
+    hosts: ReadonlyMap<HostId, HeedingHost>,
+    own: ReadonlyMap<string, OwnSlot>,
+  ): ReadonlySet<string> {
     const proven = new Set<string>();
     for (const { host, instance, isDead } of this.#hosts.instances()) {
       const { serviceId, slot, revision = '' } = instance;
@@ -141,7 +145,9 @@ export class Rolling {
       const key = slotKey(serviceId, slot);
       const isOwn = host.id === this.#options.self;
       const known = hosts.get(host.id);
-      const isBusy = isOwn ? this.#own.busy.has(key) : known?.busy.has(key) === true;
+      const isBusy = isOwn
+        ? this.#own.busy.has(key) || own.get(key)?.isWatched === true
+        : known?.busy.has(key) === true;
       const isTurned = this.#given.some((one) => one.host === host.id && one.turn[0] === key);
       if ((isOwn || known?.isHeard === true) && !isBusy && !isTurned)
         proven.add(`${serviceId} ${revision}`);
@@ -198,7 +204,7 @@ export class Rolling {
     const settled = new Map<ObjectId, number>();
     const services = open.length === 0 ? [] : this.#services(open, { nowMs, committed, places });
     for (const [i, goal] of open.entries()) {
-      const { id, slots } = services[i]!;
+      const { id, slots, isProven } = services[i]!;
       const { update = {} } = goal.wanted.service;
       const { onFailure = updateDefaults.onFailure } = update;
       if (hasFailed(slots)) {
@@ -206,7 +212,11 @@ export class Rolling {
           out.set(id, { isBack: true });
         continue;
       }
-      const isOver = slots.every((slot) => slot.isGivenUp || (slot.fits && slot.isServing));
+      // The last instance may be the first one, and still be watched.
+      const isWatched = !isProven && takesTurns(goal);
+      const isOver = slots.every(
+        (slot) => slot.isGivenUp || (slot.fits && slot.isServing && !isWatched),
+      );
       if (goal.wanted.service.isEnabled && !isOver) continue;
       const sinceMs = this.#settledSince.get(id) ?? nowMs;
       settled.set(id, sinceMs);

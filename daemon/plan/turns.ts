@@ -85,10 +85,10 @@ export function nextTurns(now: {
   );
   const next = new Map<string, HostTurn>();
   for (const service of now.services)
-    for (const { key, host } of turnsOf(service, { ...now, open })) {
+    for (const [{ key, host }, isFree] of turnsOf(service, { ...now, open })) {
       if (next.size >= turnsMax) break;
-      const ticket = now.hosts.get(host)?.ticket ?? '';
-      next.set(placeOf(host, key), { host, turn: [key, service.revision, ticket] });
+      const turn = [key, service.revision, now.hosts.get(host)?.ticket ?? ''] as const;
+      next.set(placeOf(host, key), { host, turn: isFree ? [...turn, true] : turn });
     }
   for (const [place, { host, turn }] of open)
     if (!next.has(place)) next.set(place, { host, turn: [turn[0], '', turn[2]] });
@@ -99,10 +99,11 @@ function placeOf(host: HostId, slot: string): string {
   return `${slot}@${host}`;
 }
 
+/** Slots that have a turn, each with whether it is a free one: see `Turn`. */
 function turnsOf(
   { revision, maxUnavailable, isProven, isHeld, slots }: RollingService,
   { term, hosts, open }: Situation,
-): readonly RollingSlot[] {
+): ReadonlyMap<RollingSlot, boolean> {
   const heeds = ({ host }: RollingSlot): boolean => {
     const known = hosts.get(host);
     return known?.isHeard === true && isSameTerm(known.heeds, term);
@@ -113,8 +114,10 @@ function turnsOf(
     open.get(placeOf(host, key))?.turn[1];
   const hasFailed = slots.some((slot) => slot.hasRefused);
   const isOver = isHeld || hasFailed;
-  const turned = new Set(
-    slots.filter((slot) => turnOf(slot) === revision && slot.isDue && !isOver),
+  const turned = new Map(
+    slots
+      .filter((slot) => turnOf(slot) === revision && slot.isDue && !isOver)
+      .map((slot) => [slot, open.get(placeOf(slot.host, slot.key))?.turn[3] === true]),
   );
   const isMissing = (slot: RollingSlot): boolean =>
     turnOf(slot) !== undefined || busyWith(slot) !== undefined || !heeds(slot) || !slot.isServing;
@@ -133,10 +136,10 @@ function turnsOf(
     const others = missing.size - Number(missing.has(slot));
     // One that does not serve may try a new version at no cost, and needs no turn for a known one. It may serve again at any moment.
     if ((slot.isServing || isProven) && others >= maxUnavailable) continue;
-    turned.add(slot);
+    turned.set(slot, others >= maxUnavailable);
     missing.add(slot);
   }
-  return [...turned];
+  return turned;
 }
 
 function isSameTerm(a: Term, b: Term): boolean {
@@ -195,11 +198,13 @@ export function heed(
   // Turns of a holder that another one has followed are void.
   if (newest === null || newest.term[0] < before.heeds[0]) return { ...before, busy };
   let isUsedUp = false;
-  for (const [key, revision, ticket] of newest.turns) {
+  for (const [key, revision, ticket, isFree] of newest.turns) {
     if (ticket !== now.ticket) continue;
     const slot = now.own.get(key);
     const isTaken = slot?.revision === revision && slot.isDue;
-    if (isTaken) busy.set(key, { revision, isVoidSinceMs: null });
+    // The giver went by an older word of this host.
+    const isDeclined = isFree === true && slot?.isServing === true;
+    if (isTaken && !isDeclined) busy.set(key, { revision, isVoidSinceMs: null });
     isUsedUp ||= isTaken || revision === '';
   }
   return { heeds: newest.term, tickets: before.tickets + Number(isUsedUp), busy };

@@ -6,6 +6,19 @@ const rolling = 'daemon/plan/rolling.ts';
 
 export const turnsMutants: readonly Mutant[] = [
   {
+    name: 'nobody-heeds',
+    breaks: 'a host that does not heed counts as missing',
+    file: turns,
+    edits: [
+      {
+        find: 'known?.isHeard === true && isSameTerm(known.heeds, term)',
+        replace: 'known !== undefined && term.length > 0',
+      },
+    ],
+    falls: ['T1', 'T2'],
+    hunt: { count: 400 },
+  },
+  {
     name: 'busy-unsaid',
     breaks: 'a slot is said to be busy before its work begins',
     file: rolling,
@@ -31,6 +44,14 @@ export const turnsMutants: readonly Mutant[] = [
     ],
     falls: ['T1'],
     hunt: { count: 400 },
+  },
+  {
+    name: 'free-turn-taken',
+    breaks: 'a slot that serves takes no free turn',
+    file: turns,
+    edits: [{ find: 'isTaken && !isDeclined', replace: 'isTaken && (isDeclined || true)' }],
+    falls: ['T1'],
+    hunt: { first: [433, 598], count: 400 },
   },
   {
     name: 'all-try-it',

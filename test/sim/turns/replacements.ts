@@ -31,6 +31,8 @@ export class ReplacementChecker {
   readonly #proven = new Map<ObjectId, Set<string>>();
   /** Revisions that began where nobody knew of another one to begin with. */
   readonly #excused = new Set<string>();
+  /** Tries in a slot that the plan of some host did not have: that host may have given turns, and could not count it. */
+  readonly #uncounted = new Set<string>();
   looks = 0;
   /** Most that were missing at a time, by service. */
   readonly missingMost = new Map<string, number>();
@@ -83,10 +85,19 @@ export class ReplacementChecker {
     if (instances.every(({ revision, running }) => proven.has(revision) && running.length < 2))
       return;
     this.#excuse(instances);
-    for (const { instance, running } of instances)
+    for (const one of instances) {
+      const { instance, running } = one;
+      const unknown = [one, ...running].filter(({ revision }) => !proven.has(revision));
+      if (unknown.length > 0 && !this.#isPlaced(one, one.slot))
+        for (const { revision } of unknown) this.#uncounted.add(`${instance} ${revision}`);
       for (const { revision } of running)
-        if (!proven.has(revision) && !this.#excused.has(revision))
+        if (
+          !proven.has(revision) &&
+          !this.#excused.has(revision) &&
+          !this.#uncounted.has(`${instance} ${revision}`)
+        )
           tried.set(revision, (tried.get(revision) ?? new Set()).add(instance));
+    }
     for (const [revision, where] of tried)
       if (where.size > 1)
         throw new Error(

@@ -28,6 +28,7 @@ export class SimPlannerLease {
   #daemonGoneSinceMs: number | null = null;
   /** Chance at each look that the holder gives it up for no reason. */
   #restlessness = 0;
+  #isOrderly = false;
 
   /** Null: another host holds it, or nobody. */
   epochOf(index: number): number | null {
@@ -35,7 +36,8 @@ export class SimPlannerLease {
   }
 
   begin(ground: LeaseGround): void {
-    this.#restlessness = ground.random.pick([0, 0.01, 0.1]);
+    this.#restlessness = ground.random.pick([0, 0.01, 0.1, 0.5]);
+    this.#isOrderly = this.#restlessness > 0.1 || ground.random.chance(0.5);
     this.#look(ground);
   }
 
@@ -57,7 +59,13 @@ export class SimPlannerLease {
     const { nowMs } = ground.world;
     this.#daemonGoneSinceMs = ground.world.isUp(holder) ? null : (this.#daemonGoneSinceMs ?? nowMs);
     const isAbandoned = nowMs - (this.#daemonGoneSinceMs ?? nowMs) > daemonGoneMsMax;
-    const isGivenUp = ground.random.chance(this.#restlessness) || isAbandoned;
+    const isRestless = ground.random.chance(this.#restlessness);
+    // A lease that is handed over in order has its next holder at once, while turns of the last one are still on their way.
+    if (this.#lostSinceMs === null && isRestless && this.#isOrderly) {
+      this.#holder = null;
+      return;
+    }
+    const isGivenUp = isRestless || isAbandoned;
     if (this.#lostSinceMs === null && (isGivenUp || !this.#reachesMost(holder, ground)))
       this.#lostSinceMs = nowMs;
     if (this.#lostSinceMs !== null && nowMs - this.#lostSinceMs >= expiryMs) this.#holder = null;

@@ -7,6 +7,7 @@ import type { ServiceChange } from '../../../crdt/plan.ts';
 import type { CommittedPlan } from '../../../daemon/node-api.ts';
 import type { HostReports } from '../../../daemon/plan/host-reports.ts';
 import type { PlanningOptions } from '../../../daemon/plan/planning-options.ts';
+import { revisionOf } from '../../../daemon/plan/revisions.ts';
 import { Rolling } from '../../../daemon/plan/rolling.ts';
 import {
   hostId,
@@ -95,4 +96,46 @@ test('a replacement that costs an outage waits for its window', () => {
   expect(replacesAt(monday, { spec: {} })).toBe(true);
   expect(replacesAt(monday, { change: { isNow: true } })).toBe(true);
   expect(replacesAt(monday, { change: { isBack: true } })).toBe(true);
+});
+
+test('a change is not complete while its only instance is watched, also by a daemon that has just started', () => {
+  const self = hostId(0);
+  const update = { order: 'stop-first', watchMs: 30_000 } as const;
+  const former = serviceOf(0, { image: 'i:1', update });
+  const service = serviceOf(0, { image: 'i:2', update });
+  const changes = [{ service: service.id, number: 1, former, formerImage: null }];
+  const inputs = inputsOf([service], [hostOf(0)], { changes });
+  const placements = [{ service: service.id, serviceName: 's0', slot: '0', host: self }];
+  const committed = { inputs, plan: { placements } } as unknown as CommittedPlan;
+  const host = { id: self, liveness: 'alive' };
+  const instance = {
+    serviceId: service.id,
+    slot: '0',
+    containerId: 'c',
+    state: 'running',
+    health: 'none',
+    revision: revisionOf(service, null, sha256),
+  };
+  const rolling = new Rolling(
+    {
+      self,
+      level: 5,
+      turns: { facts: () => [], publish: () => {}, run: 1 },
+      facts: () => [],
+      crypto: { sha256 },
+      committed: () => committed,
+      envView: () => ({}),
+      leases: { plannerLease: () => 1, held: () => new Set() },
+    } as unknown as PlanningOptions,
+    {
+      members: () => [host],
+      instances: () => [{ host, instance, isDead: false }],
+    } as unknown as HostReports,
+  );
+  const doneAtMs = Array.from({ length: 60 }, (_, second) => second * 1_000).find((nowMs) => {
+    const look = { nowMs, committed, places: () => placements };
+    rolling.evaluate(look);
+    return rolling.turned(look).get(service.id)?.isDone;
+  });
+  expect(doneAtMs).toBeGreaterThanOrEqual(30_000);
 });
