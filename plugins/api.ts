@@ -221,12 +221,12 @@ export interface ContainerRuntime {
   imageSinceMs(held: { readonly manifest: Hash }): Promise<number | null>;
   /**
    * Compares the image that this host has under a name with the one that the cluster holds under it. Their ids alone do not tell,
-   * because engines differ in what an id is. `other`: also where nobody knows which of them is older.
+   * because engines differ in what an id is. `other`: both are of one time, or nobody knows which of them is older.
    */
   compareImage(
     reference: string,
     held: { readonly manifest: Hash; readonly imageId: string },
-  ): Promise<'same' | 'older' | 'other'>;
+  ): Promise<'same' | 'older' | 'newer' | 'other'>;
   engine(): Promise<{
     state: 'ok' | 'absent' | 'hung';
     version?: string;

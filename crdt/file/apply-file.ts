@@ -339,6 +339,10 @@ class Application {
     const now = current.reader.leaves(id);
     const pointers = new Set([...now.keys(), ...(applied?.keys() ?? [])]);
     const isChanged = changedSince(kind, applied, now);
+    // A rollback adds nothing that would be lost.
+    const rolledBack = now.get(rolledBackPointer);
+    if (Array.isArray(rolledBack))
+      for (const pointer of rolledBack) pointers.delete(pointer as string);
     const isStale = [...pointers].some(
       (pointer) =>
         isFileLeaf(kind, pointer) && !isNumberOfInstances(kind, pointer) && isChanged(pointer),

@@ -39,12 +39,13 @@ export async function compareWithHeld(
   { engine, context, local }: Here,
   reference: string,
   held: HeldImage,
-): Promise<'same' | 'older' | 'other'> {
+): ReturnType<ContainerRuntime['compareImage']> {
   const { Id, Created } = await engine.call(`inspect image ${reference}`, () =>
     engine.docker.getImage(reference).inspect(),
   );
   if (Id === held.imageId || Id === (await local.idOf(local.ownName(held.manifest)))) return 'same';
-  return Date.parse(Created) < (await madeMs(context, reference, held)) ? 'older' : 'other';
+  const laterMs = Date.parse(Created) - (await madeMs(context, reference, held));
+  return laterMs < 0 ? 'older' : laterMs > 0 ? 'newer' : 'other';
 }
 
 /** NaN: nobody here can tell. */

@@ -10,6 +10,7 @@ import type { EnvView, ImageEntry } from '../../../crdt/model.ts';
 import type { ContainerRuntime } from '../../../plugins/api.ts';
 import { asClusterError, ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
+import { formersOf } from '../../plan/changes.ts';
 import type { UnseenImage } from '../desired/apply-answers.ts';
 import { dependentsOf } from '../services/dependents.ts';
 import { leftOut, refuseUnfit } from './image-hosts.ts';
@@ -64,6 +65,11 @@ export async function imagesOf(
     file.services.map((service) => service.image).filter((image) => looks[image] !== 'later'),
   );
   const running = new Set(node.committedPlan()?.inputs.services.map((service) => service.image));
+  const formerIds = new Set(
+    (node.committedPlan()?.inputs.changes ?? [])
+      .flatMap(formersOf)
+      .map(({ formerImage }) => formerImage?.imageId),
+  );
   const unseen = (): string[] =>
     [...images]
       .filter((image) => !held.has(image) && !running.has(image) && !here.includes(image))
@@ -85,7 +91,8 @@ export async function imagesOf(
       if (isPulled && hasRegistry(image) && look !== 'built') continue;
       const id = await runtime.localImageId(image);
       if (id !== null) {
-        if (!(await isNews(context, runtime, { image, id, entry, look }))) continue;
+        const isFormer = formerIds.has(id);
+        if (!(await isNews(context, runtime, { image, id, entry, look, isFormer }))) continue;
         here.push(image);
         const platform = await runtime.imagePlatform(image);
         if (platform !== null) platforms.set(image, platform);
@@ -150,11 +157,14 @@ async function isNews(
     id,
     entry,
     look,
+    isFormer,
   }: {
     readonly image: string;
     readonly id: string;
     readonly entry: ImageEntry | undefined;
     readonly look: ImageLooks[string] | undefined;
+    /** A service had this host's image before its last change. */
+    readonly isFormer: boolean;
   },
 ): Promise<boolean> {
   if (entry === undefined) return true;
@@ -165,6 +175,13 @@ async function isNews(
   if (how === 'older' && look !== 'built') {
     context.progress(
       `${image} of this host is older than the cluster's, which stays; \`trellis image push ${image}\` puts this one in its place`,
+    );
+    return false;
+  }
+  // The cluster went from this image to an older one.
+  if (how === 'newer' && isFormer) {
+    context.progress(
+      `${image} of this host is the one that was rolled back, and the cluster's stays; \`trellis image push ${image}\` brings it back`,
     );
     return false;
   }
