@@ -16,6 +16,8 @@ import { Limiter } from './files.ts';
 /** Probes under way at one time. */
 const probesMax = 16;
 const startingIntervalMs = 200;
+const lateIntervalMs = 1_000;
+const lateMsMax = 600_000;
 /** Spread of the interval, so that the probes of many instances do not fall together. */
 const jitter = 0.1;
 /** More of an answer's body than this is not read. */
@@ -42,6 +44,7 @@ interface Probe {
   status: ProbeStatus;
   failures: number;
   hasAnswered: boolean;
+  hasPassed: boolean;
   answer: Answer;
   readonly sinceMs: number;
   /** When the last failure counted. */
@@ -79,6 +82,7 @@ export class Prober {
         status: 'starting',
         failures: 0,
         hasAnswered: false,
+        hasPassed: false,
         answer: null,
         sinceMs: this.#clock.monotonicMs(),
         countedMs: Number.NEGATIVE_INFINITY,
@@ -131,6 +135,13 @@ export class Prober {
     }, delayMs);
   }
 
+  /** A slow program has used up its failures before it listens, and must not wait a whole interval for its traffic then. */
+  #pauseMsMax({ status, hasPassed, sinceMs }: Probe): number {
+    if (status === 'starting') return startingIntervalMs;
+    const isLate = !hasPassed && this.#clock.monotonicMs() - sinceMs < lateMsMax;
+    return isLate ? lateIntervalMs : Number.POSITIVE_INFINITY;
+  }
+
   #take(instance: string, probe: Probe, answer: Answer): void {
     const { check } = probe.target;
     const before = { ...probe };
@@ -138,6 +149,7 @@ export class Prober {
     probe.answer = answer;
     if (answer === null) {
       probe.failures = 0;
+      probe.hasPassed = true;
       probe.status = 'healthy';
     } else if (probe.status !== 'starting' || this.#isCounted(probe)) {
       probe.countedMs = this.#clock.monotonicMs();
@@ -146,10 +158,7 @@ export class Prober {
     }
     const isNews = probe.status !== 'healthy' && answer !== before.answer;
     if (probe.status !== before.status || !before.hasAnswered || isNews) this.#onChange();
-    const intervalMs =
-      probe.status === 'starting'
-        ? Math.min(startingIntervalMs, check.intervalMs)
-        : check.intervalMs;
+    const intervalMs = Math.min(check.intervalMs, this.#pauseMsMax(probe));
     this.#schedule(instance, probe, intervalMs * (1 - jitter + 2 * jitter * Math.random()));
   }
 }

@@ -29,8 +29,10 @@ export interface Known {
   refusalOf(instance: string): Refusal | null;
   /** Is the instance about to end, so that others should get its traffic? */
   isLeaving(instance: string): boolean;
-  /** Has a new container taken the place of the old one, and does not serve yet? */
+  /** Has the instance come from another host, and does not serve yet? */
   isStarting(instance: string): boolean;
+  /** Has a new container taken the place of the old one, and has time left until it must serve? */
+  isOnTrial(instance: string): boolean;
   /** By our own probes of a container; null: none is made. */
   probeOf(containerId: string): { health: InstanceFact['health']; answer: string | null } | null;
   /** Why nobody reaches the program at its ports; null: nothing is known against it. */
@@ -171,9 +173,14 @@ function healthOf(
     probe,
     seen,
     known,
-  }: { probe: ReturnType<Known['probeOf']>; seen: Seen; known: Pick<Known, 'isStarting'> },
+  }: {
+    probe: ReturnType<Known['probeOf']>;
+    seen: Seen;
+    known: Pick<Known, 'isStarting' | 'isOnTrial'>;
+  },
 ): InstanceFact['health'] {
   const health = probe?.health ?? seen.engineHealth;
+  if (health !== 'healthy' && known.isOnTrial(instance)) return 'starting';
   return health === 'none' && known.isStarting(instance) ? 'starting' : health;
 }
 

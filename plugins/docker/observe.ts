@@ -104,10 +104,10 @@ export class Observer {
     return this.#seen.get(containerId)?.isRunning === true;
   }
 
-  /** False: nobody has asked the container for its health yet. */
-  isHealthKnown(containerId: string): boolean {
+  /** False: the container has not passed its check yet, as this host tells others. */
+  isKnownWell(containerId: string): boolean {
     const probe = this.#health.prober.of(containerId);
-    return this.isRunning(containerId) && probe?.health !== 'starting';
+    return this.isRunning(containerId) && (probe === null || probe.health === 'healthy');
   }
 
   /** By id or name; null: not one of ours. */
@@ -316,9 +316,8 @@ export class Observer {
       engineFault: this.#engine.state === 'ok' ? null : this.#engine.reason,
       situationOf: (instance) => this.#containers.situations.of(instance),
       isBusy: (container) => this.#containers.isBusy(container),
-      isStarting: (instance) =>
-        this.#containers.inPlace.isStarting(instance) ||
-        this.#containers.arrivals.isStarting(instance),
+      isStarting: (instance) => this.#containers.arrivals.isStarting(instance),
+      isOnTrial: (instance) => this.#containers.inPlace.isStarting(instance),
       isLeaving: (instance) =>
         this.#containers.inPlace.isLeaving(instance) ||
         this.#containers.departures.isLeaving(instance),

@@ -39,8 +39,8 @@ interface Parts {
 
 export interface SeenState {
   isRunning(containerId: string): boolean;
-  /** False: nobody has asked the container for its health yet, so that it would get no traffic. */
-  isHealthKnown(containerId: string): boolean;
+  /** False: the container has not passed its check yet, so that it would get no traffic. */
+  isKnownWell(containerId: string): boolean;
 }
 
 /** Makes and starts a container of the instance, whose address and hosts file are kept under `place`. */
@@ -135,7 +135,7 @@ export class Replacement {
       container: next.id,
       expected: { address, ports: await portsOf(engine, old.id) },
       isWanted: () => situations.isWanted(instance),
-      isReady: () => this.#parts.seen().isHealthKnown(next.id),
+      isReady: () => this.#parts.seen().isKnownWell(next.id),
       isAlone: () => !this.#parts.seen().isRunning(old.id),
       onState: (state: keyof typeof words) =>
         situations.settle(instance.instance, { state: 'waiting', reason: words[state] }),

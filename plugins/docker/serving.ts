@@ -20,6 +20,8 @@ export interface Look {
   readonly isRunning: boolean;
   /** A job whose work is done has served. */
   readonly isDone: boolean;
+  /** The program has ended without having served, and is not to be started again. Absent: it is no such end. */
+  readonly isFinal?: boolean;
   /** How often the engine has started it again by itself. */
   readonly restarts: number;
   /** The program has ended, and the engine does not start it again. */
@@ -46,12 +48,16 @@ export async function lookAt(
   if (info === null) return null;
   const { State: state, RestartCount: restarts } = info;
   const isRunning = state.Running && !state.Restarting;
-  const isDone = !isRunning && state.ExitCode === 0 && instance.whenEnded !== undefined;
+  const mayEnd = instance.whenEnded !== undefined;
+  const hasEndedWell = !isRunning && state.ExitCode === 0 && mayEnd;
+  // A server that ends with 0 serves no more than one that fails.
+  const isDone = hasEndedWell && awaitedPorts(instance, expected).length === 0;
   const fault = isRunning ? faultOf(instance, info, expected) : endText(engine, info);
   return {
     fault: isDone ? null : await fault,
     isRunning,
     isDone,
+    isFinal: !isRunning && !isDone && (hasEndedWell || instance.whenEnded === 'never'),
     restarts,
     isOver: !isRunning && !state.Restarting && !isDone,
     startedAt: state.StartedAt,
@@ -71,7 +77,7 @@ async function faultOf(
   if (health === 'healthy') return null;
   if (health !== 'none')
     return shortAnswer(engineAnswerOf(info) ?? 'its health check has not answered yet');
-  const ports = portsToServe(instance);
+  const ports = awaitedPorts(instance, expected);
   const open = ports.length === 0 ? null : await openPorts(id, state.Pid);
   if (open === null) return null;
   // A program need not listen on all that it declares.
@@ -80,6 +86,14 @@ async function faultOf(
   const isOpen =
     needed.length === 0 ? ports.some((port) => open.includes(port)) : missing.length === 0;
   return isOpen ? null : `nothing listens on port ${missing[0]}`;
+}
+
+/** A program that may end is meant to listen, too, where the one before it did. */
+function awaitedPorts(instance: DesiredInstance, expected: Expected): readonly number[] {
+  const before = instance.ports
+    .filter(({ protocol, container }) => protocol === 'tcp' && expected.ports.includes(container))
+    .map(({ container }) => container);
+  return [...new Set([...portsToServe(instance), ...before])];
 }
 
 /** On which a container listens for others; null: nobody can tell. */

@@ -31,7 +31,8 @@ export class Trial {
     const { fault } = look;
     const hasEnded = this.#countEnds(look);
     if (hasEnded && !look.isRunning && fault !== null) this.#lastEnd = fault;
-    if (this.#ends >= endsMax || (hasEnded && this.#hasServed)) return { refusal: this.#lastEnd };
+    const isOver = this.#ends >= endsMax || (hasEnded && this.#hasServed) || look.isFinal === true;
+    if (isOver) return { refusal: this.#lastEnd };
     if (fault === null) return this.#good(nowMs);
     this.#sinceMs = null;
     if (this.#hasServed && nowMs - this.#bad.atMs >= badLookMs)

@@ -279,6 +279,7 @@ const factsOf = (known: Partial<Known>): InstanceFact[] =>
     refusalOf: () => null,
     isLeaving: () => false,
     isStarting: () => false,
+    isOnTrial: () => false,
     probeOf: () => null,
     idlePortOf: () => null,
     lastEndOf: () => null,
