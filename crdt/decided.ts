@@ -26,7 +26,9 @@ export function isSameDecision(a: DecidedInputs, b: DecidedInputs): boolean {
 export function lastingChanges({
   changes = [],
 }: Pick<DecidedInputs, 'changes'>): readonly object[] {
-  return changes.map(({ isBack: _back, isDone: _done, isNow: _now, ...change }) => change);
+  return changes.map(
+    ({ isBack: _back, refusal: _why, isDone: _done, isNow: _now, ...change }) => change,
+  );
 }
 
 function partsOf(of: DecidedInputs, name: string): string {

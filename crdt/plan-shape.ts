@@ -80,6 +80,7 @@ const change = wayBack.extend({
   earlier: wayBack.optional(),
   isFirst: z.literal(true).optional(),
   isBack: z.literal(true).optional(),
+  refusal: z.looseObject({ host: text, reason: text }).optional(),
   isDone: z.literal(true).optional(),
   isNow: z.literal(true).optional(),
 });

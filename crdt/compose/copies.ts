@@ -40,7 +40,10 @@ export function copiesOf(service: ServiceReading, fields: DesiredFields): readon
   const count = isGlobal ? 1 : countOf(service);
   if (count === 0) return [[name, { ...withoutData(whole), count: { perRole: 0 } }]];
   const follower = { follows: service.project.name, ...whole };
-  if (!isGlobal && count === 1 && spread !== true) return [[name, follower]];
+  if (!isGlobal && count === 1 && spread !== true) {
+    warnOfOrder(service, fields);
+    return [[name, follower]];
+  }
   const tie = spread === false ? 'says that it does not spread' : tieOf(service, fields);
   if (tie === null) {
     const { imageVolumes: _data, ...free } = withoutWriting(service, whole);
@@ -56,6 +59,18 @@ export function copiesOf(service: ServiceReading, fields: DesiredFields): readon
   }
   const further = Array.from({ length: count - 1 }, (_, i) => `${name}-${i + 2}`);
   return [name, ...further].map((one) => [one, follower]);
+}
+
+/** A service that runs once, with its project, ends before its new container starts. */
+function warnOfOrder(service: ServiceReading, fields: DesiredFields): void {
+  const order = entryOf(entryOf(service.node('deploy'), 'update_config')?.value, 'order');
+  if (order === undefined || textOf(order.value) !== 'start-first') return;
+  const tie = tieOf(service, fields);
+  const why =
+    tie === null
+      ? `it runs once, with its project; with \`${ours}: { spread: true }\` the new container serves first`
+      : `it ${tie}`;
+  service.warn(order.at, 'deploy.update_config.order', `cannot be kept: ${why}`);
 }
 
 function mostPerHost(service: ServiceReading): DesiredFields {

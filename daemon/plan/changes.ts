@@ -8,6 +8,8 @@ import type { ObjectId } from '../../crdt/ids.ts';
 import type { ImageEntry } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs, ServiceChange } from '../../crdt/plan.ts';
+import { isSameValue } from '../../crdt/same-value.ts';
+import { isJob } from './render-settings.ts';
 import { describedAs, revisionOf } from './revisions.ts';
 import { versionNews } from './version-words.ts';
 
@@ -22,6 +24,8 @@ interface Known {
   readonly number: number;
   /** Does any instance of the service serve as this revision? */
   isServing(service: ObjectId, revision: string): boolean;
+  /** Is an open change of the service complete? Absent: only the plan knows. */
+  isComplete?(service: ObjectId): boolean;
 }
 
 /** `committed`: the plan in force; null: there is none. */
@@ -40,17 +44,46 @@ export function changesAfter(
       const was = before.get(service.id);
       if (was === undefined) return [...firstOf(service, next, known)];
       const change = changes.get(service.id);
-      if (revision(service, next) === revision(was, committed))
+      if (revision(service, next) === revision(was, committed) && !isRetried(change, was, service))
         return change === undefined ? [] : [change];
       const former = formerOf(was, { change, committed, known });
       if (former === null) return [...firstOf(service, next, known)];
       const isRestart = isSameVersion({ service, image: imageOf(service, next.images) }, former);
       const earlier = isRestart ? wayBackOf(change, was, committed.images) : null;
       const made = earlier === null ? former : { ...former, earlier };
-      // Nothing runs that would have to be replaced in turns.
-      return [was.isEnabled ? made : { ...made, isDone: true }];
+      const serves = (): boolean =>
+        known.isServing(was.id, revision(was, committed)) ||
+        known.isServing(was.id, revisionOf(former.former, former.formerImage, known.sha256));
+      const isInTurns = was.isEnabled && (!isJob(service) || (mayServe(service, next) && serves()));
+      return [isInTurns ? made : { ...made, isDone: true }];
     })
     .toSorted((a, b) => compareText(a.service, b.service));
+}
+
+/**
+ * Jobs end by themselves, and what is stopped serves nobody. A program that may end is a server all the same where it ran when it was
+ * changed, as is every one whose Compose file says nothing of restarts: its change is open then, or went back.
+ */
+export function takesTurns(service: Service, change: ServiceChange | null | undefined): boolean {
+  if (!service.isEnabled || !isJob(service)) return service.isEnabled;
+  if (service.run !== undefined || change == null || change.isFirst === true) return false;
+  return change.isDone !== true || change.isBack === true;
+}
+
+/** False: it runs at certain times, or others wait for its end. */
+function mayServe({ name, run }: Service, { services }: Decided): boolean {
+  return run === undefined && services.every(({ waitFor }) => waitFor?.[name] !== 'done');
+}
+
+/** A change that has failed may go well with another command before it, or with more time. */
+function isRetried(change: ServiceChange | undefined, was: Service, service: Service): boolean {
+  if (change === undefined) return false;
+  const mayHaveHalted = change.isDone !== true && was.update?.onFailure === 'halt';
+  const mayHaveFailed = change.isDone !== true && change.isFirst === true;
+  const trialOf = ({ update }: Service) => [update?.before, update?.healthTimeoutMs];
+  return change.isBack === true
+    ? !isSameValue(was.update, service.update)
+    : (mayHaveHalted || mayHaveFailed) && !isSameValue(trialOf(was), trialOf(service));
 }
 
 export type WayBack = NonNullable<ServiceChange['earlier']>;
@@ -119,8 +152,9 @@ function formerOf(
   const { change, committed, known } = now;
   const isGood =
     change === undefined
-      ? known.isServing(was.id, revisionOf(was, imageOf(was, committed.images), known.sha256))
-      : change.isDone === true && change.isBack !== true;
+      ? was.run !== undefined ||
+        known.isServing(was.id, revisionOf(was, imageOf(was, committed.images), known.sha256))
+      : change.isBack !== true && (change.isDone === true || known.isComplete?.(was.id) === true);
   const made = { service: was.id, number: known.number };
   if (isGood) return { ...made, former: was, formerImage: imageOf(was, committed.images) ?? null };
   if (change === undefined || change.isFirst === true) return null;

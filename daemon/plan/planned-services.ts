@@ -2,9 +2,11 @@
 import { compareText } from '../../crdt/codec.ts';
 import { listed } from '../../crdt/listed.ts';
 import { updateDefaults } from '../../crdt/kinds/update.ts';
+import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs, PlanStep, StepEffect } from '../../crdt/plan.ts';
 import type { Planned } from './fates.ts';
 import { isInTurn, missingMax, orderOf } from './replacement.ts';
+import { describedAs } from './revisions.ts';
 import { formerName, versionNews } from './version-words.ts';
 import type { Version } from './version-words.ts';
 
@@ -29,11 +31,13 @@ export function plannedServices(
     before,
     after,
     window,
+    isFrozen = false,
   }: {
     readonly before: Planned | null;
     readonly after: Planned;
     /** Of the environment. Absent: it has none. */
     readonly window?: string | undefined;
+    readonly isFrozen?: boolean;
   },
 ): PlannedServices {
   const groups = new Map<string, PlanStep[]>();
@@ -49,14 +53,19 @@ export function plannedServices(
     .toSorted(([a], [b]) => compareText(a, b))
     .map(([name, own]): PlannedService => {
       const is = versions.after.get(name) ?? null;
-      const change = { steps: own, was: versions.before.get(name) ?? null, is, after, window };
+      const was = runningVersion(versions.before.get(name) ?? null, before);
+      const change = { steps: own, was, is, after, window, isFrozen };
       return { name, what: whatOf(change), how: howOf(change) };
     });
-  const unchanged = after.inputs.services.filter(({ name }) => !groups.has(name)).length;
+  const nowhere = new Set(after.plan.unplaceable.map(({ service }) => service));
+  const unchanged = after.inputs.services.filter(
+    ({ name }) => !groups.has(name) && !nowhere.has(name),
+  ).length;
   return { services, unchanged };
 }
 
 interface Change {
+  readonly isFrozen: boolean;
   readonly window: string | undefined;
   readonly steps: readonly PlanStep[];
   readonly was: Version | null;
@@ -74,6 +83,13 @@ function versionsOf(
       .filter(({ name }) => named.has(name))
       .map((service) => [service.name, { service, image: images.get(service.image) ?? null }]),
   );
+}
+
+/** After a change that went back, instances run another version than their service says. */
+function runningVersion(said: Version | null, before: Planned | null): Version | null {
+  const change = before?.inputs.changes?.find(({ service }) => service === said?.service.id);
+  if (said === null || change?.isBack !== true) return said;
+  return { service: describedAs(change.former, said.service), image: change.formerImage };
 }
 
 function whatOf({ steps, was, is }: Change): string {
@@ -104,7 +120,8 @@ function placesOf(steps: readonly PlanStep[]): string {
   return hosts.length === 0 ? `the host that takes ${steps[0]?.lease ?? 'it'}` : listed(hosts);
 }
 
-function howOf({ steps, is, after, window }: Change): string {
+function howOf({ steps, is, after, window, isFrozen }: Change): string {
+  if (is?.service.run !== undefined && steps.every(isOfRuns)) return runWords(is.service, steps);
   const anew = steps.filter(({ effect }) => effect === 'anew');
   const staying = steps.filter(({ effect }) => effect === 'change').length;
   const stay =
@@ -119,15 +136,30 @@ function howOf({ steps, is, after, window }: Change): string {
   return [
     ...(anew.length === 0 || is === null
       ? []
-      : [replacedWords(anew.length, { is, after, window })]),
+      : [replacedWords(anew.length, { is, after, window, isFrozen })]),
     ...(staying > 0 && reasons.length === 0 ? [stay] : []),
     ...new Set(reasons),
   ].join('; ');
 }
 
+function isOfRuns({ effect }: PlanStep): boolean {
+  return effect === 'add' || effect === 'anew' || effect === 'change';
+}
+
+function runWords({ run, timeZone = 'UTC' }: Service, steps: readonly PlanStep[]): string {
+  if (run === 'once') return 'a job: runs once for this change';
+  const isNew = steps.some(({ effect }) => effect === 'add');
+  return `a job: runs at ${run} (${timeZone})${isNew ? '' : '; counts from its next run'}`;
+}
+
 function replacedWords(
   count: number,
-  { is, after, window }: Pick<Change, 'after' | 'window'> & { readonly is: Version },
+  {
+    is,
+    after,
+    window,
+    isFrozen,
+  }: Pick<Change, 'after' | 'window' | 'isFrozen'> & { readonly is: Version },
 ): string {
   const { service } = is;
   const { inputs, plan } = after;
@@ -141,10 +173,12 @@ function replacedWords(
   const { former, formerImage = null } = change ?? {};
   const isFormer =
     former !== undefined && versionNews({ service: former, image: formerImage }, is).length === 0;
-  const back =
+  const frozen = isFrozen ? 'waits while the environment is frozen; ' : '';
+  const way =
     onFailure === 'halt' || former === undefined || isFormer
       ? `it stands still ${failing}`
       : `back to ${formerName(former, service)} ${failing}`;
+  const back = `${frozen}${way}`;
   const placed = plan.placements.filter((one) => one.service === service.id).length;
   const most = missingMax(service, placed);
   const turns = count === 1 ? '' : most === 1 ? ', one at a time' : `, ${most} at a time`;

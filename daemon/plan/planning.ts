@@ -235,12 +235,16 @@ export class Planning {
 
   desired(): DecidedInputs {
     const view = this.#options.envView();
-    const { inputs: committed = null, pointer } = this.#options.committed() ?? {};
+    const inForce = this.#options.committed();
+    const { inputs: committed = null, pointer } = inForce ?? {};
     const { changes: _before, ...decided } = decidedInputs(view, committed);
     if ((view.needs ?? firstLevel) < changesLevel) return decided;
     const changes = changesAfter(decided, committed, {
       sha256: (bytes) => this.#options.crypto.sha256(bytes),
       number: (pointer?.seq ?? 0) + 1,
+      isComplete: (service) =>
+        inForce !== null &&
+        this.#rolling.isComplete(service, { committed: inForce, places: () => this.effective() }),
       isServing: (service, revision) => {
         const serving = this.hosts.serving().get(service) ?? new Set();
         // Containers of earlier releases do not say which revision they are, and a daemon that has just started has heard of none.

@@ -2,6 +2,7 @@
  * The order in which an instance and its successor run when a service changes, and how many may be missing at a time: one answer for
  * the hosts that replace instances and for the words of plans. Pure.
  */
+import { isOfCompose } from '../../crdt/compose/project-name.ts';
 import { parseStoragePart } from '../../crdt/containers/mount-text.ts';
 import { joinedServices } from '../../crdt/containers/shared-namespaces.ts';
 import type { HostId } from '../../crdt/ids.ts';
@@ -9,7 +10,7 @@ import { firstLevel } from '../../crdt/levels.ts';
 import { updateDefaults } from '../../crdt/kinds/update.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../crdt/plan.ts';
-import { changesLevel } from './changes.ts';
+import { changesLevel, takesTurns } from './changes.ts';
 import { leaseNameOfService, storageOf } from './leases.ts';
 import { promisedBy, usableMemory } from './room.ts';
 
@@ -42,10 +43,12 @@ export function orderOf(
  * True where instances of a service are replaced one after the other. A host of an earlier release replaces its own at once, and so do
  * all hosts when an operator wants it.
  */
-export function isInTurn({ id }: Pick<Service, 'id'>, { hosts, changes }: PlanInputs): boolean {
+export function isInTurn(service: Service, { hosts, changes }: PlanInputs): boolean {
+  const change = changes?.find((one) => one.service === service.id);
   return (
+    takesTurns(service, change) &&
     hosts.every(({ isAlive, level = firstLevel }) => !isAlive || level >= changesLevel) &&
-    changes?.some(({ service, isNow }) => service === id && isNow === true) !== true
+    change?.isNow !== true
   );
 }
 
@@ -61,8 +64,8 @@ export function missingMax({ update }: Pick<Service, 'update'>, instances: numbe
 
 /** Why two instances of the service cannot run beside each other on any host; null: they can. */
 function aloneFor(service: Service, inputs: PlanInputs): string | null {
-  if (leaseNameOfService(service.id, inputs) !== null) return 'it is exclusive';
   const storage = storageOf(service, inputs);
+  if (leaseNameOfService(service.id, inputs) !== null) return exclusiveWords(service);
   if (storage !== undefined && writesToStorage(service)) return `it writes to ${storage.name}`;
   if (inputs.files?.some(({ storage: owner, path }) => owner === service.id && path !== undefined))
     return 'it writes to a volume of its image';
@@ -75,6 +78,14 @@ function aloneFor(service: Service, inputs: PlanInputs): string | null {
   const sharer = sharersIn(inputs).get(service.name);
   if (sharer !== undefined) return `${sharer} shares something with it`;
   return service.update?.order === 'stop-first' ? 'its file says so' : null;
+}
+
+/** Nobody has written `exclusive` into a Compose file. */
+function exclusiveWords(service: Service): string {
+  if (!isOfCompose(service)) return 'it is exclusive';
+  return service.mounts === undefined
+    ? 'it runs once, with its project (not so with `x-trellis: { spread: true }`)'
+    : 'it runs once, with the data of its project';
 }
 
 function writesToStorage({ mounts, imageVolumes }: Service): boolean {

@@ -12,6 +12,7 @@ import type { Service } from '../../crdt/objects.ts';
 import type { Placement, PlanInputs, ServiceChange } from '../../crdt/plan.ts';
 import type { CommittedPlan } from '../node-api.ts';
 import { changesLevel } from './changes.ts';
+import { comesFirst } from './change-order.ts';
 import { slotKey } from './failover-input.ts';
 import { Goals, hasRefusedIt } from './goals.ts';
 import type { Goal } from './goals.ts';
@@ -19,8 +20,17 @@ import type { HostReports, ReportedInstance } from './host-reports.ts';
 import { leaseNameOfService, rolloutLeaseOf } from './leases.ts';
 import type { PlanningOptions } from './planning-options.ts';
 import type { Changing } from './render-input.ts';
-import { isJob } from './render-settings.ts';
 import { missingMax, orderOf } from './replacement.ts';
+import {
+  fits,
+  hasFailed,
+  isBroken,
+  isComplete,
+  isInTurn,
+  isServing,
+  isThere,
+  stateOf,
+} from './slot-states.ts';
 import { heed, heedsNobody, lingersUntilMs, nextTurns } from './turns.ts';
 import type {
   Heeding,
@@ -43,9 +53,10 @@ const settledMs = 2_000;
 const retryMs = 60_000;
 /** Instances that belong to a host are given up when it is dead for longer than any replacement takes. */
 const givenUpMs = 300_000;
+const reasonCharsMax = 500;
 
 /** Changes of the plan in force whose state is another one now. */
-export type Turned = ReadonlyMap<ObjectId, Pick<ServiceChange, 'isBack' | 'isDone'>>;
+export type Turned = ReadonlyMap<ObjectId, Pick<ServiceChange, 'isBack' | 'isDone' | 'refusal'>>;
 
 interface Look {
   readonly nowMs: number;
@@ -72,6 +83,7 @@ export class Rolling {
   /** The plan in force when another one was to be committed last, and when that was. */
   #tried = { plan: '', atMs: Number.NEGATIVE_INFINITY };
   #published = '';
+  #lookedMs = 0;
   dueMs = Number.POSITIVE_INFINITY;
 
   constructor(options: PlanningOptions, hosts: HostReports) {
@@ -107,6 +119,7 @@ export class Rolling {
   evaluate(look: Look): boolean {
     this.dueMs = Number.POSITIVE_INFINITY;
     if (!this.isInTurns()) return false;
+    this.#lookedMs = look.nowMs;
     this.#noteDead(look.nowMs);
     const hosts = this.#heeding();
     const own = this.#ownSlots(look);
@@ -172,7 +185,7 @@ export class Rolling {
     );
     return ({ service: id, serviceName, slot }) => {
       const goal = goals.of(id);
-      if (goal === null || !takesTurns(goal)) return null;
+      if (goal === null || !isInTurn(goal)) return null;
       const instance = own.get(`${serviceName}-${slot}`);
       const { revision } = goal.wanted;
       const isBusy = this.#own.busy.get(slotKey(id, slot))?.revision === revision;
@@ -193,7 +206,7 @@ export class Rolling {
 
   /** Changes that are to be taken back, or are complete; only where this host holds the planner's lease. */
   turned({ nowMs, committed, places }: Look): Turned {
-    const out = new Map<ObjectId, Pick<ServiceChange, 'isBack' | 'isDone'>>();
+    const out = new Map<ObjectId, Pick<ServiceChange, 'isBack' | 'isDone' | 'refusal'>>();
     if (!this.isInTurns() || this.#epoch() === null) return out;
     const retryAtMs = this.#tried.atMs + retryMs;
     if (this.#tried.plan === committed.pointerHash && nowMs < retryAtMs) {
@@ -204,20 +217,15 @@ export class Rolling {
     const settled = new Map<ObjectId, number>();
     const services = open.length === 0 ? [] : this.#services(open, { nowMs, committed, places });
     for (const [i, goal] of open.entries()) {
-      const { id, slots, isProven } = services[i]!;
+      const { id, slots } = services[i]!;
       const { update = {} } = goal.wanted.service;
       const { onFailure = updateDefaults.onFailure } = update;
       if (hasFailed(slots)) {
         if (onFailure === 'rollback' && goal.other !== null && goal.change?.isBack !== true)
-          out.set(id, { isBack: true });
+          out.set(id, { isBack: true, ...this.#refusalOf(goal) });
         continue;
       }
-      // The last instance may be the first one, and still be watched.
-      const isWatched = !isProven && takesTurns(goal);
-      const isOver = slots.every(
-        (slot) => slot.isGivenUp || (slot.fits && slot.isServing && !isWatched),
-      );
-      if (goal.wanted.service.isEnabled && !isOver) continue;
+      if (goal.wanted.service.isEnabled && !isComplete(services[i]!, goal)) continue;
       const sinceMs = this.#settledSince.get(id) ?? nowMs;
       settled.set(id, sinceMs);
       if (nowMs - sinceMs >= settledMs) out.set(id, { isDone: true });
@@ -226,6 +234,28 @@ export class Rolling {
     this.#settledSince = settled;
     if (out.size > 0) this.#tried = { plan: committed.pointerHash, atMs: nowMs };
     return out;
+  }
+
+  /** Is the change of this service complete, which the plan says a moment later? */
+  isComplete(service: ObjectId, { committed, places }: Omit<Look, 'nowMs'>): boolean {
+    const look = { committed, places, nowMs: this.#lookedMs };
+    const goal = this.goals(look.committed).of(service);
+    return goal !== null && this.#services([goal], look).every((one) => isComplete(one, goal));
+  }
+
+  /** Hosts forget it when they make the former instance again. */
+  #refusalOf(goal: Goal): Pick<ServiceChange, 'refusal'> {
+    const { host, instance } =
+      this.#hosts
+        .instances()
+        .find(
+          (one) =>
+            one.instance.serviceId === goal.wanted.service.id && hasRefusedIt(one.instance, goal),
+        ) ?? {};
+    if (host === undefined || instance?.refused === undefined) return {};
+    return {
+      refusal: { host: host.name, reason: instance.refused.reason.slice(0, reasonCharsMax) },
+    };
   }
 
   /** An environment of one host needs no votes: nobody else can have a later epoch than the last one that was heard of here. */
@@ -254,7 +284,9 @@ export class Rolling {
       hosts: new Map([...others, [this.#options.self, self]]),
       given: this.#given.filter(({ host }) => members.has(host)),
     });
-    if (due.length === 0 && this.#given.length === 0) return null;
+    // A host whose daemon has started anew says nothing of its slots until it has heard of a term.
+    const isOpen = this.goals(look.committed).open().next().done !== true;
+    if (due.length === 0 && this.#given.length === 0 && !isOpen) return null;
     return { term, turns: this.#given.map(({ turn }) => turn) };
   }
 
@@ -274,7 +306,7 @@ export class Rolling {
     for (const { instance, isDead } of this.#hosts.instances()) {
       if (isDead || found.has(instance.serviceId)) continue;
       const goal = goals.of(instance.serviceId);
-      if (goal !== null && takesTurns(goal) && isThere(instance) && !fits(instance, goal))
+      if (goal !== null && isInTurn(goal) && isThere(instance) && !fits(instance, goal))
         found.set(instance.serviceId, goal);
     }
     return [...found.values()].toSorted((a, b) =>
@@ -282,7 +314,7 @@ export class Rolling {
     );
   }
 
-  #services(of: readonly Goal[], { nowMs, places }: Look): readonly RollingService[] {
+  #services(of: readonly Goal[], { nowMs, places, committed }: Look): readonly RollingService[] {
     const wanted = new Map(of.map((goal) => [goal.wanted.service.id, goal]));
     const reports = new Map<string, ReportedInstance>();
     for (const report of this.#hosts.instances()) {
@@ -315,12 +347,7 @@ export class Rolling {
         revision,
         maxUnavailable: missingMax(service, own.length),
         isProven: this.#proven.has(`${service.id} ${revision}`),
-        isHeld:
-          this.#isOutsideWindow(goal) ||
-          isAfterOthers(
-            goal,
-            of.filter(({ wanted }) => !hasFailed(slots.get(wanted.service.id) ?? [])),
-          ),
+        isHeld: this.#isOutsideWindow(goal) || comesFirst(goal, committed.inputs) !== null,
         slots: own,
       };
     });
@@ -343,7 +370,7 @@ export class Rolling {
     for (const { host, instance } of this.#hosts.instances()) {
       if (host.id !== this.#options.self) continue;
       const goal = goals.of(instance.serviceId);
-      if (goal === null || !takesTurns(goal) || !this.#isHere(goal, committed)) continue;
+      if (goal === null || !isInTurn(goal) || !this.#isHere(goal, committed)) continue;
       const key = slotKey(instance.serviceId, instance.slot);
       const { isDue, hasRefused } = stateOf(instance, goal);
       const { revision } = goal.wanted;
@@ -437,56 +464,4 @@ export class Rolling {
 
 function revisionsOf({ busy }: Heeding): ReadonlyMap<string, string> {
   return new Map([...busy].map(([key, { revision }]) => [key, revision]));
-}
-
-/** Jobs end by themselves, and what is stopped serves nobody. */
-export function takesTurns({ wanted: { service } }: Goal): boolean {
-  return service.isEnabled && !isJob(service);
-}
-
-/** Has the instance a container? */
-function isThere({ containerId }: InstanceFact): boolean {
-  return containerId !== '';
-}
-
-/** Nobody loses anything when it is replaced. */
-function isBroken({ state, health }: InstanceFact): boolean {
-  return (state !== 'running' && state !== 'unknown') || health === 'unhealthy';
-}
-
-function fits({ revision, isDue }: InstanceFact, { wanted }: Goal): boolean {
-  return revision === wanted.revision && isDue !== true;
-}
-
-function stateOf(
-  instance: InstanceFact | undefined,
-  goal: Goal,
-): Pick<RollingSlot, 'isServing' | 'fits' | 'isDue' | 'hasRefused'> {
-  if (instance === undefined)
-    return { isServing: false, fits: false, isDue: false, hasRefused: false };
-  const isFit = isThere(instance) && fits(instance, goal);
-  return {
-    isServing: isServing(instance),
-    fits: isFit,
-    isDue: isThere(instance) && !isFit,
-    hasRefused: hasRefusedIt(instance, goal),
-  };
-}
-
-function isServing({ state, health, isLeaving }: InstanceFact): boolean {
-  return state === 'running' && isLeaving !== true && (health === 'none' || health === 'healthy');
-}
-
-function hasFailed(slots: readonly RollingSlot[]): boolean {
-  return slots.some(({ hasRefused }) => hasRefused);
-}
-
-/** Of services that change together, those that others need come first. Two that need each other do not wait. */
-function isAfterOthers({ wanted: { service } }: Goal, all: readonly Goal[]): boolean {
-  const needs = (one: Goal['wanted']['service'], name: string): boolean =>
-    one.dependsOn.some((dependency) => dependency.service === name);
-  return all.some(
-    ({ wanted: { service: other } }) =>
-      other.id !== service.id && needs(service, other.name) && !needs(other, service.name),
-  );
 }

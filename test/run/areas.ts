@@ -25,7 +25,7 @@ const leases = [
   'upgrade',
   'voters',
 ];
-const compose = ['compose', 'compose-projects'];
+const compose = ['change-as-written', 'compose', 'compose-projects'];
 const commands = [
   'commands',
   'dev',

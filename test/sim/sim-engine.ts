@@ -95,6 +95,9 @@ export interface EngineOptions {
   readonly slowness?: number;
 }
 
+/** An instance that has served for less may be replaced as one that does not: its daemon has not seen it yet. */
+const noticedMs = 100;
+
 /** Of instances that do not say how they are replaced. */
 const atOnce: Replacement = {
   mayBegin: true,
@@ -272,7 +275,7 @@ export class SimEngine implements Engine {
     }
     this.#work(place, 'leaving');
     place.hasServed = main.isWell;
-    place.isMissing ||= main.isWell;
+    place.isMissing ||= main.isWell && this.#scheduler.nowMs - main.sinceMs >= noticedMs;
     const leaveMs = main.isWell ? this.#random.between(50, 2_000) : 0;
     this.#later(leaveMs, () => this.#stopFirst(name, place));
   }
@@ -322,7 +325,8 @@ export class SimEngine implements Engine {
   #watchTrial(name: string, place: Place): void {
     const { wanted, main, other } = place;
     if (main.of.spec !== wanted.spec) {
-      if (other !== null && other.of.spec === wanted.spec) this.#return(name, place, other);
+      const isFormer = other?.of.spec === wanted.spec && place.hasServed;
+      if (other !== null && isFormer) this.#return(name, place, other);
       else if (main.isWell) place.work = null;
       else this.#try(name, place);
     } else if (this.#isRefused(name, place, main)) {

@@ -11,6 +11,7 @@ import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
 import { systemCrypto } from '../../crypto.ts';
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
+import { comesFirst } from '../../plan/change-order.ts';
 import { imageOf } from '../../plan/changes.ts';
 import { slotKey } from '../../plan/failover-input.ts';
 import { Goals } from '../../plan/goals.ts';
@@ -50,6 +51,8 @@ export function changesOf(
     const goal = goals.of(id);
     const service = inputs.services.find((one) => one.id === id);
     if (service?.isEnabled !== true || goal === null || goal.change === null) continue;
+    // A job has no instances to replace: a change counts from its next run.
+    if (service.run !== undefined) continue;
     found.set(service.name, answerOf(goal, service, places.get(id) ?? [], around));
   }
   return found;
@@ -94,12 +97,13 @@ function lookAround(node: NodeApi, inputs: PlanInputs): Around {
 }
 
 function answerOf(
-  { change, wanted }: Goal,
+  goal: Goal,
   service: Service,
   places: readonly Placement[],
   around: Around,
 ): ChangeAnswer {
   const { node, inputs, giver } = around;
+  const { change, wanted } = goal;
   const image = imageOf(service, inputs.images) ?? null;
   const former = change?.former ?? service;
   const [from, to] = [formerName(former, service), laterName(former, service)];
@@ -128,7 +132,8 @@ function answerOf(
     isOver: change?.isDone === true,
     onFailure: service.update?.onFailure,
     untouched: [...new Set(untouched)],
-    whyNobody: () => whyNobody(service, slots, around),
+    refusal: change?.refusal ?? null,
+    whyNobody: () => whyNobody(goal, slots, around),
   });
   const isOpen = words.state === 'going' || words.state === 'waiting';
   return {
@@ -165,15 +170,16 @@ function slotOf(
   const hasRefused =
     fact?.refused !== undefined && hasRefusedIt(fact, { wanted: tried, change: tried.change });
   const refusal = hasRefused ? (fact.refused?.reason ?? null) : null;
+  const isWell = fact?.health === 'none' || fact?.health === 'healthy';
   const isTurned = around.turned.has(slotKey(service, slot));
   const state =
     refusal !== null && wanted === tried.revision
       ? 'refused'
-      : isThere
+      : (isThere && isWell) || (fact?.isDone === true && (fact.revision ?? wanted) === wanted)
         ? 'there'
         : isTurned
           ? 'replacing'
-          : runs
+          : runs && !isThere
             ? 'waiting'
             : 'missing';
   return {
@@ -182,7 +188,7 @@ function slotOf(
       host: host?.name ?? around.names.get(id) ?? id.slice(0, 12),
       state,
       version: runs ? (isThere ? versions.target : versions.other) : null,
-      why: refusal ?? (isThere ? null : (fact?.reason ?? null)),
+      why: refusal ?? (isThere ? fact.healthAnswer : fact?.reason) ?? null,
     },
     startedMs: isThere && refusal === null ? fact.sinceMs : null,
   };
@@ -198,12 +204,14 @@ function instanceOn(node: NodeApi, host: HostView, instance: string): InstanceFa
 
 /** See `changeWords`. */
 function whyNobody(
-  service: Service,
+  goal: Goal,
   slots: readonly ChangedSlot[],
   { node, inputs, giver }: Around,
 ): { readonly why: string; readonly isMeant?: true } {
+  const { service } = goal.wanted;
   const view = node.envView();
-  if (view.isFrozen) return { why: 'the environment is frozen', isMeant: true };
+  if (view.isFrozen)
+    return { why: 'the environment is frozen, until `trellis env set frozen off`', isMeant: true };
   if (giver === null) return { why: 'no host gives turns, which takes most of the voters' };
   const { window = view.window } = service;
   if (window !== undefined && orderOf(service, inputs).order === 'stop-first') {
@@ -213,13 +221,13 @@ function whyNobody(
       isMeant: true,
     };
   }
-  const open = new Set(
-    inputs.changes?.flatMap(({ service: id, isDone }) => (isDone === true ? [] : [id])),
-  );
-  const first = service.dependsOn.find(({ service: name }) =>
-    inputs.services.some((one) => one.name === name && open.has(one.id)),
-  );
-  if (first !== undefined) return { why: `${first.service} comes first` };
+  const first = comesFirst(goal, inputs);
+  if (first !== null)
+    return {
+      why: first.isBack
+        ? `${first.name}, which it needs, went back; correct that, or take both back with \`trellis service rollback\``
+        : `${first.name} comes first`,
+    };
   const missing = slots.find(({ state }) => state === 'missing');
   return {
     why:

@@ -10,11 +10,15 @@ interface Seen {
   /** The plan says that the change is complete. */
   readonly isOver: boolean;
   readonly onFailure: UpdateSettings['onFailure'];
+  /** As the plan has it; null: it has none. */
+  readonly refusal: { readonly host: string; readonly reason: string } | null;
   /** Hosts whose instances were not replaced since the change was made. */
   readonly untouched: readonly string[];
   /** Why no instance is replaced now although some are to be; `isMeant`: operators want it so. */
   whyNobody(): { readonly why: string; readonly isMeant?: true };
 }
+
+type Refused = Pick<ChangedSlot, 'host' | 'why'>;
 
 export function changeWords(
   {
@@ -27,9 +31,11 @@ export function changeWords(
   seen: Seen,
 ): Pick<ChangeAnswer, 'state' | 'cause' | 'todo' | 'isHeld'> {
   const { onFailure = updateDefaults.onFailure } = seen;
-  const refused = slots.filter(
-    ({ why, state }) => state === 'refused' || (seen.isBack && why !== null),
-  );
+  const refused: readonly Refused[] =
+    seen.refusal === null
+      ? slots.filter(({ why, state }) => state === 'refused' || (seen.isBack && why !== null))
+      : [{ host: seen.refusal.host, why: seen.refusal.reason }];
+  const again = `correct it and apply it again, or try the same once more with \`trellis service restart ${service}\``;
   const rollback = `\`trellis service rollback ${service}\``;
   if (seen.isBack || (refused.length > 0 && onFailure === 'rollback')) {
     const isThere = seen.isBack && slots.every(({ state }) => state === 'there');
@@ -38,25 +44,19 @@ export function changeWords(
     return {
       state: 'back',
       cause: `${service} ${isThere ? 'is back on' : 'goes back to'} ${from}: ${refusalWords(to, refused)}${never}`,
-      todo: `correct it and apply it again; ${rollback} makes ${from} the desired state, too`,
+      todo: `${again}; ${rollback} makes ${from} the desired state, too`,
     };
   }
   if (refused.length > 0)
     return {
       state: 'halted',
       cause: `${service} stands still between ${from} and ${to}: ${refusalWords(to, refused)}`,
-      todo: `correct it and apply it again, or go back with ${rollback}`,
+      todo: `${again}; ${rollback} goes back`,
     };
   const there = slots.filter(({ state }) => state === 'there').length;
   if (seen.isOver || there === slots.length) return { state: 'done', cause: null, todo: null };
   const next = slots.filter(({ state }) => state === 'replacing').map(placeOf);
-  const deed =
-    what === 'restart'
-      ? 'restarts'
-      : what.startsWith('image ')
-        ? `goes from ${from} to ${to}`
-        : `changes (${what})`;
-  const far = `${service} ${deed}: ${there} of ${slots.length} ${there === 1 ? 'is' : 'are'} done`;
+  const far = `${service} ${deedOf({ what, from, to })}: ${there} of ${slots.length} ${there === 1 ? 'is' : 'are'} done`;
   if (next.length > 0) {
     const cause = `${far}, ${listed(next)} ${next.length === 1 ? 'is' : 'are'} next`;
     return { state: 'going', cause, todo: null };
@@ -66,8 +66,14 @@ export function changeWords(
   return { state: 'waiting', cause, todo: null, ...(isMeant === true ? { isHeld: true } : {}) };
 }
 
+function deedOf({ what, from, to }: Pick<ChangeAnswer, 'what' | 'from' | 'to'>): string {
+  if (what === '') return 'becomes as it is wanted';
+  if (what === 'restart') return 'restarts';
+  return what.startsWith('image ') ? `goes from ${from} to ${to}` : `changes (${what})`;
+}
+
 /** ':2 does not serve on h1 (404 for /)'. */
-function refusalWords(version: string, refused: readonly ChangedSlot[]): string {
+function refusalWords(version: string, refused: readonly Refused[]): string {
   const [first] = refused;
   if (first === undefined) return `${version} did not serve`;
   const hosts = [...new Set(refused.map(({ host }) => host))];

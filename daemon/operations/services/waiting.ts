@@ -109,7 +109,10 @@ class Waiting {
     const backOnes = seen.own.filter(({ change }) => change !== undefined && hasGoneWrong(change));
     if (backOnes.length > 0) return backOnes;
     this.#missing = seen.missing;
-    if (seen.missing.length > 0) this.#tell(`waiting for ${seen.missing.join(', ')}`);
+    // Hosts are busy and done by turns, which is news only while nothing else is waited for.
+    const work = seen.missing.filter((one) => !one.startsWith('host '));
+    const named = work.length > 0 ? work : seen.missing.toSorted();
+    if (named.length > 0) this.#tell(`waiting for ${named.join(', ')}`);
     const nowMs = this.#context.clock.monotonicMs();
     // Alerts that were there before may be about what was wanted before.
     const isNews = nowMs - this.#beganMs >= alertAfterMs;

@@ -180,7 +180,7 @@ function judgeDue(seen: SeenInstance, name: string): Verdict {
       ? { ...running, state: 'outdated', cause: `${name} runs as before until its turn comes` }
       : { ...running, state: 'starting', cause: `${name} is being made anew` };
   const cause = `${name} still runs as it was before: ${refusal.words}`;
-  const todo = `${refusal.todo(seen)}; or take the change back: \`trellis history\` lists it for \`trellis history undo\``;
+  const todo = `${refusal.todo(seen)}; or go back with \`trellis service rollback ${seen.service}\``;
   return { state: 'outdated', cause, todo, isLasting: refusal.isLasting };
 }
 

@@ -41,3 +41,8 @@ test('an environment that hosts of an earlier release share does without, and a 
   expect(JSON.parse(left)).toEqual({ services: { site: { image: 'x' } } });
   expect(notes[0]).toContain('`trellis env set level 5` says so: update of site');
 });
+
+test('`order: start-first` of a service that runs once, with its project, has a warning with the way out', () => {
+  const { warnings } = service('deploy: { update_config: { order: start-first } }');
+  expect(JSON.stringify(warnings)).toMatch(/order cannot be kept: .*spread: true/);
+});

@@ -710,7 +710,7 @@ services:
 
   test('copies an image again that was built anew under its name, and names both ids', async () => {
     let id = 'sha256:1';
-    let how: 'older' | 'other' = 'other';
+    let how: 'older' | 'newer' | 'other' = 'other';
     const runtime: RunOptions['runtime'] = {
       localImageId: () => Promise.resolve(id),
       compareImage: () => Promise.resolve(how),
@@ -752,6 +752,10 @@ services:
     [id, how] = ['sha256:3', 'older'];
     expect((await apply(other, { source: 'other' }, options)).pushed).toEqual([]);
     expect(said.at(-1)).toContain('is older than the cluster');
+    // The cluster went from this host's image to an older one.
+    [id, how] = ['sha256:1', 'newer'];
+    expect((await apply(file(), {}, options)).pushed).toEqual([]);
+    expect(said.at(-1)).toContain('is the one that was rolled back');
   });
 
   test('--wait returns when all members have the edit and everything in it runs healthily', async () => {
@@ -1010,7 +1014,7 @@ services:
       await say({});
       await waiting;
       expect(said).toContain('waiting for crash (0/1 healthy)');
-      expect(said).toContain('waiting for crash (0/1 healthy), host h1');
+      expect(said.join()).not.toContain('healthy), host h1');
       expect(new Set(said).size).toBe(said.length);
     });
 

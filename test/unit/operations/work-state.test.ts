@@ -305,7 +305,7 @@ test('for a missing image the advice is to correct the tag, or to take the chang
   const old = judgeInstance(seen({ isDue: true, image, reason }));
   expect([old.state, old.todo]).toEqual([
     'outdated',
-    'correct its name or tag, or build it on one host and run `trellis image push wiki:11` there; or take the change back: `trellis history` lists it for `trellis history undo`',
+    'correct its name or tag, or build it on one host and run `trellis image push wiki:11` there; or go back with `trellis service rollback site`',
   ]);
   expect(judgeInstance(seen({ state: 'failed', image, reason })).todo).not.toContain('history');
   // Nobody can build an image that was named by its digest.

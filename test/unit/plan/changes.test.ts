@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import type { ServiceChange } from '../../../crdt/plan.ts';
-import { changesAfter } from '../../../daemon/plan/changes.ts';
+import { comesFirst } from '../../../daemon/plan/change-order.ts';
+import { changesAfter, takesTurns } from '../../../daemon/plan/changes.ts';
 import { Goals, hasRefusedIt } from '../../../daemon/plan/goals.ts';
 import { inputsOf, serviceOf, sha256 } from '../../property/plan/plan-arbitraries.ts';
 
@@ -85,4 +86,50 @@ test('a version that was refused is tried again by another change', () => {
   const refused = { revision, reason: '500 for /', change: 1 };
   expect(hasRefusedIt({ refused }, goalOf(1))).toBe(true);
   expect(hasRefusedIt({ refused }, goalOf(2))).toBe(false);
+});
+
+test('a program that may end takes turns only where it ran when it was changed', () => {
+  const mayEnd = { restart: 'on-error' } as const;
+  const committed = (changes: readonly ServiceChange[] = []) =>
+    inputsOf([site('i:1', mayEnd)], [], { changes });
+  const next = site('i:2', mayEnd);
+  const [server] = after(next, committed());
+  expect(takesTurns(next, server)).toBe(true);
+  expect(takesTurns(next, { ...server!, isBack: true, isDone: true })).toBe(true);
+  const [ended] = after(next, committed([{ ...server!, isDone: true }]), false);
+  expect([ended?.former.image, takesTurns(next, ended)]).toEqual(['i:1', false]);
+  const waiting = serviceOf(1, { waitFor: { [next.name]: 'done' } });
+  const known = { sha256, number: 1, isServing: () => true };
+  const [migration] = changesAfter({ services: [next, waiting] }, committed(), known);
+  expect(takesTurns(next, migration)).toBe(false);
+});
+
+test('a change that went back is tried again when its `update` is corrected', () => {
+  const [first] = after(site('i:2'), plan('i:1'));
+  const back: ServiceChange = { ...first!, number: 0, isBack: true, isDone: true };
+  const [again] = after(site('i:2', { update: { healthTimeoutMs: 60_000 } }), plan('i:2', [back]));
+  expect(again).toEqual(first);
+});
+
+test('a service waits for the change of one that it needs, also where that went back with its own', () => {
+  const api = serviceOf(0, {});
+  const front = serviceOf(1, { dependsOn: [{ service: api.name, onChange: 'none' }] });
+  const firstWith = (more: Partial<ServiceChange>, needed = api) => {
+    const changes = [needed, front].map((one) => ({
+      service: one.id,
+      number: 2,
+      former: one,
+      formerImage: null,
+      ...(one === needed ? more : {}),
+    }));
+    const inputs = inputsOf([needed, front], [], { changes });
+    return comesFirst(new Goals(inputs, sha256).of(front.id)!, inputs);
+  };
+  expect(firstWith({})).toEqual({ name: api.name, isBack: false });
+  expect(firstWith({ isDone: true })).toBeNull();
+  expect(firstWith({ isBack: true, isDone: true })).toEqual({ name: api.name, isBack: true });
+  expect(firstWith({ isBack: true, isDone: true, number: 1 })).toBeNull();
+  expect(
+    firstWith({}, { ...api, dependsOn: [{ service: front.name, onChange: 'none' }] }),
+  ).toBeNull();
 });
