@@ -1,7 +1,7 @@
 /**
  * Maintenance windows as people write them: `Sun 02:00-05:00 Europe/Berlin`, several of them with `;` between. Days are a list
- * (`Sat,Sun`), a range (`Mon-Fri`), or left out for every day; without a zone the times are UTC. An end that is not after the
- * beginning is on the next day.
+ * (`Sat,Sun`), a range (`Mon-Fri`), or `daily`, or left out for every day. A part without a zone has the next one that is named, or
+ * else the last; without any the times are UTC. An end that is not after the beginning is on the next day.
  */
 
 export interface WindowSpan {
@@ -35,13 +35,23 @@ export function parseWindows(text: string): readonly WindowSpan[] | WindowFault 
   const parts = text.split(';').filter((part) => part.trim() !== '');
   if (parts.length === 0) return { fault: `must be a time such as '${windowExample}'` };
   if (parts.length > windowSpansMax) return { fault: `has more than ${windowSpansMax} parts` };
-  const spans: WindowSpan[] = [];
+  const spans: WrittenSpan[] = [];
   for (const part of parts) {
     const span = parseSpan(part.trim());
     if ('fault' in span) return span;
     spans.push(span);
   }
-  return spans;
+  const last = spans.findLast(hasZone)?.zone ?? utc;
+  return spans.map((span, index) => ({
+    ...span,
+    zone: spans.slice(index).find(hasZone)?.zone ?? last,
+  }));
+}
+
+type WrittenSpan = Omit<WindowSpan, 'zone'> & { readonly zone: string | undefined };
+
+function hasZone({ zone }: WrittenSpan): boolean {
+  return zone !== undefined;
 }
 
 export function isWindowText(value: unknown): value is string {
@@ -50,7 +60,9 @@ export function isWindowText(value: unknown): value is string {
 
 /** The one way to write it, so that equal windows are equal texts. */
 export function formatWindows(spans: readonly WindowSpan[]): string {
-  return spans.map(formatSpan).join('; ');
+  // Beside another zone UTC has to be named, or that zone would count for it.
+  const isZoned = spans.some(({ zone }) => zone !== utc);
+  return spans.map((span) => formatSpan(span, isZoned)).join('; ');
 }
 
 /** Zones of a text that is a window; none of any other. */
@@ -68,10 +80,10 @@ export function formatDayTime(day: number, minutes: number): string {
   return `${dayNames[day]} ${formatTime(minutes)}`;
 }
 
-function parseSpan(text: string): WindowSpan | WindowFault {
+function parseSpan(text: string): WrittenSpan | WindowFault {
   const words = text.replaceAll(/\s*([,-])\s*/g, '$1').split(/\s+/);
   const at = words.findIndex((word) => /^\d/.test(word));
-  const [time = '', zone = utc, ...more] = at < 0 ? [] : words.slice(at);
+  const [time = '', zone, ...more] = at < 0 ? [] : words.slice(at);
   const found = /^(\d{1,2}):(\d{2})-(\d{1,2}):(\d{2})$/.exec(time);
   if (found === null || at > 1 || more.length > 0)
     return { fault: `must be a time such as '${windowExample}', not '${text}'` };
@@ -81,9 +93,11 @@ function parseSpan(text: string): WindowSpan | WindowFault {
     return { fault: `has a time that no day has: '${time}'` };
   if (from === to)
     return { fault: `begins and ends at ${formatTime(from)}; all day is '00:00-24:00'` };
-  const days = at === 0 ? dayNames.map((_, day) => day) : daysOf(words[0] ?? '');
+  const isDaily = at === 0 || words[0]?.toLowerCase() === 'daily';
+  const days = isDaily ? dayNames.map((_, day) => day) : daysOf(words[0] ?? '');
   if (days === null) return { fault: `has days that no week has: '${words[0]}'` };
-  if (!zonePattern.test(zone)) return { fault: `has a zone that is none: '${zone}'` };
+  if (zone !== undefined && !zonePattern.test(zone))
+    return { fault: `has a zone that is none: '${zone}'` };
   return { days, from, to: to > from ? to : to + dayMinutes, zone };
 }
 
@@ -113,13 +127,11 @@ function dayOf(word: string): number {
   return longNames.findIndex((name) => name === lower || name.slice(0, 3) === lower);
 }
 
-function formatSpan({ days, from, to, zone }: WindowSpan): string {
+function formatSpan({ days, from, to, zone }: WindowSpan, isZoned: boolean): string {
   const isDaily = days.length === dayNames.length;
   const words = isDaily ? [] : [days.map((day) => dayNames[day]).join(',')];
   const end = to > dayMinutes ? to - dayMinutes : to;
-  return [...words, `${formatTime(from)}-${formatTime(end)}`, ...(zone === utc ? [] : [zone])].join(
-    ' ',
-  );
+  return [...words, `${formatTime(from)}-${formatTime(end)}`, ...(isZoned ? [zone] : [])].join(' ');
 }
 
 function formatTime(minutes: number): string {

@@ -68,10 +68,9 @@ export const envOperations: readonly Operation[] = [
       value: z.union([
         z
           .string()
-          .min(1)
           .max(1_000)
           .transform((text) => text.split(/\s+/)),
-        z.array(z.string().min(1).max(200)).min(1).max(valueWordsMax),
+        z.array(z.string().max(200)).min(1).max(valueWordsMax),
       ]),
     }),
     run: set,
@@ -149,6 +148,11 @@ interface SetGiven {
 async function set(context: OperationContext, given: SetGiven): Promise<EditAnswer> {
   const node = nodeOf(context, given);
   const { key, value } = given;
+  // The words for a window say how to write one, and how to have none.
+  if (key !== 'window' && value.includes(''))
+    throw new ClusterError('INVALID', {
+      reason: `${key} needs a value: see \`trellis help env set\``,
+    });
   const message = `environment ${node.env}: ${key} ${value.join(' ')}`;
   const { put, warnings } = putOf(node, key, value);
   const lost = key === 'voters' ? lostMajority(leaseWorld(context, given), null) : null;
