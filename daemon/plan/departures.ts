@@ -3,13 +3,14 @@
  * until its successor serves. Then all hosts are told that it leaves, and it ends with its last connection.
  */
 import { updateDefaults } from '../../crdt/kinds/update.ts';
-import type { HostId } from '../../crdt/ids.ts';
+import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { Placement, PlanInputs } from '../../crdt/plan.ts';
 import type { Leaving } from '../../plugins/api.ts';
 import { servicesOnStorage } from './data-places.ts';
 import { slotKey } from './failover-input.ts';
 import type { SeenInstance } from './failover-input.ts';
+import { inTheWay } from './in-the-way.ts';
 import { exclusiveServices } from './leases.ts';
 
 /** After so long an instance no longer waits for its successor, if it is in the way of others or a third host serves for it. */
@@ -46,28 +47,52 @@ export class Departures {
     const alone = new Set([...exclusiveServices(inputs), ...servicesOnStorage(inputs)]);
     const services = new Map(inputs.services.map((service) => [service.id, service]));
     const running = new Set(mine.flatMap((one) => (one.state === 'running' ? [keyOf(one)] : [])));
-    const isAwaited = own.some(({ service, slot }) => !running.has(slotKey(service, slot)));
+    const going = mine.filter(
+      (fact) =>
+        services.get(fact.serviceId)?.isEnabled === true &&
+        !owned.has(keyOf(fact)) &&
+        running.has(keyOf(fact)) &&
+        !alone.has(fact.serviceId),
+    );
+    const awaited = awaitedAmong(going, running, look);
     const waitsSince = new Map<string, number>();
     const keep: string[] = [];
     const leaving: Leaving[] = [];
-    for (const fact of mine) {
-      const { instance } = fact;
-      const service = services.get(fact.serviceId);
-      if (service?.isEnabled !== true || owned.has(keyOf(fact))) continue;
-      if (!running.has(keyOf(fact)) || alone.has(service.id)) continue;
+    for (const fact of going) {
+      const { instance, serviceId } = fact;
       const isWaiting = waitsForSuccessor(fact, look);
       if (isWaiting) waitsSince.set(instance, this.#waitsSince.get(instance) ?? nowMs);
       const isOverdue = nowMs - (waitsSince.get(instance) ?? nowMs) >= patienceMs;
-      const mayStay = !isOverdue || !(isAwaited || hasStandIn(fact, look));
+      const mayStay = !isOverdue || !(awaited.has(serviceId) || hasStandIn(fact, look));
       const isLeaving = (!isWaiting || !mayStay) && isServedByOthers(fact, look);
       if (isLeaving || (isWaiting && mayStay)) keep.push(instance);
       if (!isLeaving) continue;
-      const { drainMs = updateDefaults.drainMs } = service.update ?? {};
+      const { drainMs = updateDefaults.drainMs } = services.get(serviceId)?.update ?? {};
       leaving.push({ instance, drainMs });
     }
     this.#waitsSince = waitsSince;
     return { keep, leaving };
   }
+}
+
+/** Services of those instances in `going` for whose room something waits. */
+function awaitedAmong(
+  going: readonly InstanceFact[],
+  running: ReadonlySet<string>,
+  { self, inputs, places, own, mine }: Look,
+): ReadonlySet<ObjectId> {
+  if (going.length === 0) return new Set();
+  const exclusive = exclusiveServices(inputs);
+  const preferred = new Set(places.flatMap(({ host, service }) => (host === self ? service : [])));
+  const made = new Set(mine.flatMap((one) => (one.containerId === '' ? [] : keyOf(one))));
+  return inTheWay({
+    inputs,
+    host: inputs.hosts.find(({ id }) => id === self),
+    own: own.filter(({ service }) => !exclusive.has(service) || preferred.has(service)),
+    leaving: going.map(({ serviceId }) => serviceId),
+    runs: ({ service, slot }) => running.has(slotKey(service, slot)),
+    hasBegun: ({ service, slot }) => exclusive.has(service) || made.has(slotKey(service, slot)),
+  });
 }
 
 function waitsForSuccessor(fact: InstanceFact, { self, places, seen }: Look): boolean {

@@ -14,7 +14,7 @@ import type { DesiredView } from '../../plugins/api.ts';
 import type { CommittedPlan } from '../node-api.ts';
 import { AutomaticPlanning } from './automatic-planning.ts';
 import { changesAfter, changesLevel } from './changes.ts';
-import { withRoom } from './awaited-room.ts';
+import { heldOver, withRoom } from './awaited-room.ts';
 import { boundPlaces, filesInVolumes, placesByData } from './data-places.ts';
 import { Departures } from './departures.ts';
 import type { Departing } from './departures.ts';
@@ -123,8 +123,10 @@ export class Planning {
     this.#options.commit({ inputs: next, plan: this.compute(next), planEpoch });
   }
 
-  #placesOf(committed: CommittedPlan): readonly Placement[] {
-    const places = this.#placesWithData(committed);
+  #placesOf(
+    committed: CommittedPlan,
+    places = this.#placesWithData(committed),
+  ): readonly Placement[] {
     const time = this.#options.wallTime?.();
     if (time === undefined) return places;
     const { inputs } = committed;
@@ -258,9 +260,12 @@ export class Planning {
   }
 
   /** Placements of this host without those that have to wait for room. */
-  #beginning({ inputs }: CommittedPlan, { keep }: Departing): readonly Placement[] {
-    if (keep.length === 0) return this.#placements;
+  #beginning(committed: CommittedPlan, { keep }: Departing): readonly Placement[] {
     const { self } = this.#options;
+    const { inputs } = committed;
+    const planned = this.#placesWithData(committed);
+    const hasHeldOver = heldOver(self, planned, this.#placesOf(committed, planned)).length > 0;
+    if (keep.length === 0 && !hasHeldOver) return this.#placements;
     const here = new Map(
       this.hosts
         .instances()
@@ -272,6 +277,7 @@ export class Planning {
     return withRoom(this.#placements, {
       inputs,
       host: inputs.hosts.find(({ id }) => id === self),
+      hasHeldOver,
       leaving: keep.flatMap((name) => here.get(name)?.serviceId ?? []),
       runs: ({ service, serviceName, slot }) =>
         exclusive.has(service) || (here.get(`${serviceName}-${slot}`)?.containerId ?? '') !== '',

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Placement } from '../../../crdt/plan.ts';
-import { withRoom } from '../../../daemon/plan/awaited-room.ts';
+import { heldOver, withRoom } from '../../../daemon/plan/awaited-room.ts';
 import { hostOf, inputsOf, serviceOf } from '../../property/plan/plan-arbitraries.ts';
 
 const services = [1, 2, 3].map((gib, i) =>
@@ -24,4 +24,15 @@ test('an instance waits until others have left its host, if both do not fit ther
   expect(namesOf(middle, [small])).toEqual(['s0']);
   expect(namesOf(undefined, [small])).toEqual(['s0', 's2']);
   expect(namesOf(middle, [small, big])).toEqual(['s0', 's2']);
+});
+
+test('an instance also waits for one that stays until its window opens', () => {
+  const host = hostOf(0, { memoryBytes: 5 * 2 ** 30 });
+  const own = [middle!, big!];
+  const planned = [{ ...middle!, host: hostOf(1).id }, big!];
+  expect(heldOver(host.id, planned, own)).toEqual([middle]);
+  expect(heldOver(host.id, own, [...own])).toEqual([]);
+  const inputs = inputsOf(services, []);
+  const runs = (one: Placement): boolean => one === middle;
+  expect(withRoom(own, { inputs, host, leaving: [], hasHeldOver: true, runs })).toEqual([middle]);
 });

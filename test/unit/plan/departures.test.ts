@@ -4,7 +4,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import { Departures } from '../../../daemon/plan/departures.ts';
 import { slotKey } from '../../../daemon/plan/failover-input.ts';
-import { hostId, inputsOf, serviceOf } from '../../property/plan/plan-arbitraries.ts';
+import { hostId, hostOf, inputsOf, serviceOf } from '../../property/plan/plan-arbitraries.ts';
 
 const [first, second, third] = [0, 1, 2].map(hostId).toSorted() as [HostId, HostId, HostId];
 
@@ -16,13 +16,15 @@ class Place {
   serving: readonly (readonly HostId[])[] = [];
   /** Something else is to run on this host and does not. */
   isAwaited = false;
+  /** Of that other service. */
+  other: Partial<ServiceSpec> = {};
   spec: Partial<ServiceSpec> = {};
   readonly #departures = new Departures();
 
   /** Slots that stay, and slots that leave. */
   at(nowMs: number): readonly [stay: readonly string[], leave: readonly string[]] {
     const service = serviceOf(0, { count: { perRole: { min: 1, max: 9 } }, ...this.spec });
-    const other = serviceOf(1, {});
+    const other = serviceOf(1, this.other);
     const place = (slot: number, host: HostId) => ({
       service: service.id,
       serviceName: 's0',
@@ -33,7 +35,10 @@ class Place {
     const found = this.#departures.look({
       nowMs,
       self: this.self,
-      inputs: inputsOf([service, other], []),
+      inputs: inputsOf(
+        [service, other],
+        [{ ...hostOf(0, { memoryBytes: 8 * 2 ** 30 }), id: this.self }],
+      ),
       places,
       own: [
         ...places.filter(({ host }) => host === this.self),
@@ -81,8 +86,32 @@ describe('an instance without a place on its host', () => {
     expect(placeOf({ plan: [], serving: [[second]] }).at(0)).toEqual([[], []]);
   });
 
-  test('gives way after two minutes to what waits for its host', () => {
-    const place = placeOf({ plan: [third], serving: [[second]], isAwaited: true });
+  const large = { resources: { memoryBytes: 5 * 2 ** 30 } };
+  const published = {
+    ports: [{ name: 'http', container: 80, host: 8080, protocol: 'tcp' as const }],
+  };
+
+  test.each([
+    ['does not start for reasons of its own', {}],
+    ['is stopped', { ...large, isEnabled: false }],
+    ['is a standby', { ...large, ...published, isExclusive: true as const }],
+  ])('does not give way to an instance that %s', (_, other) => {
+    const spec = { ...large, ...published };
+    const place = placeOf({ plan: [third], serving: [[second]], isAwaited: true, spec, other });
+    for (const atMs of [0, 10_000_000]) expect(place.at(atMs)).toEqual([['s0-0'], []]);
+  });
+
+  test.each([
+    ['memory', large],
+    ['port', published],
+  ])('gives way after two minutes to what waits for its %s', (_, spec) => {
+    const place = placeOf({
+      plan: [third],
+      serving: [[second]],
+      isAwaited: true,
+      spec,
+      other: spec,
+    });
     expect(place.at(0)).toEqual([['s0-0'], []]);
     expect(place.at(119_999)).toEqual([['s0-0'], []]);
     expect(place.at(120_000)).toEqual([[], []]);

@@ -1,0 +1,37 @@
+/** Instances without a place on their host whose memory or ports another instance of that host waits for. Pure. */
+import { claimsWith, mayShare } from '../../crdt/addresses/host-claims.ts';
+import type { ObjectId } from '../../crdt/ids.ts';
+import type { Placement, PlanHost, PlanInputs } from '../../crdt/plan.ts';
+import { withRoom } from './awaited-room.ts';
+
+interface Crowd {
+  readonly inputs: PlanInputs;
+  readonly host: PlanHost | undefined;
+  /** Slots that the host is to run. Standbys are none: they wait for a lease, not for room. */
+  readonly own: readonly Placement[];
+  /** Services of the instances that are given up and still run. */
+  readonly leaving: readonly ObjectId[];
+  readonly runs: (placement: Placement) => boolean;
+  /** See `withRoom`: only an instance without a container is kept waiting for memory. */
+  readonly hasBegun: (placement: Placement) => boolean;
+}
+
+/** Those of `leaving` that keep another instance from running. */
+export function inTheWay(crowd: Crowd): ReadonlySet<ObjectId> {
+  const { inputs, host, own, leaving, runs, hasBegun } = crowd;
+  if (leaving.length === 0) return new Set();
+  const services = new Map(inputs.services.map((service) => [service.id, service]));
+  const isEnabled = ({ service }: Placement): boolean => services.get(service)?.isEnabled === true;
+  const beginning = new Set(withRoom(own, { inputs, host, leaving, runs: hasBegun }));
+  const lacksMemory = own.some((one) => isEnabled(one) && !beginning.has(one));
+  const claimsOf = claimsWith(inputs.images, inputs.hosts);
+  const claimed = (id: ObjectId) => {
+    const service = services.get(id);
+    return service === undefined ? [] : claimsOf(service).map((claim) => ({ ...claim, service }));
+  };
+  const wanted = own.flatMap((one) => (isEnabled(one) && !runs(one) ? claimed(one.service) : []));
+  const hasMemory = (id: ObjectId): boolean => (services.get(id)?.resources.memoryBytes ?? 0) > 0;
+  const hasPort = (id: ObjectId): boolean =>
+    claimed(id).some((held) => wanted.some((one) => one.key === held.key && !mayShare(one, held)));
+  return new Set(leaving.filter((id) => (lacksMemory && hasMemory(id)) || hasPort(id)));
+}
