@@ -340,7 +340,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     relocatable: {
       title: 'whether it may move',
       about:
-        'Whether the service moves to another host. `yes`: also to make room for others; `no`: not even when its host dies. Absent, or `careful`: when its host dies.',
+        'Whether the service moves to another host. Absent: when its host dies or is drained, and with `trellis plan spread` or `trellis plan make-room`. `careful`: the same, but an instance that serves waits for its maintenance window. `yes`: also by itself, to make room or to spread. `no`: not even when its host dies.',
       example: 'no',
       form: relocatable,
     },

@@ -131,7 +131,10 @@ function unknownCommand(table: readonly Command[], words: readonly string[]): Cl
     return usageError(reason, group);
   }
   const typed = `unknown command \`trellis ${[...known, word].join(' ')}\``;
-  const here = known.length === 0 ? (listOf(table, word) ?? insteadOfDocker(word)) : null;
+  const here =
+    known.length === 0
+      ? (forHosts(table, words) ?? listOf(table, word) ?? insteadOfDocker(word))
+      : null;
   if (here !== null) return usageError(`${typed}: here that is ${here}`, group);
   const near = suggestCommand(word, choices);
   if (near !== null)
@@ -142,6 +145,13 @@ function unknownCommand(table: readonly Command[], words: readonly string[]): Cl
   const other = findCommand(table, [word]) === null ? null : `\`trellis ${word}\``;
   const instead = group === 'service' ? (other ?? insteadOfDocker(word)) : other;
   return usageError(`${typed}${instead === null ? '' : `: here that is ${instead}`}`, group);
+}
+
+/** `trellis node drain`: other tools call a host a node. Null: hosts have no such command. */
+function forHosts(table: readonly Command[], [group, word = '']: readonly string[]): string | null {
+  if (group !== 'node' && group !== 'nodes' && group !== 'hosts') return null;
+  const own = suggestCommand(word, subcommands(table, ['host']));
+  return word === '' || own === null ? null : `\`trellis host ${own}\``;
 }
 
 /** `trellis hosts`; null: it is not several of a thing that can be listed. */

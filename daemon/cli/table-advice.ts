@@ -1,6 +1,6 @@
 /** Commands about clusters that are not there yet: recommendations of the planner. */
 import type { Command } from './spec.ts';
-import { dryRunFlag } from './table-cluster.ts';
+import { dryRunFlag, seenPlanFlag } from './table-cluster.ts';
 
 export const adviceCommands: readonly Command[] = [
   {
@@ -17,13 +17,13 @@ export const adviceCommands: readonly Command[] = [
   {
     words: ['plan', 'make-room'],
     section: 'desired state',
-    summary: 'move instances with care, where that gives others a place',
+    summary: 'move instances with care, to give others a place or end an overbooking',
     about:
       'Services that are `relocatable: yes` are moved without it. Here others are moved, too, except for those that are `relocatable: no`: ' +
       '`trellis plan advise` says which.',
-    flags: [{ ...dryRunFlag, view: 'plan' }],
+    flags: [{ ...dryRunFlag, view: 'planRoom' }, seenPlanFlag],
     examples: ['trellis plan make-room --dry-run', 'trellis plan make-room'],
     call: 'plan/make-room',
-    view: 'planApplied',
+    view: 'planRoom',
   },
 ];

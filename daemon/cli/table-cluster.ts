@@ -19,6 +19,15 @@ export const dryRunFlag: Flag = {
   view: 'dryRun',
 };
 
+/** Of commands that find their own moves. */
+export const seenPlanFlag: Flag = {
+  name: 'plan',
+  kind: 'string',
+  value: 'ID',
+  param: 'seenPlan',
+  summary: 'refuse unless it is the plan that --dry-run has shown',
+};
+
 /** Of commands that edit. */
 export const editFlags: readonly Flag[] = [dryRunFlag, ...waitFlags];
 

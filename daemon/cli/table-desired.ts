@@ -1,6 +1,6 @@
 /** Commands about the desired state and the plan. */
 import type { Command, Flag } from './spec.ts';
-import { dryRunFlag } from './table-cluster.ts';
+import { dryRunFlag, seenPlanFlag } from './table-cluster.ts';
 
 const fileFlag: Flag = {
   name: 'file',
@@ -221,7 +221,9 @@ export const desiredCommands: readonly Command[] = [
     section: 'desired state',
     summary: 'what would change, and why; touches nothing',
     about:
-      'Without --file the plan is for the desired state as it is. `trellis plan -f .` is for the Compose file of this directory.',
+      'Without --file the plan is for the desired state as it is. `trellis plan -f .` is for the Compose file of this directory. ' +
+      '--without plans for a host that is removed, so services that are `relocatable: no` get another place, too; ' +
+      '`trellis host drain HOST --dry-run` shows a drain.',
     flags: [
       fileFlag,
       ...projectFlags,
@@ -233,7 +235,7 @@ export const desiredCommands: readonly Command[] = [
         name: 'without',
         kind: 'string',
         value: 'HOST',
-        summary: 'as if this host were gone',
+        summary: 'as if this host were removed; a drain moves less',
         complete: 'host',
       },
     ],
@@ -272,7 +274,7 @@ export const desiredCommands: readonly Command[] = [
     about:
       'After a host was away. Services that are `relocatable: yes` are spread without it, five minutes after the host is back. Each ' +
       'instance goes when its successor serves.',
-    flags: [{ ...fileDryRunFlag, view: 'plan' }],
+    flags: [fileDryRunFlag, seenPlanFlag],
     examples: ['trellis plan spread --dry-run', 'trellis plan spread'],
     call: 'plan/spread',
     view: 'planSpread',

@@ -97,7 +97,7 @@ export const hostCommands: readonly Command[] = [
     about:
       'Each instance goes when its successor serves. The command ends when nothing moves any more, and names what is left; ' +
       'broken off, the drain goes on. Refused while something runs there whose files are on that host alone. With --partly ' +
-      'it stays and runs on, and all else leaves.',
+      'it stays and runs on, and all else leaves. --wait also fails when no other host can take something.',
     positionals: [hostPositional],
     flags: [
       {

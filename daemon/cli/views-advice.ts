@@ -1,10 +1,17 @@
 /** View of recommendations. */
-import type { Recommendation } from '../plan/advice.ts';
+import { listed } from '../../crdt/listed.ts';
+import type { AdviceAnswer } from '../operations/planning/advice-answers.ts';
 import type { Views } from './view.ts';
 
 export const adviceViews: Views = {
-  planAdvice: ({ recommendations }: { readonly recommendations: readonly Recommendation[] }) =>
+  planAdvice: ({ recommendations, unplaceable }: AdviceAnswer) =>
     recommendations.length === 0
-      ? 'nothing to recommend: everything has a place, and every host is needed'
+      ? `nothing to recommend: ${whyNothing(unplaceable)}`
       : recommendations.map(({ text, command }) => `${text}\n  ${command}`).join('\n'),
 };
+
+function whyNothing(unplaceable: readonly string[] = []): string {
+  return unplaceable.length === 0
+    ? 'everything has a place, and every host is needed'
+    : `no move, role or host was found that gives ${listed(unplaceable)} a place; \`trellis plan\` has the reasons`;
+}

@@ -58,7 +58,9 @@ export const desiredViews: Views = {
     lines.push(...summaryLines(data, style));
     lines.push(...noteLines(data, style, applyCommand({ ...params, prune: true })));
     lines.push(...adviceLines(data));
-    if (data.steps.length === 0 && data.isQuiet !== true) lines.push('nothing to do');
+    if (data.unplaceable.length > 0) lines.push(roomHint(params));
+    if (data.steps.length === 0 && data.isQuiet !== true)
+      lines.push(data.unplaceable.length > 0 ? 'nothing to commit' : 'nothing to do');
     else if (typeof params['without'] === 'string')
       lines.push('', `Nothing was changed: ${params['without']} is still there.`);
     else if (typeof params['file'] === 'string')
@@ -66,10 +68,17 @@ export const desiredViews: Views = {
     else lines.push('', `Commit it with \`trellis plan apply ${data.id}\`.`);
     return lines.join('\n');
   },
-  planSpread: (data: PlanAnswer, { style }) =>
+  planSpread: (data: PlanAnswer, { style, params }) =>
     data.steps.length === 0
       ? 'nothing to do: every service is spread'
-      : [...planLines(data, style), ...summaryLines(data, style)].join('\n'),
+      : movedText(data, style, params['dryRun'] === true ? 'spread' : null),
+  planRoom: (data: PlanAnswer, { style, params }) =>
+    data.steps.length === 0
+      ? [
+          ...planLines(data, style),
+          'nothing moves: no move was found that makes room; `trellis plan advise` says what else would',
+        ].join('\n')
+      : movedText(data, style, params['dryRun'] === true ? 'make-room' : null),
   planApplied: (data: { id: string; steps: readonly unknown[] }) =>
     `plan ${data.id} is committed, ${count(data.steps.length, 'step')}`,
   conflictsLs: (rows: readonly ConflictRow[], { style }) => {
@@ -77,6 +86,22 @@ export const desiredViews: Views = {
     return rows.map((row) => conflictText(row, style)).join('\n\n');
   },
 };
+
+/** `plan apply` would plan anew without these moves: only the command that found them commits them. `command` null: it has. */
+function movedText(data: PlanAnswer, style: Style, command: string | null): string {
+  const end =
+    command === null
+      ? [`plan ${data.id} is committed, ${count(data.steps.length, 'step')}`]
+      : ['', `Do it with \`trellis plan ${command} --plan ${data.id}\`.`];
+  return [...planLines(data, style), ...summaryLines(data, style), ...end].join('\n');
+}
+
+/** `plan advise` looks at the desired state as it is: it knows of no file, and of every host. */
+function roomHint({ file, without }: Readonly<Record<string, unknown>>): string {
+  if (typeof without === 'string') return `not everything has a place without ${without}`;
+  const when = typeof file === 'string' ? 'once the file is applied, ' : '';
+  return `what fits on no host does not run: ${when}\`trellis plan advise\` says what would give it a place`;
+}
 
 /** Each with the command that carries it out. */
 function adviceLines({ recommendations = [] }: Partial<PlanAnswer>): readonly string[] {

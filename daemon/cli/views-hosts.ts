@@ -116,9 +116,11 @@ function leftText(left: readonly LeftWork[], host: string, style: Style): string
   if (left.length === 0) return `nothing runs on ${host} any more`;
   const lines = left.map(({ instance, reason }) => `  ${instance} ${reason}`);
   const isMoving = left.some(({ stays }) => !stays);
-  const next = isMoving
-    ? ['it goes on by itself: `trellis host ls` says `drained` at the end']
-    : [];
+  const todos = [...new Set(left.flatMap(({ todo }) => todo ?? []))];
+  const next =
+    isMoving && todos.length === 0
+      ? ['it goes on by itself: `trellis host ls` says `drained` at the end']
+      : todos;
   return [style.warn(`left on ${host}:`), ...lines, ...next].join('\n');
 }
 

@@ -28,6 +28,7 @@ export const lookViews: Views = {
       ...data.services.filter(isRemarkable).map(({ cause }) => cause ?? ''),
       ...(data.setAside ?? []),
       ...(data.drains ?? []),
+      ...(data.placing ?? []),
     ].map((line) => style.warn(line));
     if (remarks.length > 0) lines.push('', ...remarks);
     return lines.join('\n');

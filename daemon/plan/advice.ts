@@ -6,6 +6,8 @@ import { firstOf, listed } from '../../crdt/listed.ts';
 import { inMiB } from '../../crdt/mebibytes.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import type { Placement, Plan, PlanHost, PlanInputs } from '../../crdt/plan.ts';
+import { leaseNameOfService } from './leases.ts';
+import { overbookedHosts } from './overbooked.ts';
 import { promisedBy, usableMemory } from './room.ts';
 
 export interface Recommendation {
@@ -19,6 +21,7 @@ const hostsTriedMax = 8;
 /** Share of all room that is to stay free when a host goes. */
 const freeShare = 0.2;
 const namesMax = 5;
+const mebibyte = 2 ** 20;
 
 type Planner = (inputs: PlanInputs) => Plan;
 
@@ -118,27 +121,25 @@ export function adviceToGrow(now: Planned, makePlan: Planner): readonly Recommen
     const need = promisedBy(lacking.filter((service) => service.role === role));
     const like = now.inputs.hosts.find(({ roles }) => roles.includes(role)) ?? now.inputs.hosts[0];
     if (like === undefined) return [];
-    const cpu = Math.max(1, Math.ceil(need.cpu));
-    const memoryBytes = Math.ceil(need.memoryBytes / (usableMemory({ memoryBytes: 1 }) || 1));
+    const { cpu, memoryBytes, words } = hostFor(need);
     const more = { name: 'one more host', roles: [role], isAlive: true, isDrained: false };
     const host = { ...like, ...more, id: 'f'.repeat(32) as HostId, cpu, memoryBytes };
     const plan = makePlan({ ...now.inputs, hosts: [...now.inputs.hosts, host] });
     const placed = newlyPlaced(now.plan, plan);
     if (placed.length === 0) return [];
-    const size = `at least ${cpu} processors and ${inMiB(memoryBytes, Math.ceil)} of memory`;
-    const text = `one more host with role ${role} and ${size} would run ${named(placed)}`;
+    const text = `one more host with role ${role}${words} would run ${named(placed)}`;
     return [{ text, command: `trellis invite --role ${role}` }];
   });
 }
 
-/** The same inputs, with instances that are moved with care where they make room for others; null: that helps nobody. */
+/** The same inputs, with instances that are moved with care where they make room for others or overbook their host; null: that helps nobody. */
 export function movedForRoom(now: Planned, makePlan: Planner): PlanInputs | null {
-  if (now.plan.unplaceable.length === 0) return null;
+  if (now.plan.unplaceable.length === 0 && overbookedHosts(now).length === 0) return null;
   const services = now.inputs.services.map((service) =>
     service.relocatable === 'no' ? service : { ...service, relocatable: 'yes' as const },
   );
   const plan = makePlan({ ...now.inputs, services });
-  if (newlyPlaced(now.plan, plan).length === 0) return null;
+  if (newlyPlaced(now.plan, plan).length + relievedHosts(now, plan).length === 0) return null;
   const places = new Map(plan.placements.map((one) => [keyOf(one), one]));
   const previous = now.inputs.previous.map((one) => places.get(keyOf(one)) ?? one);
   return { ...now.inputs, previous };
@@ -157,9 +158,61 @@ export function adviceToMove(now: Planned, makePlan: Planner): Recommendation | 
       ? []
       : [`${one.serviceName}-${one.slot} from ${names.get(from)} to ${names.get(one.host)}`];
   });
-  if (placed.length === 0 || moves.length === 0) return null;
-  const text = `move ${named(moves)}: that makes room for ${named(placed)}`;
+  const relieved = relievedHosts(now, plan);
+  const gains = [
+    ...(placed.length === 0 ? [] : [`makes room for ${named(placed)}`]),
+    ...(relieved.length === 0 ? [] : [`ends the overbooking of ${named(relieved)}`]),
+  ];
+  if (gains.length === 0 || moves.length === 0) return null;
+  const text = `move ${named(moves)}: that ${gains.join(', and ')}`;
   return { text, command: 'trellis plan make-room' };
+}
+
+/** Overbooked hosts that no move relieves. */
+export function adviceToRelieve(now: Planned, makePlan: Planner): readonly Recommendation[] {
+  const inputs = movedForRoom(now, makePlan);
+  const left = overbookedHosts(inputs === null ? now : { inputs, plan: makePlan(inputs) });
+  return left.slice(0, hostsTriedMax).map(({ text, largest }) => {
+    const { name, role, relocatable, count, id } = largest;
+    const less = `${text}. No move was found that ends it: reserve less for ${name}`;
+    const isFree =
+      relocatable !== 'no' &&
+      count.perRole !== undefined &&
+      leaseNameOfService(id, now.inputs) === null;
+    if (!isFree) return { text: less, command: `trellis service show ${name}` };
+    const { words } = hostFor(promisedBy([largest]));
+    return {
+      text: `${less}, or add a host with role ${role}${words}`,
+      command: `trellis invite --role ${role}`,
+    };
+  });
+}
+
+/** The smallest host for a need. `words` follow 'a host with role web', and name only what is reserved. */
+function hostFor(
+  need: ReturnType<typeof promisedBy>,
+): Pick<PlanHost, 'cpu' | 'memoryBytes'> & { readonly words: string } {
+  const cpu = Math.max(1, Math.ceil(need.cpu));
+  // Hosts count in whole MiB, rounded down.
+  const mebibytes = Math.ceil(
+    Math.ceil(need.memoryBytes / mebibyte) / usableMemory({ memoryBytes: 1 }),
+  );
+  const memoryBytes = mebibytes * mebibyte;
+  const sizes = [
+    ...(need.cpu > 0 ? [`${cpu} ${cpu === 1 ? 'processor' : 'processors'}`] : []),
+    ...(memoryBytes > 0 ? [`${inMiB(memoryBytes)} of memory`] : []),
+  ];
+  return {
+    cpu,
+    memoryBytes,
+    words: sizes.length === 0 ? '' : ` and at least ${sizes.join(' and ')}`,
+  };
+}
+
+/** Names of hosts that are overbooked now, and not with this plan. */
+function relievedHosts(now: Planned, plan: Plan): readonly string[] {
+  const still = new Set(overbookedHosts({ ...now, plan }).map(({ host }) => host.id));
+  return overbookedHosts(now).flatMap(({ host }) => (still.has(host.id) ? [] : host.name));
 }
 
 function rolesInNeed({ inputs, plan }: Planned): readonly string[] {

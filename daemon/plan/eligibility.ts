@@ -88,14 +88,15 @@ export function idleReason(host: Pick<PlanHost, 'isAlive' | 'isDrained'>): strin
 function obstacle(what: Placeable, host: PlanHost, platform: string | undefined): string {
   if (!host.roles.includes(what.role)) return roleless(what.role);
   if (!knowsEnough(what, host)) return 'runs an earlier release, which does not know all of it';
-  if (platform !== undefined && !runs(host, platform))
-    return `is ${host.processors?.[0]}, not ${processorIn(platform)}`;
-  const where = Object.entries(what.placement.where).find(
-    ([key, value]) => host.meta[key] !== value,
-  );
-  return where === undefined
-    ? 'has a dedicated role'
-    : `${where[0]} is ${host.meta[where[0]] ?? 'not set'}, not ${where[1]}`;
+  const obstacles = [
+    ...(platform === undefined || runs(host, platform)
+      ? []
+      : [`is ${host.processors?.[0]}, not ${processorIn(platform)}`]),
+    ...Object.entries(what.placement.where)
+      .filter(([key, value]) => host.meta[key] !== value)
+      .map(([key, value]) => `${key} is ${host.meta[key] ?? 'not set'}, not ${value}`),
+  ];
+  return obstacles.length === 0 ? 'has a dedicated role' : obstacles.join(', and ');
 }
 
 /** False until the inventory of the host has arrived. */

@@ -21,6 +21,8 @@ import { compareSlots } from './order.ts';
 import { containerSpec } from './render.ts';
 import { revisionOf } from './revisions.ts';
 
+const hostIsGone = 'its host is gone';
+
 export interface Planned {
   readonly plan: Plan;
   readonly inputs: PlanInputs;
@@ -45,7 +47,7 @@ export interface PlacedInstance {
   readonly host: HostId;
 }
 
-/** `moves`: the instance runs on until another host serves. */
+/** `moves`: the instance runs on until another host serves. `handed-over`: it ends before it begins on another host. */
 type Fate = 'stays' | 'moves' | 'anew' | 'handed-over' | 'ends';
 
 export interface Judged<T extends PlacedInstance = PlacedInstance> {
@@ -117,6 +119,7 @@ function judgeOne(
   const own = new Map(
     steps.flatMap((step) => (step.object === undefined ? [[keyOf(step), step] as const] : [])),
   );
+  const members = new Set(after.inputs.hosts.map(({ id }) => id));
   const isRemade = remadeBy(before, carrying, former);
   const [stayed, stays] = [holdersOf(before), holdersOf(after)];
   return (instance) => {
@@ -138,6 +141,8 @@ function judgeOne(
       return said('handed-over', whyLeft(after.inputs, instance.host));
     // A host that runs a slot in place of a dead one does as the dead host would.
     const isMoved = lease === null && home !== instance.host && home !== planned;
+    // A host that is removed ends its instances at once, and waits for no successor.
+    if (isMoved && !members.has(instance.host)) return said('handed-over', hostIsGone);
     if (isMoved) return said(bound.has(service.id) ? 'anew' : 'moves', 'it moves');
     return isRemade(service, instance)
       ? said('anew', 'what it is made from has changed')
@@ -147,9 +152,8 @@ function judgeOne(
 
 function whyLeft({ hosts }: PlanInputs, id: HostId): string {
   const host = hosts.find((one) => one.id === id);
-  return host?.isDrained === true
-    ? `${host.name} ${isDrainedReason}`
-    : 'its lease goes to another host';
+  if (host === undefined) return hostIsGone;
+  return host.isDrained ? `${host.name} ${isDrainedReason}` : 'its lease goes to another host';
 }
 
 /**

@@ -6,7 +6,7 @@ import type { HostId } from '../../crdt/ids.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { Placement, PlanHost, PlanInputs, Slot } from '../../crdt/plan.ts';
 import { BoundFiles } from './bound-files.ts';
-import { idleReason, obstaclesOf, platformsOf } from './eligibility.ts';
+import { idleReason, isKnown, obstaclesOf, platformsOf, roleless } from './eligibility.ts';
 import type { Placeable } from './eligibility.ts';
 import { FormerPlaces } from './former-places.ts';
 import { HostPorts } from './host-ports.ts';
@@ -160,12 +160,17 @@ export class LoadedHosts {
   /** Why a service that found no place is not on this host, for people. */
   whyNot(service: Service, load: Load): string {
     const { host } = load;
-    return (
-      this.obstacleTo(service, host) ??
-      idleReason(host) ??
-      this.refusal(service, load) ??
-      passedOver
-    );
+    if (!host.roles.includes(service.role)) return roleless(service.role);
+    const lasting = [this.obstacleTo(service, host), idleReason(host)];
+    // A host without an inventory lacks nothing that is worth naming beside another reason.
+    const isSized = isKnown(host) || lasting.every((reason) => reason === null);
+    const reasons = [
+      ...lasting,
+      isSized ? this.lackOf(service, load) : null,
+      this.clash(service, load),
+    ].filter((reason) => reason !== null);
+    if (reasons.length > 0) return reasons.join(', and ');
+    return this.strangeness(service, load) ?? passedOver;
   }
 
   /** Why one more instance cannot be here; null when it can. */

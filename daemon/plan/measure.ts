@@ -125,8 +125,15 @@ export function lackOf(need: Need, promised: Promised, measure: Measure): string
   const { cpu = 0, memory = 0 } = need;
   const { usable } = promised;
   const bytes = (amount: number): string => inMiB(amount / measure.perByte);
-  if (need.memory !== undefined && promised.memory + memory > usable.memory)
-    return `needs ${bytes(memory)} of memory, has ${bytes(Math.max(0, usable.memory - promised.memory))} left`;
   const cores = (amount: number): number => Math.round((amount / measure.perCore) * 100) / 100;
-  return `needs ${cpu / measure.perCore} processors, has ${cores(Math.max(0, usable.cpu - promised.cpu))} left`;
+  const lacks: string[] = [];
+  if (!fitsIn({ ...need, cpu: undefined }, promised, measure))
+    lacks.push(
+      `needs ${bytes(memory)} of memory, has ${bytes(Math.max(0, usable.memory - promised.memory))} left`,
+    );
+  if (!fitsIn({ ...need, memory: undefined }, promised, measure))
+    lacks.push(
+      `needs ${cpu / measure.perCore} ${cpu === measure.perCore ? 'processor' : 'processors'}, has ${cores(Math.max(0, usable.cpu - promised.cpu))} left`,
+    );
+  return lacks.join(', and ');
 }

@@ -12,8 +12,12 @@ import type { Planned } from './fates.ts';
 import { compareSlots } from './order.ts';
 import { changedFields } from './version-words.ts';
 
-/** `before` null: nothing was ever committed. */
-export function diffPlans(before: Planned | null, after: Planned): readonly PlanStep[] {
+/** `before` null: nothing was ever committed. `asked`: the reason of moves that the inputs of `after` have as made already. */
+export function diffPlans(
+  before: Planned | null,
+  after: Planned,
+  asked?: string,
+): readonly PlanStep[] {
   const was = new Map(
     (before?.plan.placements ?? []).map((placement) => [keyOf(placement), placement]),
   );
@@ -22,6 +26,7 @@ export function diffPlans(before: Planned | null, after: Planned): readonly Plan
     before: new Context(before?.inputs ?? null),
     after: new Context(after.inputs),
     comers: comersOf(was, is),
+    askedFor: askedFor(after.inputs, asked),
   };
   const steps: PlanStep[] = [];
   for (const [key, placement] of is) {
@@ -45,6 +50,14 @@ interface Contexts {
   readonly before: Context;
   readonly after: Context;
   readonly comers: Comers;
+  /** Null: the planner has chosen the place. */
+  readonly askedFor: (placement: Placement) => string | null;
+}
+
+function askedFor({ previous }: PlanInputs, asked: string | undefined): Contexts['askedFor'] {
+  if (asked === undefined) return () => null;
+  const given = new Map(previous.map((one) => [keyOf(one), one.host]));
+  return (placement) => (given.get(keyOf(placement)) === placement.host ? asked : null);
 }
 
 /** Names of services with an instance that comes to a host, by host. */
@@ -244,7 +257,8 @@ function startReason(placement: Placement, service: Service | null, before: Cont
     : `the host has role ${service.role} now`;
 }
 
-function leaveReason(was: Placement, is: Placement, { before, after, comers }: Contexts): string {
+function leaveReason(was: Placement, is: Placement, contexts: Contexts): string {
+  const { before, after, comers } = contexts;
   const host = after.host(was.host);
   const service = after.service(was);
   if (host === null) return 'its host is gone';
@@ -254,6 +268,8 @@ function leaveReason(was: Placement, is: Placement, { before, after, comers }: C
     return `${host.name} no longer has role ${service.role}`;
   if (service !== null && after.beginOf(service) === is.host)
     return `the files that count are on ${after.hostName(is.host)}`;
+  const asked = contexts.askedFor(is);
+  if (asked !== null) return asked;
   const former = before.host(was.host);
   const isSmaller = host.cpu < (former?.cpu ?? 0) || host.memoryBytes < (former?.memoryBytes ?? 0);
   const names = [...(comers.get(was.host) ?? [])].filter((name) => name !== was.serviceName);

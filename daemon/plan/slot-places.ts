@@ -12,6 +12,15 @@ import type { PlanOutcome } from './plan-outcome.ts';
 
 const roundsMax = 4;
 
+/** Why an instance without files stays on a host that is drained or too small. */
+function whyUnmoved({ relocatable, count }: Service): string {
+  if (relocatable === 'no') return 'it may not be moved';
+  if (count.perRole === undefined) return 'every host of its role runs it';
+  return relocatable === 'yes'
+    ? 'no other host can take it'
+    : 'it moves only when asked, see `trellis plan advise`';
+}
+
 export class SlotPlaces {
   readonly #hosts: LoadedHosts;
   readonly #outcome: PlanOutcome;
@@ -99,16 +108,14 @@ export class SlotPlaces {
   /** An instance that runs here goes on; where that is against the rules, a warning says so. */
   #stay(service: Service, slot: Slot, load: Load): void {
     const lack = isKnown(load.host) ? this.#hosts.lackOf(service, load) : null;
-    const why = load.host.isDrained ? 'the host is drained' : lack;
+    const why = load.host.isDrained ? 'the host is drained' : lack === null ? null : `it ${lack}`;
     const files = this.#hosts.files.of(service);
     const mayNot =
       files !== null
         ? files.storage === null
           ? `its data is there (${files.path}, a volume of its image)`
           : `its files are there (storage ${files.storage.name} is local)`
-        : service.relocatable === 'yes'
-          ? 'no other host can take it'
-          : 'it may not be moved';
+        : whyUnmoved(service);
     if (why !== null)
       this.#outcome.warnings.push(
         `${service.name} stays on ${load.host.name} although ${why}: ${mayNot}`,
@@ -131,8 +138,9 @@ export class SlotPlaces {
     // Better where it was than nowhere: a drained or full host keeps what nobody else can take.
     const from = this.#hosts.get(open.from);
     if (from !== undefined && this.#hosts.clash(open.service, from) === null) {
+      const lack = from.host.isDrained ? null : this.#hosts.lackOf(open.service, from);
       this.#outcome.warnings.push(
-        `${open.service.name} stays on ${from.host.name}: no other host can take it`,
+        `${open.service.name} stays on ${from.host.name}${lack === null ? '' : ` although it ${lack}`}: no other host can take it`,
       );
       this.#hosts.put(open.service, open.slot, from);
       return;

@@ -33,7 +33,9 @@ export function completeSteps(steps: readonly PlanStep[], around: Around): reado
       .flat()
       .map((one) => [keyOf(one.instance), one] as const),
   );
-  const names = new Map(around.after.inputs.hosts.map(({ id, name }) => [id, name]));
+  // A holder may be gone from the plan after.
+  const hosts = [...(around.before?.inputs.hosts ?? []), ...around.after.inputs.hosts];
+  const names = new Map(hosts.map(({ id, name }) => [id, name]));
   const known = new Set(steps.flatMap((step) => (step.object === undefined ? [keyOf(step)] : [])));
   const others = [...judged.values()].flatMap((one) =>
     known.has(keyOf(one.instance)) ? [] : (stepOf(one, names) ?? []),

@@ -4,6 +4,8 @@
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { DrainAnswer } from '../../daemon/operations/hosts/host-answers.ts';
+import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
+import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { Load } from '../testbed/load.ts';
 import { siteImage } from '../testbed/site-image.ts';
@@ -64,4 +66,44 @@ it('no request is lost while a service gets fewer instances', async () => {
   expect(complaints).toEqual([]);
   expect(lost).toBe(0);
   expect(after).toHaveLength(1);
+}, 300_000);
+
+it('undrain calls off a move whose successor does not serve, and the old instance serves on', async () => {
+  const names = ['h1', 'h2', 'h3'];
+  for (const name of names) await cluster.json(0, ['host', 'set', name, 'conduct=serves']);
+  const picky = `${file(1)}  picky:
+    role: web
+    image: "${reference}"
+    count: { perRole: 1 }
+    command: [ /run/testbed/site-server, "1", "{{host.meta.conduct}}" ]
+    ports: [ { name: http, container: 80 } ]
+    health: { http: { port: http, path: / }, interval: 1s, timeout: 1s, retries: 2, startPeriod: 1s }
+`;
+  await cluster.mustApply(0, picky, ['--wait']);
+  const instances = async () =>
+    (await cluster.ps(0, 'picky')).map(({ host, health, containerId }) => ({
+      host,
+      health,
+      containerId,
+    }));
+  const before = await instances();
+  const home = before[0]?.host ?? '';
+  for (const name of names)
+    if (name !== home) await cluster.json(0, ['host', 'set', name, 'conduct=refuses']);
+  await cluster.ask(0, 'host/drain', { host: home });
+  const differences = async (): Promise<string> =>
+    (await cluster.ask<StatusAnswer>(0, 'cluster/status', {})).differences.join('\n');
+  const hint = `\`trellis host undrain ${home}\` calls the move off`;
+  await eventually(async () => (await differences()).includes(hint), {
+    withinMs: 60_000,
+    everyMs: 250,
+    what: 'status to name the failing successor',
+  });
+  await cluster.json(0, ['host', 'undrain', home]);
+  await eventually(async () => (await instances()).length === 1, {
+    withinMs: 60_000,
+    everyMs: 250,
+    what: 'the successor to end',
+  });
+  expect(await instances()).toEqual(before);
 }, 300_000);

@@ -6,6 +6,7 @@ import { firstLevel } from '../../../crdt/levels.ts';
 import type { DrainTerms, HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
+import { withMovesCalledOff } from '../../plan/called-off.ts';
 import { zoneOffset } from '../../time-zones.ts';
 import { define, editParams, params } from '../define.ts';
 import type { EditAnswer } from '../edit-answers.ts';
@@ -13,13 +14,14 @@ import { findHost } from '../find-host.ts';
 import { nodeOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan } from '../planning/planning.ts';
-import type { EditOptions } from '../planning/planning.ts';
+import type { AskedMoves, EditOptions } from '../planning/planning.ts';
 import { assertNothingBound } from '../services/bound-work.ts';
 import { waitForServices } from '../services/waiting.ts';
 import { until } from '../until.ts';
 import type { DrainAnswer, LeftWork } from './host-answers.ts';
 import { hostFactOf, hostState, instancesOf } from './host-rows.ts';
-import { isUnderWay, leftWords, leftWorkOn } from './left-work.ts';
+import { isHomeless, isUnderWay, leftWords, leftWorkOn, todosOf } from './left-work.ts';
+import { liveInstances, serves } from './live-instances.ts';
 import { waitForHost } from './wait.ts';
 
 /** From here on documents say more of a drain than that there is one. */
@@ -67,10 +69,31 @@ export function drainOperations(): readonly Operation[] {
         const node = nodeOf(context, given);
         const host = findHost(node, given.host);
         const message = `undrain host ${host.name}`;
-        return editAndPlan(context, given, { message, puts: drainPuts(node, host, null) });
+        const moves = host.isDrained ? calledOff(node, host) : undefined;
+        return editAndPlan(
+          context,
+          { ...given, moves },
+          { message, puts: drainPuts(node, host, null) },
+        );
       },
     }),
   ];
+}
+
+/** Without the drain nothing is gained by a move whose successor does not serve yet. */
+function calledOff(node: NodeApi, { id, name }: HostView): AskedMoves {
+  const serving = new Set(
+    liveInstances(node).flatMap(({ host, fact }) =>
+      serves(fact) ? `${host.id} ${fact.instance}` : [],
+    ),
+  );
+  return {
+    reason: `its move is called off, and it goes on serving on ${name}`,
+    into: (inputs) =>
+      withMovesCalledOff(inputs, id, ({ serviceName, slot }, host) =>
+        serving.has(`${host} ${serviceName}-${slot}`),
+      ),
+  };
 }
 
 interface DrainGiven extends EditOptions {
@@ -152,7 +175,7 @@ async function waitUntilDrained(
     readonly leaving: ReadonlySet<string>;
     readonly answer: EditAnswer;
   },
-): Promise<EditAnswer> {
+): Promise<DrainAnswer> {
   const { waitedMs } = await waitForHost(context, { ...given, state: 'drained' });
   // Only services that the plan has placed elsewhere are waited for. The others stop, and the plan has said so.
   const placed = (nodeOf(context).committedPlan()?.plan.placements ?? [])
@@ -161,7 +184,15 @@ async function waitUntilDrained(
   const services = [...new Set(placed)];
   const timeoutMs = Math.max(1, given.timeoutMs - waitedMs);
   if (services.length > 0) await waitForServices(context, { services, timeoutMs, watchMs: 0 });
-  return answer;
+  const time = { wallMs: context.clock.wallMs(), offsetOf: zoneOffset };
+  const left = leftWorkOn(nodeOf(context), host, time);
+  // Whoever waits is about to switch the host off, and has not agreed to lose these.
+  const homeless = left.filter(isHomeless);
+  if (homeless.length === 0) return { ...answer, left };
+  throw new ClusterError('CONFLICT', {
+    reason: `${host.name} is drained but not empty: ${leftWords(homeless)}`,
+    todo: todosOf(homeless).join('; '),
+  });
 }
 
 /** Returns what is left: nothing but what stays, unless the time is over or nothing moves any more. */

@@ -78,10 +78,12 @@ export interface LeftWork {
   readonly reason: string;
   /** False: it is on its way. */
   readonly stays: boolean;
+  /** Next step, where the instance should leave and will not without a person. Absent: nobody is needed, or an earlier release. */
+  readonly todo?: string;
 }
 
 export interface DrainAnswer extends EditAnswer {
-  /** With `follow`: what is there still. */
+  /** With `follow` or `wait`: what is there still. */
   readonly left?: readonly LeftWork[];
 }
 

@@ -1,6 +1,9 @@
 /** Waiting until a host is in a state: `trellis host wait`, and `--wait` of commands about one host. */
 import type { HostState, WaitedAnswer } from './host-answers.ts';
 import { hostState } from './host-rows.ts';
+import { drainedHosts, leftWords, todosOf } from './left-work.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { zoneOffset } from '../../time-zones.ts';
 import { ClusterError } from '../../errors.ts';
 import { memberOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
@@ -38,9 +41,19 @@ export async function waitForHost(
         : new ClusterError('TIMED_OUT', {
             what: `waiting for ${given.host} to be ${given.state} (it is ${seen})`,
             seconds: roundedSeconds(given.timeoutMs),
-            todo: 'look with `trellis doctor` on it',
+            todo: hindrance(context, node, given.host),
           }),
   });
   const waitedMs = Math.round(context.clock.monotonicMs() - startedMs);
   return { host: given.host, state: given.state, waitedMs };
+}
+
+/** A host that is being drained is well as a rule: its work says what it waits for. */
+function hindrance({ clock }: OperationContext, node: NodeApi, wanted: string): string {
+  const { left = [] } =
+    drainedHosts(node, { wallMs: clock.wallMs(), offsetOf: zoneOffset }).find(
+      ({ host, isDone }) => !isDone && (host.name === wanted || host.id === wanted),
+    ) ?? {};
+  if (left.length === 0) return 'look with `trellis doctor` on it';
+  return [`the drain goes on: ${leftWords(left)}`, ...todosOf(left)].join('; ');
 }

@@ -43,6 +43,8 @@ export interface StatusAnswer {
   readonly setAside?: readonly string[];
   /** One line for each drained host on which something stays, or that may have been forgotten. Absent: none, or an earlier release. */
   readonly drains?: readonly string[];
+  /** One line for each move that waits for a window, and for each overbooked host. Absent: none, or an earlier release. */
+  readonly placing?: readonly string[];
 }
 
 export interface EventRow {

@@ -2,7 +2,7 @@
 import type { ClusterError } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
-import type { NodeApi } from '../../node-api.ts';
+import type { CommittedPlan, NodeApi } from '../../node-api.ts';
 import { zoneOffset } from '../../time-zones.ts';
 import { servicesOnStorage } from '../../plan/data-places.ts';
 import { mayFailOver } from '../../plan/failover.ts';
@@ -24,6 +24,10 @@ import { guardedServices, worldOf } from '../leases/lease-world.ts';
 import type { LeaseWorld } from '../leases/lease-world.ts';
 import { drainedHosts, drainRemarks } from '../hosts/left-work.ts';
 import type { DrainedHost } from '../hosts/left-work.ts';
+import { waitingMoves } from '../hosts/waiting-moves.ts';
+import type { WaitingMove } from '../hosts/waiting-moves.ts';
+import { overbookedHosts } from '../../plan/overbooked.ts';
+import type { Overbooked } from '../../plan/overbooked.ts';
 import { lostOriginals } from '../storage/lost-original.ts';
 import type { LostOriginal } from '../storage/lost-original.ts';
 import { isPastAlarm } from './past-alarms.ts';
@@ -90,6 +94,8 @@ export interface Situation {
   readonly drained: readonly DrainedHost[];
   /** See `StatusAnswer`. */
   readonly drains: readonly string[];
+  readonly moves: readonly WaitingMove[];
+  readonly overbooked: readonly Overbooked[];
   readonly stepsWaiting: number;
   /** By id of an alert or finding. */
   acknowledgement(id: string): Acknowledgement | null;
@@ -162,7 +168,7 @@ export function situationOf(
     unplaceable: committed?.plan.unplaceable ?? [],
     conflicts: conflictRows(node),
     planIsStale: isPlanStale(node),
-    ...drainsIn(node, nowWallMs),
+    ...placingIn(node, nowWallMs),
     stepsWaiting: stepsWaiting(node),
   };
 }
@@ -197,12 +203,33 @@ const nothing: Omit<
   planIsStale: false,
   drained: [],
   drains: [],
+  moves: [],
+  overbooked: [],
   stepsWaiting: 0,
 };
 
-function drainsIn(node: NodeApi, wallMs: number): Pick<Situation, 'drained' | 'drains'> {
-  const drained = drainedHosts(node, { wallMs, offsetOf: zoneOffset });
-  return { drained, drains: drainRemarks(drained, wallMs) };
+/** Asked at every look, and the same for as long as the plan is. */
+const overbookedBy = new WeakMap<CommittedPlan, readonly Overbooked[]>();
+
+function overbookedIn(committed: CommittedPlan): readonly Overbooked[] {
+  const found = overbookedBy.get(committed) ?? overbookedHosts(committed);
+  overbookedBy.set(committed, found);
+  return found;
+}
+
+function placingIn(
+  node: NodeApi,
+  wallMs: number,
+): Pick<Situation, 'drained' | 'drains' | 'moves' | 'overbooked'> {
+  const time = { wallMs, offsetOf: zoneOffset };
+  const drained = drainedHosts(node, time);
+  const committed = node.committedPlan();
+  return {
+    drained,
+    drains: drainRemarks(drained, wallMs),
+    moves: waitingMoves(node, time),
+    overbooked: committed === null ? [] : overbookedIn(committed),
+  };
 }
 
 /** One that leaves is on its way, and nobody has to do anything. */

@@ -47,6 +47,7 @@ export function statusOf(
 export function statusIn(seen: Situation): StatusAnswer {
   const differences = differencesIn(seen);
   const aside = seen.removed === null ? setAside(seen.world) : [];
+  const placing = placingRemarks(seen);
   return {
     ok: differences.length === 0,
     cluster: seen.cluster,
@@ -66,7 +67,35 @@ export function statusIn(seen: Situation): StatusAnswer {
       setAside: aside.map(({ name, text, todo }) => `storage ${name}: ${text}; ${todo}`),
     }),
     ...(seen.drains.length > 0 && { drains: seen.drains }),
+    ...(placing.length > 0 && { placing }),
   };
+}
+
+/** Moves away from drained hosts are told with their drain. */
+function placingRemarks({ moves, drained, overbooked }: Situation): readonly string[] {
+  const hosts = new Set(drained.map(({ host }) => host.name));
+  return [
+    ...moves.flatMap(({ host, waitsFor, text }) =>
+      waitsFor === 'window' && !hosts.has(host) ? text : [],
+    ),
+    ...overbooked.map(({ text }) => `host ${text}; see \`trellis plan advise\``),
+  ];
+}
+
+/** An instance that waits for its successor is wanted where it is, and a failing successor counts also when it does not run. */
+function instanceDifferences({ extra, moves }: Situation): readonly Difference[] {
+  const texts = new Map(
+    extra.map(({ instance, host }) => {
+      const place = `${instance} on ${host}`;
+      return [place, `${place} runs, and nothing wants it there`];
+    }),
+  );
+  for (const { instance, host, text, todo } of moves) {
+    const place = `${instance} on ${host}`;
+    if (todo !== null) texts.set(place, `${text}: ${todo}`);
+    else if (texts.has(place)) texts.set(place, text);
+  }
+  return [...texts].map(([place, text]) => about('instance', place, text));
 }
 
 /** A thing of the cluster that is not as desired. */
@@ -91,10 +120,7 @@ export function differencesIn(seen: Situation): readonly Difference[] {
     ...services
       .filter((row) => !isServiceRight(row))
       .map((row) => about('service', row.name, serviceDifference(row))),
-    ...seen.extra.map(({ instance, host }) => {
-      const place = `${instance} on ${host}`;
-      return about('instance', place, `${place} runs, and nothing wants it there`);
-    }),
+    ...instanceDifferences(seen),
     ...seen.hosts.flatMap((host) => hostDifference(host, seen.silentSince.get(host.name))),
     ...seen.roles.flatMap(roleDifference),
     ...seen.unplaceable.map(({ service, slot }) =>

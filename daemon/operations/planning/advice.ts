@@ -5,12 +5,14 @@ import {
   adviceForSpare,
   adviceToGrow,
   adviceToMove,
+  adviceToRelieve,
   adviceToSpare,
   emptiestHosts,
   movedForRoom,
   spareHosts,
 } from '../../plan/advice.ts';
 import type { Planned, Recommendation } from '../../plan/advice.ts';
+import { overbookedHosts } from '../../plan/overbooked.ts';
 import { plan } from '../../plan/plan.ts';
 import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
 import { define, envParam, params } from '../define.ts';
@@ -19,7 +21,7 @@ import type { AdviceAnswer } from './advice-answers.ts';
 import { nodeOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { breathe } from '../turns.ts';
-import { commitSeen, otherPlanParams } from './other-plan.ts';
+import { commitSeen, otherPlanParams, withoutMoves } from './other-plan.ts';
 import { propose } from './planning.ts';
 import { adviceToSpread } from './spread.ts';
 
@@ -36,7 +38,7 @@ export const adviceOperations: readonly Operation[] = [
   define({
     group: 'plan',
     command: 'make-room',
-    summary: 'move instances with care, where that gives others a place',
+    summary: 'move instances with care, to give others a place or end an overbooking',
     access: 'operator',
     isMutation: true,
     params: params(otherPlanParams),
@@ -45,7 +47,7 @@ export const adviceOperations: readonly Operation[] = [
       const now = plannedNow(node);
       const moved = movedForRoom(now, makePlan);
       const proposal = propose(node, moved ?? now.inputs);
-      return moved === null ? proposal.answer : await commitSeen(context, proposal, given);
+      return moved === null ? withoutMoves(proposal) : await commitSeen(context, proposal, given);
     },
   }),
 ];
@@ -68,7 +70,7 @@ async function advise(context: OperationContext, node: NodeApi): Promise<AdviceA
     await breathe();
   };
   await add(adviceToSpread(node));
-  if (now.plan.unplaceable.length === 0) {
+  if (now.plan.unplaceable.length === 0 && overbookedHosts(now).length === 0) {
     const hosts = emptiestHosts(now);
     for (const [index, host] of hosts.entries()) {
       if (index > 0) context.progress(`looking at host ${index + 1} of ${hosts.length}`);
@@ -78,6 +80,7 @@ async function advise(context: OperationContext, node: NodeApi): Promise<AdviceA
   }
   await add(adviceToMove(now, makePlan));
   for (const host of spareHosts(now.inputs)) await add(adviceForSpare(now, host, makePlan));
-  recommendations.push(...adviceToGrow(now, makePlan));
-  return { recommendations };
+  recommendations.push(...adviceToGrow(now, makePlan), ...adviceToRelieve(now, makePlan));
+  const unplaceable = now.plan.unplaceable.map(({ service, slot }) => `${service}-${slot}`);
+  return { recommendations, ...(unplaceable.length > 0 && { unplaceable }) };
 }

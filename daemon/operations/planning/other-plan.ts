@@ -1,5 +1,6 @@
 /** Commands that place the same services elsewhere: what they would do can be looked at first, and is done as it was shown. */
 import { z } from 'zod';
+import { summaryOf } from '../../plan/plan-words.ts';
 import { envParam, seenPlanParam } from '../define.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
 import type { OperationContext } from '../operation.ts';
@@ -22,4 +23,18 @@ export async function commitSeen(
   refuseOtherPlan(seenPlan, proposal);
   if (proposal.isNews) await commit(context, proposal);
   return proposal.answer;
+}
+
+/** The answer of a command that found no move: steps that others have left uncommitted are not its own. */
+export function withoutMoves({ answer }: Proposal): PlanAnswer {
+  const { isQuiet: _, ...rest } = answer;
+  const unchanged = (answer.unchanged ?? 0) + (answer.services?.length ?? 0);
+  return {
+    ...rest,
+    steps: [],
+    services: [],
+    unchanged,
+    interrupts: [],
+    summary: summaryOf([], []),
+  };
 }

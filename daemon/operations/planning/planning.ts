@@ -27,11 +27,14 @@ import { completeSteps } from '../../plan/step-effects.ts';
 import { unfitWarnings } from '../../plan/unfit-images.ts';
 import type { EditAnswer, PlanAnswer } from '../edit-answers.ts';
 import { editDocument, tryDocument } from '../edit-document.ts';
+import { liveInstances } from '../hosts/live-instances.ts';
 import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
 import { waitForSpread } from '../until.ts';
 import { heldSteps } from './held-steps.ts';
+import { withHolds } from './held-words.ts';
+import { leftUnserved } from './last-serving.ts';
 import type { OperationContext } from '../operation.ts';
-import { inputsAfter } from './plan-after.ts';
+import { inputsAfter, viewAfter } from './plan-after.ts';
 import {
   runningInstances,
   runningRevisions,
@@ -49,10 +52,34 @@ export interface Proposal {
   readonly isNews: boolean;
 }
 
+interface Supposing {
+  /** The document after an edit that is not made yet. */
+  readonly view?: EnvView;
+  /** Reason of the moves that somebody has asked for, by writing them into `inputs.previous`. */
+  readonly asked?: string | undefined;
+}
+
+/** Moves that come with an edit, and that the planner would not make by itself. */
+export interface AskedMoves {
+  readonly reason: string;
+  into(inputs: PlanInputs): PlanInputs;
+}
+
 /** The plan for `inputs`, by default for the cluster as it is. Nothing is committed. */
-export function propose(node: NodeApi, inputs: PlanInputs = node.planInputs()): Proposal {
-  const { plan, judge, ...found } = outcomeOf(node, inputs);
-  const steps = withFirstStarts(node, found.steps);
+export function propose(
+  node: NodeApi,
+  inputs: PlanInputs = node.planInputs(),
+  { view = node.envView(), asked }: Supposing = {},
+): Proposal {
+  const { plan, judge, ...found } = outcomeOf(node, inputs, asked);
+  const held = withHolds(withFirstStarts(node, found.steps), {
+    inputs,
+    placements: plan.placements,
+    view,
+    instances: () => liveInstances(node),
+  });
+  const { steps } = held;
+  const unserved = leftUnserved(node, steps, plan);
   const before = node.committedPlan();
   const { inputHash, unplaceable } = plan;
   const former = before?.inputs ?? null;
@@ -62,11 +89,16 @@ export function propose(node: NodeApi, inputs: PlanInputs = node.planInputs()): 
     ...homelessWarnings(inputs, former),
     ...unfitWarnings(inputs, former),
     ...sharedMemoryWarnings(inputs, former),
+    ...unserved.map(({ warning }) => warning),
   ];
-  const members = new Set(inputs.hosts.map((host) => host.id));
-  const running = runningInstances(node).filter(({ host }) => members.has(host));
+  // An instance that does not serve keeps no service from standing still.
+  const running = runningInstances(node).filter(
+    ({ service, slot }) =>
+      !unserved.some((one) => one.service === service && one.slots.includes(slot)),
+  );
   const interrupts = interruptions(judge.verdicts(running), { inputs, plan });
-  const summary = summaryOf(steps, interrupts, displaced(before?.plan ?? null, plan));
+  const summary =
+    summaryOf(steps, interrupts, displaced(before?.plan ?? null, plan)) + held.summary;
   const id = inputHash.slice(0, planIdChars);
   const powers = newPowers(inputs.services, before?.inputs.services ?? []);
   const more = powers.length === 0 ? {} : { powers };
@@ -76,7 +108,7 @@ export function propose(node: NodeApi, inputs: PlanInputs = node.planInputs()): 
       ? isWorthPlanning(inputs)
       : !isSameSituation(before.inputs, inputs) ||
         !isSamePlaces(before.plan.placements, plan.placements);
-  const { window } = node.envView();
+  const { window } = view;
   const lines = plannedServices(steps, { before, after: { inputs, plan }, window });
   const quiet = isNews && steps.length === 0 ? { isQuiet: true as const } : {};
   return { inputs, plan, answer: { ...said, ...lines, ...quiet, interrupts, summary }, isNews };
@@ -100,15 +132,18 @@ export function withPowers(
 function outcomeOf(
   node: NodeApi,
   inputs: PlanInputs,
+  asked?: string,
 ): { readonly plan: Plan; readonly steps: readonly PlanStep[]; readonly judge: Judge } {
   const sha256 = (bytes: Uint8Array): Uint8Array => systemCrypto.sha256(bytes);
   const plan = makePlan(inputs, sha256);
   const before = node.committedPlan();
   const after = { inputs, plan };
-  const names = new Map(inputs.hosts.map(({ id, name }) => [id, name]));
+  const names = new Map(
+    [...(before?.inputs.hosts ?? []), ...inputs.hosts].map(({ id, name }) => [id, name]),
+  );
   const holders = node.leaseHolders();
   const holderOf = (lease: LeaseName): HostId | null => holders.get(lease)?.host ?? null;
-  const differences = heldSteps(diffPlans(before, after), {
+  const differences = heldSteps(diffPlans(before, after, asked), {
     before: before?.inputs ?? null,
     after: inputs,
     holderOf: (lease) => names.get(holderOf(lease) ?? ('' as HostId)) ?? null,
@@ -196,20 +231,25 @@ export function commit(context: OperationContext, proposal: Proposal): Promise<s
 }
 
 /** The plan for what is there now. `atOnce`: see `EditOptions`. */
-export function proposePresent(node: NodeApi, atOnce: readonly string[] = []): Proposal {
-  const inputs = node.planInputs();
+export function proposePresent(
+  node: NodeApi,
+  atOnce: readonly string[] = [],
+  moves?: AskedMoves,
+): Proposal {
+  const present = node.planInputs();
+  const inputs = moves?.into(present) ?? present;
   const hurried = replacedAtOnce(inputs, atOnce);
-  const proposal = propose(node, hurried);
+  const proposal = propose(node, hurried, { asked: moves?.reason });
   return hurried === inputs ? proposal : { ...proposal, isNews: true };
 }
 
 /** Plans what is there now and commits it if that changes anything. */
 async function planAndCommit(
   context: OperationContext,
-  atOnce: readonly string[] = [],
+  { atOnce, moves }: Pick<EditOptions, 'atOnce' | 'moves'>,
 ): Promise<PlanAnswer> {
   const node = nodeOf(context);
-  const proposal = proposePresent(node, atOnce);
+  const proposal = proposePresent(node, atOnce, moves);
   const answer = withNews(node, proposal);
   if (proposal.isNews) await commit(context, proposal);
   return answer;
@@ -219,9 +259,11 @@ async function planAndCommit(
 export function proposeAfter(
   node: NodeApi,
   puts: readonly LeafPut[],
-  { without, atOnce = [] }: Pick<EditOptions, 'without' | 'atOnce'> = {},
+  { without, atOnce = [], moves }: Pick<EditOptions, 'without' | 'atOnce' | 'moves'> = {},
 ): Proposal {
-  return propose(node, replacedAtOnce(inputsAfter(node, puts, without), atOnce));
+  const inputs = inputsAfter(node, puts, without);
+  const supposing = { view: viewAfter(node, puts), asked: moves?.reason };
+  return propose(node, replacedAtOnce(moves?.into(inputs) ?? inputs, atOnce), supposing);
 }
 
 /** Of its warnings only those that the plan in force has not. */
@@ -261,16 +303,22 @@ export interface EditOptions {
   readonly without?: HostId | undefined;
   /** Services whose instances every host replaces by itself, and not one after the other. */
   readonly atOnce?: readonly string[] | undefined;
+  readonly moves?: AskedMoves | undefined;
 }
 
 /** Fails with STALE when the plan after these writes is not the one that was shown. Before anything is written. */
 export function refuseUnseen(
   node: NodeApi,
-  { seenPlan, dryRun, without }: Pick<EditOptions, 'seenPlan' | 'dryRun' | 'without'>,
+  {
+    seenPlan,
+    dryRun,
+    without,
+    moves,
+  }: Pick<EditOptions, 'seenPlan' | 'dryRun' | 'without' | 'moves'>,
   puts: readonly LeafPut[],
 ): void {
   if (seenPlan === undefined || dryRun === true) return;
-  refuseOtherPlan(seenPlan, proposeAfter(node, puts, { without }));
+  refuseOtherPlan(seenPlan, proposeAfter(node, puts, { without, moves }));
 }
 
 /** Fails with STALE. */
@@ -302,7 +350,7 @@ export async function editAndPlan(
   const plan = (): PlanAnswer | Promise<PlanAnswer> =>
     dryRun
       ? withNews(node, proposeAfter(node, edit.puts, options))
-      : planAndCommit(context, options.atOnce);
+      : planAndCommit(context, options);
   const planned = isPlanned ? await plan() : null;
   const words = planned === null ? [] : stepLines(planned, before);
   const answer = {

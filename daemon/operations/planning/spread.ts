@@ -10,7 +10,7 @@ import { define, params } from '../define.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
 import { nodeOf, sessionOf } from '../member-access.ts';
 import type { Operation } from '../operation.ts';
-import { commitSeen, otherPlanParams } from './other-plan.ts';
+import { commitSeen, otherPlanParams, withoutMoves } from './other-plan.ts';
 import { propose } from './planning.ts';
 
 const movesNamedMax = 5;
@@ -27,8 +27,9 @@ export const spreadOperations: readonly Operation[] = [
       const node = nodeOf(context, given);
       sessionOf(context, 'plan spread');
       const found = spreadOut(node.planInputs(), makePlan);
-      if (found === null) return { ...propose(node).answer, steps: [] };
-      return await commitSeen(context, propose(node, found.inputs), given);
+      if (found === null) return withoutMoves(propose(node));
+      const asked = 'its new host has fewer instances of the service';
+      return await commitSeen(context, propose(node, found.inputs, { asked }), given);
     },
   }),
 ];

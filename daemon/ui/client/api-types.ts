@@ -538,6 +538,8 @@ export interface StatusAnswer {
   readonly setAside?: readonly string[];
   /** One line for each drained host on which something stays, or that may have been forgotten. Absent: none, or an earlier release. */
   readonly drains?: readonly string[];
+  /** One line for each move that waits for a window, and for each overbooked host. Absent: none, or an earlier release. */
+  readonly placing?: readonly string[];
 }
 
 export interface ServiceRow {
@@ -894,7 +896,7 @@ export interface DrainAnswer {
   readonly planned?: PlanAnswer | null;
   /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
   readonly dryRun?: true;
-  /** With `follow`: what is there still. */
+  /** With `follow` or `wait`: what is there still. */
   readonly left?: readonly LeftWork[];
 }
 
@@ -906,6 +908,8 @@ export interface LeftWork {
   readonly reason: string;
   /** False: it is on its way. */
   readonly stays: boolean;
+  /** Next step, where the instance should leave and will not without a person. Absent: nobody is needed, or an earlier release. */
+  readonly todo?: string;
 }
 
 export interface LackingParts {
@@ -1623,6 +1627,8 @@ export interface WhoAnswer {
 
 export interface AdviceAnswer {
   readonly recommendations: readonly Recommendation[];
+  /** Instances that fit on no host, as 'big-0'. Absent: none, or an earlier release. */
+  readonly unplaceable?: readonly string[];
 }
 
 export interface Recommendation {
@@ -3319,13 +3325,14 @@ export interface Operations {
     readonly answer: PlanAnswer;
     readonly message: never;
   };
-  /** move instances with care, where that gives others a place */
+  /** move instances with care, to give others a place or end an overbooking */
   'plan/make-room': {
     readonly params: {
       /** environment; default: that of this host */
       readonly env?: string | undefined;
       /** say what would happen and touch nothing */
       readonly dryRun?: boolean | undefined;
+      /** refuse unless it is the plan that --dry-run has shown */
       readonly seenPlan?: string | undefined;
     };
     readonly answer: PlanAnswer;
@@ -3350,7 +3357,7 @@ export interface Operations {
       readonly firstRole?: string | undefined;
       /** where new storage begins, with what that host has under its path */
       readonly beginOn?: string | undefined;
-      /** as if this host were gone */
+      /** as if this host were removed; a drain moves less */
       readonly without?: string | undefined;
     };
     readonly answer: PlanAnswer;
@@ -3363,6 +3370,7 @@ export interface Operations {
       readonly env?: string | undefined;
       /** say what would happen and touch nothing */
       readonly dryRun?: boolean | undefined;
+      /** refuse unless it is the plan that --dry-run has shown */
       readonly seenPlan?: string | undefined;
     };
     readonly answer: PlanAnswer;

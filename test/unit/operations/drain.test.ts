@@ -169,6 +169,7 @@ test('a host that is back gets its instances again when somebody asks for it', a
   await applySite();
   node.host('h2').isDrained = true;
   await drain();
+  node.runEverything();
   node.host('h2').isDrained = false;
   await run('host/undrain', { host: 'h2' });
   const hosts = () => new Set(node.committed?.plan.placements.map(({ host }) => host)).size;

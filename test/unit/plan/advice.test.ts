@@ -5,6 +5,7 @@ import {
   adviceForSpare,
   adviceToGrow,
   adviceToMove,
+  adviceToRelieve,
   adviceToSpare,
   emptiestHosts,
   movedForRoom,
@@ -50,7 +51,7 @@ test('what has no place gets a role for a spare host, or one more host of its si
   const [spare] = spareHosts(now.inputs) as [PlanHost];
   expect(adviceForSpare(now, spare, makePlan)?.command).toBe('trellis role add web --host h1');
   const [more] = adviceToGrow(now, makePlan);
-  expect(more?.text).toContain('one more host with role web and at least 3 processors');
+  expect(more?.text).toContain('one more host with role web and at least 3 processors would');
   expect(more?.command).toBe('trellis invite --role web');
 });
 
@@ -73,4 +74,35 @@ test('instances that run are moved with care only when somebody says so, and the
   const fixed = all.map((service) => ({ ...service, relocatable: 'no' as const }));
   const bound = planned(fixed, hosts, { previous: placements });
   expect(adviceToMove(bound, makePlan)).toBeNull();
+});
+
+test('an overbooked host is relieved by a move, or else by a larger host', () => {
+  const hosts = [hostOf(0), hostOf(1)];
+  const packed = (cpus: readonly number[]) =>
+    cpus.map((cpu, n) => serviceOf(n, { ...needs(cpu), placement: { policy: 'pack', where: {} } }));
+  const { placements: previous } = planned(packed([1, 1]), hosts).plan;
+  const now = planned(packed([1, 4]), hosts, { previous });
+  expect(now.plan.warnings).toEqual([
+    expect.stringMatching(
+      /although it needs 4 processors.*: it moves only when asked, see `trellis plan advise`$/,
+    ),
+  ]);
+  expect(adviceToMove(now, makePlan)?.text).toMatch(/that ends the overbooking of h\d$/);
+  expect(makePlan(movedForRoom(now, makePlan) as PlanInputs).warnings).toEqual([]);
+  expect(adviceToRelieve(now, makePlan)).toEqual([]);
+  const [more] = adviceToRelieve(planned(packed([1, 9]), hosts, { previous }), makePlan);
+  expect(more?.text).toMatch(
+    /reserve less for s1, or add a host with role web and at least 9 processors$/,
+  );
+});
+
+test('every obstacle of a host is named', () => {
+  const service = serviceOf(0, {
+    resources: { cpu: 64, memoryBytes: 2 ** 50 },
+    placement: { policy: 'spread', where: { dc: 'x', rack: 'y' } },
+  });
+  const [lacking] = planned([service], [hostOf(0)]).plan.unplaceable;
+  expect(lacking?.perHost[0]?.reason).toMatch(
+    /^dc is .*, and rack is .*of memory.*, and needs 64 processors/,
+  );
 });

@@ -69,8 +69,8 @@ describe('plan', () => {
         slot: '0',
         perHost: [
           { host: 'h0', reason: 'needs 8 processors, has 4 left' },
-          { host: 'h2', reason: 'does not answer' },
-          { host: 'h3', reason: 'is drained' },
+          { host: 'h2', reason: 'does not answer, and needs 8 processors, has 4 left' },
+          { host: 'h3', reason: 'is drained, and needs 8 processors, has 4 left' },
           { host: 'h1', reason: 'has no role web' },
         ],
       },

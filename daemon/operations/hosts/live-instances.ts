@@ -1,0 +1,22 @@
+/** Instances by the word of the hosts that answer. */
+import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { instancesOf } from './host-rows.ts';
+
+export interface LiveInstance {
+  readonly host: HostView;
+  readonly fact: InstanceFact;
+}
+
+export function liveInstances(node: NodeApi): readonly LiveInstance[] {
+  return node
+    .hosts()
+    .filter(({ env, liveness }) => env === node.env && ['alive', 'suspect'].includes(liveness))
+    .flatMap((host) => instancesOf(node, host).instances.map((fact) => ({ host, fact })));
+}
+
+/** Does the instance take traffic? */
+export function serves({ state, health, isLeaving }: InstanceFact): boolean {
+  return state === 'running' && (health === 'none' || health === 'healthy') && isLeaving !== true;
+}

@@ -1,0 +1,61 @@
+/** Instances that serve on although the plan has them on another host: their successor does not serve, or their window is closed. */
+import type { NodeApi } from '../../node-api.ts';
+import { carefulIn, subjectOf } from '../../plan/move-holds.ts';
+import { waitWords } from '../../plan/windows.ts';
+import type { WallTime } from '../../plan/windows.ts';
+import { liveInstances, serves } from './live-instances.ts';
+import { successorTodo, successorWords } from './successors.ts';
+
+export interface WaitingMove {
+  readonly instance: string;
+  readonly service: string;
+  /** Name of the host on which it still serves. */
+  readonly host: string;
+  readonly waitsFor: 'window' | 'successor';
+  /** 'site-0 on h3 serves until h2 does (unhealthy)'. */
+  readonly text: string;
+  /** Null: no person is needed. */
+  readonly todo: string | null;
+}
+
+export function waitingMoves(node: NodeApi, time: WallTime): readonly WaitingMove[] {
+  const committed = node.committedPlan();
+  if (committed === null) return [];
+  const { inputs, plan } = committed;
+  const homes = new Map(plan.placements.map((one) => [`${one.serviceName}-${one.slot}`, one.host]));
+  const all = liveInstances(node);
+  const away = all.filter(
+    ({ host, fact }) => (homes.get(fact.instance) ?? host.id) !== host.id && serves(fact),
+  );
+  if (away.length === 0) return [];
+  const services = new Map(inputs.services.map((service) => [service.name, service]));
+  const alive = new Map(
+    node.hosts().flatMap(({ id, name, liveness }) => (liveness === 'alive' ? [[id, name]] : [])),
+  );
+  const atHome = new Map(
+    all.flatMap(({ host, fact }) =>
+      homes.get(fact.instance) === host.id ? [[fact.instance, fact]] : [],
+    ),
+  );
+  const view = node.envView();
+  return away.flatMap(({ host, fact: { instance, service: name } }): WaitingMove[] => {
+    const [service, home] = [services.get(name), homes.get(instance)];
+    // An instance that stands in for a dead host is on no way to it.
+    const to = home === undefined ? undefined : alive.get(home);
+    if (service === undefined || to === undefined || subjectOf({ service, inputs }) !== null)
+      return [];
+    const next = atHome.get(instance);
+    const known = { instance, service: name, host: host.name };
+    if (next !== undefined) {
+      if (serves(next)) return [];
+      const text = `${instance} on ${host.name} serves until ${to} does${successorWords(next)}`;
+      return [{ ...known, waitsFor: 'successor', text, todo: successorTodo(next, host) }];
+    }
+    const [opens] = carefulIn({ service, from: host, inputs, view }).flatMap(
+      (one) => waitWords(one, view, time) ?? [],
+    );
+    if (opens === undefined) return [];
+    const text = `${instance} moves from ${host.name} to ${to} when its window opens: ${opens}`;
+    return [{ ...known, waitsFor: 'window', text, todo: null }];
+  });
+}

@@ -1,0 +1,70 @@
+/** Findings about work that does not get where the plan has it, and about hosts with more than they can carry. Pure. */
+import { instanceName, line, plain, ranks, things } from '../../live/findings-draft.ts';
+import type { Draft } from '../../live/findings-draft.ts';
+import { leftWords, todosOf, waitsForWindow } from '../hosts/left-work.ts';
+import type { DrainedHost } from '../hosts/left-work.ts';
+import type { WaitingMove } from '../hosts/waiting-moves.ts';
+import type { Situation } from './situation.ts';
+
+const common = { ...plain, severity: 'warn', rank: ranks.plans } as const;
+
+export function moveFindings({ moves, drained, overbooked }: Situation): readonly Draft[] {
+  const hosts = new Set(drained.map(({ host }) => host.name));
+  const own = moves.filter(
+    ({ host, waitsFor, todo }) => !hosts.has(host) && (todo !== null || waitsFor === 'window'),
+  );
+  return [
+    ...drained.flatMap(drainFinding),
+    ...own.map(moveFinding),
+    ...overbooked.map(({ host: { name }, text }) => ({
+      ...common,
+      id: `overbooked:${name}`,
+      kind: 'host',
+      subject: name,
+      objects: [],
+      text,
+      todo: 'see `trellis plan advise`',
+    })),
+  ];
+}
+
+/** Work that may never move is no trouble, and neither is a drain that makes headway. */
+function drainFinding({ host: { name }, isDone, left }: DrainedHost): Draft[] {
+  const held = left.filter(({ stays, todo }) => todo !== undefined || (stays && !isDone));
+  if (held.length === 0) return [];
+  const todos = todosOf(held);
+  // Beside work that is on its way, only a window is a reason to speak.
+  if (todos.length === 0 && !held.some(waitsForWindow)) return [];
+  return [
+    {
+      ...common,
+      id: `drain:${name}`,
+      kind: 'host',
+      subject: name,
+      objects: [
+        ...things('host', [name]),
+        ...things(
+          'instance',
+          held.map(({ instance }) => instanceName({ instance, host: name })),
+        ),
+      ],
+      text: line('its drain is held up', leftWords(held)),
+      todo:
+        todos.length > 0
+          ? todos.join('; ')
+          : `wait for the window, or \`trellis host drain ${name} --now\``,
+    },
+  ];
+}
+
+function moveFinding(move: WaitingMove): Draft {
+  return {
+    ...common,
+    id: `move:${move.instance}`,
+    kind: 'plan',
+    subject: move.service,
+    objects: things('instance', [instanceName(move)]),
+    text: move.text,
+    todo: move.todo ?? 'wait for the window, or give the service another one',
+  };
+}

@@ -1,0 +1,104 @@
+/** Moves of a plan that a freeze or a maintenance window holds say so, and so do instances that wait for their room. Pure. */
+import { listed } from '../../../crdt/listed.ts';
+import type { EnvView } from '../../../crdt/model.ts';
+import type { Placement, PlanInputs, PlanStep } from '../../../crdt/plan.ts';
+import { carefulIn, freezeOf } from '../../plan/move-holds.ts';
+import type { Move } from '../../plan/move-holds.ts';
+import { promisedBy, usableMemory } from '../../plan/room.ts';
+import { serves } from '../hosts/live-instances.ts';
+import type { LiveInstance } from '../hosts/live-instances.ts';
+
+interface Around {
+  readonly inputs: PlanInputs;
+  readonly placements: readonly Placement[];
+  readonly view: EnvView;
+  /** Asked only of a plan with a move that has a window. */
+  readonly instances: () => readonly LiveInstance[];
+}
+
+interface Held {
+  readonly steps: readonly PlanStep[];
+  /** End of the plan's summary: '; db-0 moves only after the freeze'. Empty: nothing is held. */
+  readonly summary: string;
+}
+
+/** Windows are named, and not the time left: a plan reads the same whenever it is made. */
+export function withHolds(steps: readonly PlanStep[], around: Around): Held {
+  const moves = steps.filter(({ effect, object }) => effect === 'move' && object === undefined);
+  if (moves.length === 0) return { steps, summary: '' };
+  const { inputs, view } = around;
+  const services = new Map(inputs.services.map((service) => [service.name, service]));
+  const hosts = new Map(inputs.hosts.map((host) => [host.name, host]));
+  const words = new Map<PlanStep, string>();
+  const [frozen, careful]: [PlanStep[], PlanStep[]] = [[], []];
+  let seen: ReadonlyMap<string, readonly LiveInstance[]> | null = null;
+  // No window holds an instance that is down, or has begun on its new host.
+  const isKept = (step: PlanStep): boolean => {
+    seen ??= Map.groupBy(around.instances(), ({ fact }) => fact.instance);
+    const own = seen.get(nameOf(step)) ?? [];
+    return own.some(({ fact }) => serves(fact)) && own.every(({ host }) => host.name !== step.host);
+  };
+  for (const step of moves) {
+    const [service, from] = [services.get(step.service), hosts.get(step.from ?? '')];
+    if (service?.isEnabled !== true || from?.isAlive !== true) continue;
+    const move = { service, from, inputs, view };
+    const freeze = freezeOf(move);
+    const window = windowWords(move, from.isDrained);
+    if (freeze !== null) {
+      words.set(step, `not while ${freeze.why} (\`${freeze.command}\`)`);
+      frozen.push(step);
+    } else if (window !== null && isKept(step)) {
+      words.set(step, window);
+      careful.push(step);
+    }
+  }
+  for (const [step, text] of awaitingRoom(steps, careful, around))
+    if (!words.has(step)) words.set(step, text);
+  return {
+    steps: steps.map((step) =>
+      words.has(step) ? { ...step, reason: `${step.reason}; ${words.get(step)}` } : step,
+    ),
+    summary: `${said(frozen, 'only after the freeze')}${said(careful, 'only in a maintenance window')}`,
+  };
+}
+
+function windowWords(move: Move, isDrained: boolean): string | null {
+  const windows = new Set(
+    carefulIn(move).flatMap(({ window }) => window ?? move.view.window ?? []),
+  );
+  if (windows.size === 0) return null;
+  const hurry = isDrained ? ', unless the drain is --now' : '';
+  return `waits until its window is open (${[...windows].join(' and ')})${hurry}`;
+}
+
+/** Instances that come to a host whose memory is not enough for them and for those that are held there. */
+function awaitingRoom(
+  steps: readonly PlanStep[],
+  held: readonly PlanStep[],
+  { inputs, placements }: Around,
+): readonly (readonly [PlanStep, string])[] {
+  if (held.length === 0) return [];
+  const services = new Map(inputs.services.map((service) => [service.name, service]));
+  const memoryOf = (names: readonly string[]): number =>
+    promisedBy(names.flatMap((name) => services.get(name) ?? [])).memoryBytes;
+  return inputs.hosts.flatMap((host) => {
+    const staying = held.filter(({ from, lease }) => from === host.name && lease === undefined);
+    if (staying.length === 0) return [];
+    const placed = placements.flatMap((one) => (one.host === host.id ? one.serviceName : []));
+    if (memoryOf([...placed, ...staying.map(({ service }) => service)]) <= usableMemory(host))
+      return [];
+    return steps
+      .filter(({ kind, lease }) => (kind === 'start' || kind === 'move') && lease === undefined)
+      .filter((step) => step.host === host.name && memoryOf([step.service]) > 0)
+      .map((step) => [step, `waits for the room of ${listed(staying.map(nameOf))}`] as const);
+  });
+}
+
+function said(steps: readonly PlanStep[], when: string): string {
+  if (steps.length === 0) return '';
+  return `; ${listed(steps.map(nameOf))} ${steps.length === 1 ? 'moves' : 'move'} ${when}`;
+}
+
+function nameOf({ service, slot }: PlanStep): string {
+  return `${service}-${slot}`;
+}

@@ -1,0 +1,38 @@
+/** Services of which a plan removes every instance that serves, while it keeps others. */
+import { listed } from '../../../crdt/listed.ts';
+import type { Plan, PlanStep } from '../../../crdt/plan.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { liveInstances, serves } from '../hosts/live-instances.ts';
+
+export interface Unserved {
+  readonly service: string;
+  /** Slots that stay, and do not serve. */
+  readonly slots: readonly string[];
+  readonly warning: string;
+}
+
+export function leftUnserved(
+  node: NodeApi,
+  steps: readonly PlanStep[],
+  { placements }: Plan,
+): readonly Unserved[] {
+  const removed = steps.filter(({ effect, object }) => effect === 'remove' && object === undefined);
+  if (removed.length === 0) return [];
+  const names = new Set(removed.map(({ service }) => service));
+  const kept = Map.groupBy(
+    placements.filter(({ serviceName }) => names.has(serviceName)),
+    ({ serviceName }) => serviceName,
+  );
+  const serving = Map.groupBy(
+    liveInstances(node).flatMap(({ fact }) => (kept.has(fact.service) && serves(fact) ? fact : [])),
+    ({ service }) => service,
+  );
+  return [...serving].flatMap(([service, facts]) => {
+    const slots = (kept.get(service) ?? []).map(({ slot }) => slot);
+    if (facts.some(({ slot }) => slots.includes(slot))) return [];
+    const left = listed(slots.map((slot) => `${service}-${slot}`));
+    const gone = listed(facts.map(({ instance }) => instance));
+    const warning = `only instances of ${service} that do not serve are left (${left}), and all that serve are removed (${gone}): look with \`trellis ps ${service}\``;
+    return { service, slots, warning };
+  });
+}

@@ -1,0 +1,20 @@
+/** `trellis plan` for the cluster as it is: the plan, moves of the plan in force that still wait, and what is recommended. */
+import type { NodeApi } from '../../node-api.ts';
+import { zoneOffset } from '../../time-zones.ts';
+import type { PlanAnswer } from '../edit-answers.ts';
+import { waitingMoves } from '../hosts/waiting-moves.ts';
+import { propose } from './planning.ts';
+import { adviceToSpread } from './spread.ts';
+
+export function presentPlan(node: NodeApi, wallMs: number): PlanAnswer {
+  const advice = adviceToSpread(node);
+  const { answer } = propose(node);
+  const waiting = waitingMoves(node, { wallMs, offsetOf: zoneOffset }).map(({ text, todo }) =>
+    todo === null ? text : `${text}: ${todo}`,
+  );
+  return {
+    ...answer,
+    warnings: [...answer.warnings, ...waiting],
+    recommendations: advice === null ? [] : [advice],
+  };
+}

@@ -1,0 +1,57 @@
+/** Freezes and maintenance windows that keep a planned move from being made. Pure. */
+import type { HostId } from '../../crdt/ids.ts';
+import type { EnvView } from '../../crdt/model.ts';
+import type { Service } from '../../crdt/objects.ts';
+import type { PlanInputs } from '../../crdt/plan.ts';
+import { isHurried } from './held-moves.ts';
+import { leaseNameOfService, leaseSubjects } from './leases.ts';
+import type { LeaseSubject } from './leases.ts';
+
+export interface Move {
+  readonly service: Service;
+  readonly from: { readonly id: HostId; readonly name: string };
+  readonly inputs: PlanInputs;
+  readonly view: EnvView;
+}
+
+export interface Freeze {
+  /** 'the environment is frozen'. */
+  readonly why: string;
+  /** The command that ends it. */
+  readonly command: string;
+}
+
+/** Null: the service may run twice. */
+export function subjectOf({
+  service,
+  inputs,
+}: Pick<Move, 'service' | 'inputs'>): LeaseSubject | null {
+  const lease = leaseNameOfService(service.id, inputs);
+  return lease === null ? null : (leaseSubjects(inputs).get(lease) ?? null);
+}
+
+/** A freeze is no part of a plan, so the document is asked. Null: none holds the move. */
+export function freezeOf(move: Move): Freeze | null {
+  const { view, from } = move;
+  const subject = subjectOf(move);
+  if (subject === null) return null;
+  if (view.isFrozen)
+    return { why: 'the environment is frozen', command: 'trellis env set frozen off' };
+  if (view.hosts.get(from.id)?.isFrozen === true)
+    return { why: `${from.name} is frozen`, command: `trellis host set ${from.name} --frozen off` };
+  const { storage, services, title } = subject;
+  const objects = [
+    storage === null ? undefined : view.storage.get(storage.name),
+    ...services.map(({ name }) => view.services.get(name)),
+  ];
+  if (!objects.some((one) => one?.lease?.isFrozen === true)) return null;
+  return { why: `${title} is frozen`, command: `trellis lease unfreeze ${title}` };
+}
+
+/** Services whose windows all have to be open for the move: those of one lease move together. */
+export function carefulIn(move: Move): readonly Service[] {
+  const { service, view, from } = move;
+  if (isHurried(view, from.id)) return [];
+  const isCareful = service.relocatable === 'careful' && service.count.perRole !== undefined;
+  return subjectOf(move)?.services ?? (isCareful ? [service] : []);
+}

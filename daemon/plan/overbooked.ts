@@ -1,0 +1,47 @@
+/** Hosts on which more is reserved than they have: instances that run stay when their reservation grows or their host shrinks. Pure. */
+import type { Service } from '../../crdt/objects.ts';
+import type { Plan, PlanHost, PlanInputs } from '../../crdt/plan.ts';
+import { inMiB } from '../../crdt/mebibytes.ts';
+import { isKnown } from './eligibility.ts';
+import { fitsIn, measureFor } from './measure.ts';
+
+export interface Overbooked {
+  readonly host: PlanHost;
+  /** The service with the largest share of what the host lacks. */
+  readonly largest: Service;
+  /** 'h3 is overbooked: 28672 MiB of memory are reserved, and it has 21717 MiB'. */
+  readonly text: string;
+}
+
+export function overbookedHosts({
+  inputs,
+  plan,
+}: {
+  readonly inputs: PlanInputs;
+  readonly plan: Plan;
+}): readonly Overbooked[] {
+  const measure = measureFor(inputs.hosts);
+  const services = new Map(inputs.services.map((service) => [service.id, service]));
+  const placed = Map.groupBy(plan.placements, ({ host }) => host);
+  return inputs.hosts.filter(isKnown).flatMap((host) => {
+    const own = (placed.get(host.id) ?? []).flatMap(({ service }) => services.get(service) ?? []);
+    const need = measure.needOf(own);
+    const { usable } = measure.roomOf(host);
+    if (fitsIn(need, { usable, cpu: 0, memory: 0 }, measure)) return [];
+    const { cpu = 0, memory = 0 } = need;
+    const field = memory > usable.memory ? 'memoryBytes' : 'cpu';
+    const [largest] = own.toSorted((a, b) => (b.resources[field] ?? 0) - (a.resources[field] ?? 0));
+    if (largest === undefined) return [];
+    const bytes = (amount: number): string => inMiB(amount / measure.perByte);
+    const cores = (amount: number): number => Math.round((amount / measure.perCore) * 100) / 100;
+    const lacks = [
+      ...(memory > usable.memory
+        ? [`${bytes(memory)} of memory are reserved, and it has ${bytes(usable.memory)}`]
+        : []),
+      ...(cpu > usable.cpu + measure.cpuSlack
+        ? [`${cores(cpu)} processors are reserved, and it has ${cores(usable.cpu)}`]
+        : []),
+    ];
+    return { host, largest, text: `${host.name} is overbooked: ${lacks.join('; ')}` };
+  });
+}

@@ -1,0 +1,66 @@
+/** The commands that plans and their neighbours send people to. */
+import { expect, test } from 'vitest';
+import { runCli } from '../../../daemon/cli/run.ts';
+import { fakeClient } from './fake-client.ts';
+import type { Answer } from './fake-client.ts';
+import { fakeTerminal } from './terminal.ts';
+
+async function cli(argv: readonly string[], answers: Readonly<Record<string, Answer>> = {}) {
+  const terminal = fakeTerminal({});
+  const client = fakeClient(answers);
+  await runCli(argv, terminal, () => client);
+  return { text: terminal.stdout() + terminal.stderr(), asked: client.asked };
+}
+
+const step = {
+  kind: 'move',
+  effect: 'move',
+  service: 'r',
+  slot: '0',
+  from: 'h1',
+  host: 'h2',
+  reason: '',
+};
+const plan = { id: '3c0ffee12345', steps: [step], warnings: [], unplaceable: [] };
+
+test.each(['spread', 'make-room'])(
+  'the dry run of plan %s ends with a command that commits its plan',
+  async (word) => {
+    const answers = { [`plan/${word}`]: () => plan };
+    const { text } = await cli(['plan', word, '--dry-run'], answers);
+    const [, command = ''] = /Do it with `trellis (.*)`\.\n$/.exec(text) ?? [];
+    const done = await cli(command.split(' '), answers);
+    expect(JSON.stringify(done.asked)).toContain(`"seenPlan":"${plan.id}"`);
+    expect(done.text).toContain('is committed');
+  },
+);
+
+test('make-room without a move does not say that it has committed anything', async () => {
+  const { text } = await cli(['plan', 'make-room'], {
+    'plan/make-room': () => ({ ...plan, steps: [] }),
+  });
+  expect(text).toMatch(/^nothing moves/);
+});
+
+test('a plan in which something has no place points to the advice', async () => {
+  const unplaceable = [{ service: 'big', slot: '0', perHost: [] }];
+  const { text } = await cli(['plan'], {
+    'plan/show': () => ({ ...plan, steps: [], unplaceable }),
+  });
+  expect(text).toContain('`trellis plan advise`');
+  expect(text).not.toContain('nothing to do');
+});
+
+test('a command for a node is named as that for a host', async () => {
+  expect((await cli(['node', 'drain', 'h1'])).text).toContain('`trellis host drain`');
+});
+
+test('the help of env set explains the freeze and automatic planning', async () => {
+  expect((await cli(['help', 'env', 'set'])).text).toMatch(/no\s+update.*auto-apply\s+off/s);
+});
+
+test('advice that finds no way does not say that everything has a place', async () => {
+  const answer = { recommendations: [], unplaceable: ['big-0'] };
+  const { text } = await cli(['plan', 'advise'], { 'plan/advise': () => answer });
+  expect(text).toContain('no move, role or host was found that gives big-0 a place');
+});

@@ -1,0 +1,240 @@
+/** Moves that do not happen at once, as plans, drains, `status` and findings tell of them. */
+import { beforeEach, describe, expect, test } from 'vitest';
+import type { PlanInputs } from '../../../crdt/plan.ts';
+import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
+import type { EditAnswer, PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
+import { envOperations } from '../../../daemon/operations/environments/env.ts';
+import type { DrainAnswer } from '../../../daemon/operations/hosts/host-answers.ts';
+import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
+import { moveFindings } from '../../../daemon/operations/overview/move-findings.ts';
+import { situationOf } from '../../../daemon/operations/overview/situation.ts';
+import { statusOf } from '../../../daemon/operations/overview/status.ts';
+import { adviceOperations } from '../../../daemon/operations/planning/advice.ts';
+import { presentPlan } from '../../../daemon/operations/planning/present-plan.ts';
+import { spreadOperations } from '../../../daemon/operations/planning/spread.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { leaseSubjects } from '../../../daemon/plan/leases.ts';
+import type { Clock } from '../../../daemon/ports.ts';
+import { FakeNode, runOperation } from './fake-node.ts';
+
+const all = [
+  ...hostOperations({} as HostTools),
+  ...applyOperations,
+  ...envOperations,
+  ...spreadOperations,
+  ...adviceOperations,
+];
+const names = ['h1', 'h2', 'h3'];
+const mondayMs = Date.parse('2026-12-21T00:00:00Z');
+
+/** Time passes whenever somebody waits for it. */
+let nowMs = 0;
+const clock: Clock = {
+  monotonicMs: () => nowMs,
+  wallMs: () => mondayMs + nowMs,
+  setTimer: (delayMs, fire) => {
+    const timer = setImmediate(() => {
+      nowMs += delayMs;
+      fire();
+    });
+    return { cancel: () => clearImmediate(timer) };
+  },
+};
+
+/** Its hosts have 8 GiB. */
+class SizedNode extends FakeNode {
+  override planInputs(...given: Parameters<FakeNode['planInputs']>): PlanInputs {
+    const inputs = super.planInputs(...given);
+    return {
+      ...inputs,
+      hosts: inputs.hosts.map((host) => ({ ...host, memoryBytes: 8 * 2 ** 30 })),
+    };
+  }
+}
+
+let node: FakeNode;
+beforeEach(() => {
+  nowMs = 0;
+  node = new SizedNode(names);
+  for (const name of names) node.host(name).roles = ['web'];
+});
+
+function run<T>(name: string, given: object = {}): Promise<T> {
+  return runOperation(all, name, given, { node, clock }) as Promise<T>;
+}
+
+function fileOf(services: Readonly<Record<string, string>>): string {
+  const lines = Object.entries(services).map(
+    ([name, fields]) => `  ${name}: { role: web, image: x, ${fields} }`,
+  );
+  return `apiVersion: trellis/v1\nroles: { web: {} }\nservices:\n${lines.join('\n')}\n`;
+}
+
+async function apply(services: Readonly<Record<string, string>>): Promise<void> {
+  await run('desired/apply', { text: fileOf(services) });
+  node.runEverything();
+}
+
+function homeOf(service: string, slot = '0'): string {
+  const place = node.committed?.plan.placements.find(
+    (one) => one.serviceName === service && one.slot === slot,
+  );
+  return node.hosts().find(({ id }) => id === place?.host)?.name ?? '';
+}
+
+/** Returns the host that holds its lease. */
+async function applyExclusive(): Promise<string> {
+  await apply({ ex: 'exclusive: true' });
+  const [lease = ''] = leaseSubjects(node.planInputs()).keys();
+  const host = homeOf('ex');
+  node.holders.set(lease, { host: node.host(host).id, epoch: 1 } as never);
+  return host;
+}
+
+const status = () => statusOf(node, mondayMs);
+const findings = () => moveFindings(situationOf(node, mondayMs));
+
+describe('a drain whose successor fails', () => {
+  let [from, to] = ['', ''];
+  beforeEach(async () => {
+    await apply({ nv: 'count: { perRole: 1 }' });
+    from = homeOf('nv');
+    await run('host/drain', { host: from });
+    to = homeOf('nv');
+    node.setInstances(to, [{ instance: 'nv-0', health: 'unhealthy', healthAnswer: '404 for /' }]);
+  });
+
+  test('is told with the successor and the next command', async () => {
+    const serves = `serves until ${to} does (unhealthy: 404 for /)`;
+    const todo = `look with \`trellis logs nv\`; \`trellis host undrain ${from}\` calls the move off`;
+    expect(status().differences).toContain(`nv-0 on ${from} ${serves}: ${todo}`);
+    expect(status().differences.join()).not.toContain('nothing wants it');
+    expect(findings()).toMatchObject([{ text: `its drain is held up · nv-0 ${serves}`, todo }]);
+    await expect(run('host/drain', { host: from, wait: true })).rejects.toThrow(todo);
+  });
+
+  test('is called off by undrain, as its dry run says', async () => {
+    const { planned } = await run<EditAnswer>('host/undrain', { host: from, dryRun: true });
+    expect(planned?.steps).toMatchObject([
+      { host: from, reason: expect.stringContaining('called off') as string },
+    ]);
+    await run('host/undrain', { host: from, seenPlan: planned?.id });
+    expect(homeOf('nv')).toBe(from);
+  });
+
+  test('is not called off once the successor serves', async () => {
+    node.setInstances(to, [{ instance: 'nv-0' }]);
+    await run('host/undrain', { host: from });
+    expect(homeOf('nv')).toBe(to);
+  });
+});
+
+test('a plan warns when it leaves only instances that do not serve', async () => {
+  await apply({ sd: 'count: { perRole: 2 }' });
+  const fewer = () =>
+    run<PlanAnswer>('plan/show', { text: fileOf({ sd: 'count: { perRole: 1 }' }) });
+  expect((await fewer()).warnings).toEqual([]);
+  node.setInstances(homeOf('sd'), [{ instance: 'sd-0', health: 'unhealthy' }]);
+  const { warnings, summary } = await fewer();
+  expect(warnings).toEqual([
+    expect.stringContaining('only instances of sd that do not serve are left (sd-0)'),
+  ]);
+  expect(summary).toContain('sd stands still');
+});
+
+describe('an exclusive service', () => {
+  test('moves and stands still in a plan without its holder', async () => {
+    const without = await applyExclusive();
+    const { steps, summary } = await run<PlanAnswer>('plan/show', { without });
+    expect(steps).toMatchObject([{ service: 'ex', effect: 'move', from: without }]);
+    expect(summary).toContain('ex stands still');
+  });
+
+  test('stays on a drained host during a freeze, and everybody says so', async () => {
+    const host = await applyExclusive();
+    await run('env/set', { key: 'frozen', value: 'on' });
+    const { plan = [] } = await run<EditAnswer>('host/drain', { host, dryRun: true });
+    expect(plan.join('\n')).toMatch(
+      /not while the environment is frozen.*ex-0 moves only after the freeze/s,
+    );
+    const { left } = await run<DrainAnswer>('host/drain', { host, follow: true });
+    const reason = 'stays while the environment is frozen';
+    const todo = 'end that with `trellis env set frozen off`';
+    expect(left).toEqual([{ instance: 'ex-0', stays: true, reason, todo }]);
+    expect(status().drains).toEqual([`left on ${host}: ex-0 ${reason}; ${todo}`]);
+    expect(findings()).toMatchObject([{ subject: host, todo }]);
+    await expect(run('host/drain', { host, wait: true })).rejects.toThrow(todo);
+  });
+
+  test('waits for its window in the dry run of a drain, unless that is to be now', async () => {
+    const host = await applyExclusive();
+    await run('env/set', { key: 'window', value: 'Sun 02:00-05:00' });
+    const said = async (now: boolean) =>
+      (await run<EditAnswer>('host/drain', { host, dryRun: true, now })).plan?.join();
+    expect(await said(false)).toContain('waits until its window is open (Sun 02:00-05:00)');
+    expect(await said(true)).not.toContain('window');
+  });
+
+  test('fails a drain that is waited for when no other host can take it', async () => {
+    const host = await applyExclusive();
+    for (const other of names) if (other !== host) await run('host/drain', { host: other });
+    const stays = 'ex-0 stays: no other host can take it';
+    await expect(run('host/drain', { host, wait: true })).rejects.toThrow(stays);
+    expect(status().drains).toEqual([expect.stringContaining(stays)]);
+  });
+});
+
+test('a drain that is waited for names what may not move, and does not fail for it', async () => {
+  await apply({ pinned: 'count: { perRole: 1 }, relocatable: no' });
+  const { left } = await run<DrainAnswer>('host/drain', { host: homeOf('pinned'), wait: true });
+  expect(left).toMatchObject([{ instance: 'pinned-0', stays: true }]);
+});
+
+test('room that a careful service makes waits for its window, and everybody says so', async () => {
+  const r =
+    "count: { perRole: 3 }, relocatable: careful, window: 'Sun 02:00-05:00', resources: { memory: 3Gi }";
+  await apply({ r });
+  await apply({ r, big: 'count: { perRole: 1 }, resources: { memory: 7Gi }' });
+  const { steps } = await run<PlanAnswer>('plan/make-room');
+  expect(steps.map(({ reason }) => reason)).toEqual([
+    expect.stringMatching(/waits for the room of r-\d$/),
+    'it makes room for big; waits until its window is open (Sun 02:00-05:00)',
+  ]);
+  const text = expect.stringMatching(
+    /^r-\d moves from h\d to h\d when its window opens: Sun 02:00 UTC$/,
+  ) as string;
+  expect(status().placing).toEqual([text]);
+  expect(findings()).toMatchObject([{ text }]);
+  expect(presentPlan(node, mondayMs).warnings).toEqual([text]);
+});
+
+test('an overbooked host is named by status and by the advice', async () => {
+  await apply({ big: 'count: { perRole: 1 }, resources: { memory: 7Gi }' });
+  await apply({ big: 'count: { perRole: 1 }, resources: { memory: 14Gi }' });
+  const text = expect.stringContaining(
+    `${homeOf('big')} is overbooked: 14336 MiB of memory`,
+  ) as string;
+  expect(status().placing).toEqual([text]);
+  expect(await run('plan/advise')).toMatchObject({ recommendations: [{ text }] });
+});
+
+test('instances that are spread move for that reason', async () => {
+  await run('host/drain', { host: 'h2' });
+  await apply({ site: 'count: { perRole: 3 }' });
+  await run('host/undrain', { host: 'h2' });
+  const { steps } = await run<PlanAnswer>('plan/spread', { dryRun: true });
+  expect(steps).toMatchObject([{ reason: 'its new host has fewer instances of the service' }]);
+});
+
+test('an empty window is refused with the words for none', async () => {
+  await expect(run('env/set', { key: 'window', value: [''] })).rejects.toThrow("'off' for none");
+});
+
+test('a move that is called off waits for no window', async () => {
+  await apply({ r: "count: { perRole: 1 }, relocatable: careful, window: 'Sun 02:00-05:00'" });
+  const host = homeOf('r');
+  await run('host/drain', { host });
+  const { planned } = await run<EditAnswer>('host/undrain', { host });
+  expect(planned?.steps).toMatchObject([{ host }]);
+  expect(JSON.stringify(planned)).not.toContain('window');
+});
