@@ -16,7 +16,7 @@ interface Crowd {
   readonly hasBegun: (placement: Placement) => boolean;
 }
 
-/** Those of `leaving` that keep another instance from running. */
+/** Services of `leaving` that keep another instance from running. */
 export function inTheWay(crowd: Crowd): ReadonlySet<ObjectId> {
   const { inputs, host, own, leaving, runs, hasBegun } = crowd;
   if (leaving.length === 0) return new Set();

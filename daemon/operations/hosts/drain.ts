@@ -186,7 +186,7 @@ async function waitUntilDrained(
   if (services.length > 0) await waitForServices(context, { services, timeoutMs, watchMs: 0 });
   const time = { wallMs: context.clock.wallMs(), offsetOf: zoneOffset };
   const left = leftWorkOn(nodeOf(context), host, time);
-  // Whoever waits is about to switch the host off, and has not agreed to lose these.
+  // The caller is about to switch the host off, and has not agreed to lose these.
   const homeless = left.filter(isHomeless);
   if (homeless.length === 0) return { ...answer, left };
   throw new ClusterError('CONFLICT', {

@@ -41,7 +41,7 @@ const clock: Clock = {
   },
 };
 
-/** Its hosts have 8 GiB. */
+/** A node whose hosts have 8 GiB. */
 class SizedNode extends FakeNode {
   override planInputs(...given: Parameters<FakeNode['planInputs']>): PlanInputs {
     const inputs = super.planInputs(...given);
