@@ -8,6 +8,7 @@
 import { hash32 } from '../../crdt/hash32.ts';
 import { listed } from '../../crdt/listed.ts';
 import type { ClusterError } from '../errors.ts';
+import { moveFindings } from '../operations/overview/move-findings.ts';
 import type { Situation } from '../operations/overview/situation.ts';
 import type { Thing } from '../operations/overview/status.ts';
 import { alertFindings, withEvents } from './findings-alerts.ts';
@@ -57,6 +58,7 @@ function draftsOf(seen: Situation): readonly Draft[] {
     ...idleFindings(seen),
     ...boundFindings(seen),
     ...hostFindings(seen, causes),
+    ...moveFindings(seen),
     ...roleFindings(seen),
     ...conflictFindings(seen),
     ...planFindings(seen, causes),

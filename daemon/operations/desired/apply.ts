@@ -26,7 +26,7 @@ import { overlay } from '../planning/overlay.ts';
 import { partWarnings } from './part-warnings.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { portWarnings } from '../services/port-words.ts';
-import { adviceToSpread } from '../planning/spread.ts';
+import { presentPlan } from '../planning/present-plan.ts';
 import { commit, propose, proposeAfter } from '../planning/planning.ts';
 import { changesOf, foreignFields, namesOf } from './file-changes.ts';
 import { waitForServices } from '../services/waiting.ts';
@@ -115,10 +115,7 @@ export const applyOperations: readonly Operation[] = [
         const without = findHost(node, given.without).id;
         return propose(node, node.planInputs({ view: node.envView(), without })).answer;
       }
-      if (text === undefined) {
-        const advice = adviceToSpread(node);
-        return { ...propose(node).answer, recommendations: advice === null ? [] : [advice] };
-      }
+      if (text === undefined) return presentPlan(node, context.clock.wallMs());
       const file = await parse(context, node, { ...given, text });
       const { result } = compare(context, { ...given, text }, file);
       await breathe();
