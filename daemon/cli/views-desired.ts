@@ -43,8 +43,10 @@ export const desiredViews: Views = {
     lines.push(...noteLines(data, style, applyCommand({ ...params, prune: true })));
     lines.push(appliedLine(data));
     const but = (data.stopped ?? []).length === 0 ? '' : ' that is not stopped';
+    const held =
+      data.held === undefined ? '' : `, ${data.held.join(', ')} as before: the change waits`;
     if (data.seenBy !== undefined)
-      lines.push(`seen by ${data.seenBy.join(', ')}; all of it${but} runs`);
+      lines.push(`seen by ${data.seenBy.join(', ')}; all of it${but} runs${held}`);
     return lines.join('\n');
   },
   diff: (data: DiffAnswer, { style, params }) =>

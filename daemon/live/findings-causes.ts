@@ -1,4 +1,5 @@
 /** Services that are not as desired, by what they lack: people are told of causes, so each service has one. */
+import { isWaitingAsMeant } from '../operations/services/service-standing.ts';
 import type { AlertRow } from '../operations/overview/overview-answers.ts';
 import type { ExclusiveRow } from '../operations/leases/lease-answers.ts';
 import type { ServiceStanding } from '../operations/services/service-standing.ts';
@@ -101,7 +102,7 @@ function lastingIn({ instances }: Situation): ReadonlyMap<string, ReadonlySet<st
 }
 
 function causeOf(
-  { name, row, judged, exclusive, alert }: Troubled,
+  { name, row, judged, exclusive, alert, change }: Troubled,
   seen: Situation,
   dead: ReadonlySet<string>,
 ): Cause {
@@ -118,6 +119,7 @@ function causeOf(
   // When its engine does not answer, a host reports all of its work as unknown.
   if (row.condition === 'unknown' && judged.host !== null)
     return { kind: 'engine', name: judged.host };
+  if (isWaitingAsMeant({ row, change })) return { kind: 'time', name: '' };
   // A service with an alert that is just being tried again is not mended yet.
   const isPassing = passing.has(row.condition) && (row.condition !== 'starting' || alert === null);
   return { kind: isPassing ? 'time' : 'itself', name: '' };

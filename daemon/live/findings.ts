@@ -87,12 +87,14 @@ function removedFinding({ self, env }: Situation, { details }: ClusterError): Dr
 }
 
 export const underWayKind = 'under-way';
+const heldNamedMax = 3;
 
 /** One finding for everything that goes on by itself and needs no person. */
 function underWay(seen: Situation, causes: Causes, told: ReadonlySet<string>): Draft[] {
   const services = causes.of('time').filter(({ name }) => !told.has(`service ${name}`));
   const stopping = services.filter(({ row }) => row.condition === 'stopping');
-  const starting = services.filter((one) => !stopping.includes(one));
+  const held = services.filter(({ change }) => change?.isHeld === true);
+  const starting = services.filter((one) => !stopping.includes(one) && !held.includes(one));
   const extra = seen.extra.map(instanceName).filter((name) => !told.has(`instance ${name}`));
   const hosts = seen.hosts.filter(
     ({ name, state }) => !['ready', 'drained'].includes(state) && !told.has(`host ${name}`),
@@ -131,13 +133,18 @@ function underWay(seen: Situation, causes: Causes, told: ReadonlySet<string>): D
           'stops',
           'stop',
         ),
+        ...held.slice(0, heldNamedMax).map(({ row }) => row.cause),
+        held.length > heldNamedMax ? `${held.length - heldNamedMax} more changes wait` : null,
         said(extra, 'ends', 'end'),
         ...[...new Set(hosts.map(({ state }) => state))].map((state) => {
           const own = hosts.filter((host) => host.state === state).map(({ name }) => name);
           return said(own, `is ${state}`, `are ${state}`);
         }),
       ),
-      todo: 'nothing: it goes on by itself',
+      todo:
+        held.length === 0
+          ? 'nothing: it goes on by itself'
+          : 'nothing, unless a change is to wait no longer',
     },
   ];
 }

@@ -213,8 +213,13 @@ function remadeBy(
     if (was === undefined || self === undefined) return false;
     if (!changed.has(service.id)) changed.set(service.id, hasChanged(service, was));
     if (changed.get(service.id) !== true) return false;
-    const isThere = runs?.(instance) === revisionOf(service, imageOf(service, later), sha256);
-    if (isThere && !isOtherAround(service, was)) return false;
+    const wanted = revisionOf(service, imageOf(service, later), sha256);
+    const running = runs?.(instance);
+    if (running === wanted && !isOtherAround(service, was)) return false;
+    // The same version is tried again where it had failed.
+    const isSame = wanted === revisionOf(was, imageOf(was, earlier), sha256);
+    const isRetried = isSame && earlier.changeOf(service) !== later.changeOf(service);
+    if (isRetried && running !== undefined) return true;
     const specOf = (one: Service, { inputs, hosts }: Surroundings): string =>
       containerSpec(one, inputs, {
         clusterId,
@@ -246,6 +251,11 @@ class Surroundings {
     this.inputs = inputs;
     this.hosts = new Map(inputs.hosts.map((host) => [host.id, host]));
     this.images = new Map(inputs.images?.map((image) => [image.reference, image]));
+  }
+
+  /** Number of the last change of the service. */
+  changeOf({ id }: Service): number | undefined {
+    return this.inputs.changes?.find(({ service }) => service === id)?.number;
   }
 }
 

@@ -69,6 +69,8 @@ function missingAtOnce(name: string, replaced: number, { inputs, plan }: Planned
   // Asked of every service, of which few change.
   if (replaced === 0) return 0;
   const service = inputs.services.find((one) => one.name === name);
+  // A run under way ends as it began.
+  if (service?.run !== undefined) return 0;
   if (service === undefined || !isInTurn(service, inputs)) return replaced;
   const { placements } = plan;
   if (orderOf(service, inputs, { placements }).order === 'start-first') return 0;

@@ -31,6 +31,7 @@ import {
   withPowers,
 } from '../planning/planning.ts';
 import { changesOf, foreignFields, namesOf } from './file-changes.ts';
+import { changesIn } from '../services/change-progress.ts';
 import { waitForServices } from '../services/waiting.ts';
 import { changeIsMade, nothingIsChanged, warningMark } from '../wire.ts';
 import type { FileParams } from './compare-file.ts';
@@ -162,7 +163,14 @@ async function untilItRuns(
   const taken = await portWarnings(context, services);
   const plan = await withData(nodeOf(context), planned.plan, file);
   const warnings = [...(plan?.warnings ?? []), ...taken];
-  return { ...planned, ...seen, plan: plan === null ? null : { ...plan, warnings } };
+  const changes = changesIn(nodeOf(context));
+  const held = services.filter((name) => changes.get(name)?.isHeld === true);
+  return {
+    ...planned,
+    ...seen,
+    ...(held.length === 0 ? {} : { held }),
+    plan: plan === null ? null : { ...plan, warnings },
+  };
 }
 
 /** Adds warnings about services that have written into volumes by now, which binds them to their hosts. */

@@ -23,6 +23,8 @@ export interface ApplyAnswer extends ApplyNotes {
   readonly plan: PlanAnswer | null;
   readonly dryRun: boolean;
   readonly seenBy?: readonly string[];
+  /** After waiting: services that run as before, because their change waits for a window or a freeze. Absent: none. */
+  readonly held?: readonly string[];
   /** Fields that the file leaves out, and that stay all the same. */
   readonly foreign: readonly ForeignFields[];
 }

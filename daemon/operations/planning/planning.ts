@@ -108,8 +108,8 @@ export function propose(
       ? isWorthPlanning(inputs)
       : !isSameSituation(before.inputs, inputs) ||
         !isSamePlaces(before.plan.placements, plan.placements);
-  const { window } = view;
-  const lines = plannedServices(steps, { before, after: { inputs, plan }, window });
+  const { window, isFrozen } = view;
+  const lines = plannedServices(steps, { before, after: { inputs, plan }, window, isFrozen });
   const quiet = isNews && steps.length === 0 ? { isQuiet: true as const } : {};
   return { inputs, plan, answer: { ...said, ...lines, ...quiet, interrupts, summary }, isNews };
 }

@@ -93,7 +93,7 @@ function withChanges(
     const { row, judged } = standing;
     if (row.condition !== 'running' && row.condition !== 'starting') return { ...standing, change };
     const hasFailed = change.state === 'back' || change.state === 'halted';
-    const state = hasFailed ? 'outdated' : 'starting';
+    const state = hasFailed || change.isHeld === true ? 'outdated' : 'starting';
     const said = { cause: change.cause, todo: change.todo };
     return {
       ...standing,

@@ -13,3 +13,14 @@ export interface ServiceStanding {
   /** The last change of the service, while it is under way or went back. Absent: there is none. */
   readonly change?: ChangeAnswer;
 }
+
+/** The service runs well as it was, because operators want its change to wait. */
+export function isWaitingAsMeant({
+  row,
+  change,
+}: {
+  readonly row: ServiceStanding['row'];
+  readonly change?: ServiceStanding['change'];
+}): boolean {
+  return change?.isHeld === true && row.condition === 'outdated' && row.cause === change.cause;
+}

@@ -4,6 +4,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { guardedServices, worldOf } from '../leases/lease-world.ts';
 import type { ChangeAnswer } from './change-answers.ts';
 import { serviceStandings } from './service-rows.ts';
+import { isWaitingAsMeant } from './service-standing.ts';
 import type { ServiceStanding } from './service-standing.ts';
 
 export interface ServiceTrouble {
@@ -37,7 +38,7 @@ export function troublesIn(standings: readonly ServiceStanding[]): ServiceTroubl
       text: row.cause ?? `${row.name} does not run`,
       todo: row.todo ?? 'it goes on by itself; look with `trellis status`',
     };
-    return row.condition === 'starting'
+    return row.condition === 'starting' || isWaitingAsMeant({ row, change })
       ? [{ ...trouble, isLasting: false, isTrying: true, ...awaitedBy(change) }]
       : [{ ...trouble, isLasting: judged.isLasting !== false }];
   });

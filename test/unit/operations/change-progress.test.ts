@@ -3,6 +3,7 @@ import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { systemCrypto } from '../../../daemon/crypto.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
+import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
 import { statusOf } from '../../../daemon/operations/overview/status.ts';
 import type { ChangeAnswer } from '../../../daemon/operations/services/change-answers.ts';
 import { progressOperations } from '../../../daemon/operations/services/progress.ts';
@@ -154,7 +155,14 @@ describe('a change under way', () => {
     const frozen = { object: 'settings' as const, pointer: '/frozen', value: true };
     world.node.doc.edit('5e'.repeat(16) as never, 'freeze', [frozen]);
     expect(await progress()).toMatchObject({ state: 'waiting', isHeld: true });
+    expect(watchedServices(world.node, null)).toMatchObject([{ isTrying: true }]);
     expect(watchedServices(world.node, null)[0]?.awaits).toBe(undefined);
+    expect(statusOf(world.node, 0).differences[0]).toMatch(/^service site: outdated .* frozen off/);
+    const { plan } = await run<ApplyAnswer>('desired/apply', {
+      text: text('demo/site:3'),
+      dryRun: true,
+    });
+    expect(plan?.services?.[0]?.how).toContain('waits while the environment is frozen');
   });
 });
 
@@ -162,6 +170,17 @@ describe('a version that does not serve', () => {
   const refused = () => ({
     revision: revision('demo/site:1'),
     refused: { revision: revision('demo/site:2'), reason: '500 for /' },
+  });
+
+  test('is planned anew when its `update` is corrected, from the version that runs', async () => {
+    await run('desired/apply', { text: text('demo/site:2') });
+    runs(refused(), 'demo/site:1', 'demo/site:1');
+    goBack();
+    const corrected = text('demo/site:2', 'update: { healthTimeout: 5m }');
+    const { plan } = await run<ApplyAnswer>('desired/apply', { text: corrected, dryRun: true });
+    expect(plan?.services).toMatchObject([
+      { what: 'image demo/site:1 → :2', how: expect.stringMatching(/^3 instances, one at a time/) },
+    ]);
   });
 
   test('is taken back, which is said with the reason and the next command', async () => {
