@@ -123,8 +123,17 @@ function turnsOf(
     turnOf(slot) !== undefined || busyWith(slot) !== undefined || !heeds(slot) || !slot.isServing;
   const missing = new Set(slots.filter((slot) => !slot.isGivenUp && isMissing(slot)));
   const isTaken = (slot: RollingSlot): boolean => turned.has(slot) || busyWith(slot) === revision;
-  // A host that is not heard of may be trying it.
+  // A host that stood in for another may be trying it in a slot that it has no more, and so may a host that is not heard of.
+  const isTriedByStandIn = (): boolean =>
+    [...hosts.values()].some(
+      ({ busy, isHeard }) =>
+        isHeard && busy.size > 0 && slots.some(({ key }) => busy.get(key) === revision),
+    ) ||
+    [...open.values()].some(
+      ({ turn }) => turn[1] === revision && slots.some(({ key }) => key === turn[0]),
+    );
   const isTried = (): boolean =>
+    isTriedByStandIn() ||
     slots.some((slot) => isTaken(slot) || slot.fits || (!heeds(slot) && !slot.isGivenUp));
   const due = slots
     .filter((slot) => slot.isDue && heeds(slot) && !isTaken(slot))
