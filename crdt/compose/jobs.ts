@@ -2,7 +2,7 @@
  * Jobs in Compose files, which have no field for them: `x-trellis: { run: … }`, or the labels of programs that start containers at certain
  * times. Labels that mean a container of its own for each run are translated; for others people are told what to write instead.
  */
-import { readSchedule } from '../schedule/schedule.ts';
+import { readSchedule, splitZone } from '../schedule/schedule.ts';
 import type { FileNode } from '../file/file-tree.ts';
 import { entryOf, itemsOf, textIn, textOf } from './nodes.ts';
 import { ours } from './one-file.ts';
@@ -13,6 +13,12 @@ const swarm = 'swarm.cronjob.';
 /** Fields of the service as a job; null: it is none. */
 export function jobOf(service: ServiceReading): DesiredFields | null {
   warnOfCommands(service);
+  const job = fieldsOfJob(service);
+  if (job !== null) warnOfMore(service);
+  return job;
+}
+
+function fieldsOfJob(service: ServiceReading): DesiredFields | null {
   const said = service.node(ours);
   const run = textIn(said, 'run');
   const timeZone = textIn(said, 'timeZone');
@@ -21,13 +27,33 @@ export function jobOf(service: ServiceReading): DesiredFields | null {
   const labels = schedulerLabels(service);
   const schedule = labels.get(`${swarm}schedule`);
   if (schedule === undefined || labels.get(`${swarm}enable`)?.toLowerCase() !== 'true') return null;
-  const read = readSchedule(schedule);
+  const { run: times, ...zone } = splitZone(schedule);
+  const read = readSchedule(times);
   if ('fault' in read) {
     const words = `${swarm}schedule ${read.fault}; \`${ours}: { run: … }\` is the same here`;
     service.error(service.at('deploy'), 'labels', words);
     return null;
   }
-  return { run: read.text, restart: 'never' };
+  return { run: read.text, restart: 'never', ...zone };
+}
+
+/** Settings that ask for more than one run at a time. */
+function warnOfMore(service: ServiceReading): void {
+  const labels = schedulerLabels(service);
+  const deploy = service.node('deploy');
+  const at = service.at(deploy === undefined ? 'labels' : 'deploy');
+  const alone = 'is not used: a job runs as one instance, on one host';
+  const replicas = labels.get(`${swarm}replicas`);
+  if (Number(replicas) > 1) service.warn(at, 'labels', `${swarm}replicas=${replicas} ${alone}`);
+  if (/^(false|f|0)$/i.test(labels.get(`${swarm}skip-running`) ?? ''))
+    service.warn(
+      at,
+      'labels',
+      `${swarm}skip-running=false is not used: runs of a job never overlap, and one that is due waits for the one before`,
+    );
+  if (textIn(deploy, 'mode') === 'global') service.warn(at, 'deploy.mode', `global ${alone}`);
+  const count = textIn(deploy, 'replicas');
+  if (Number(count) > 1) service.warn(at, 'deploy.replicas', `${count} ${alone}`);
 }
 
 /** By how a service stands in the file: its number is for the program that starts it. */

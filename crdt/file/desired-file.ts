@@ -3,6 +3,7 @@
  * fields are refused by name and line, fields that the format has and this release has not are refused one by one.
  */
 import { exclusiveFaults } from '../exclusive-faults.ts';
+import { splitZone } from '../schedule/schedule.ts';
 import { labelPattern } from './field-reader.ts';
 import { fieldsOf, FileErrors, nearest, notMap, parseTree } from './file-tree.ts';
 import type { FileError, FileNode, MapEntry } from './file-tree.ts';
@@ -382,7 +383,7 @@ function checkWindows(
   existing: ExistingServices | undefined,
 ): void {
   if (existing?.isTimeZone === undefined) return;
-  for (const { name, window = '', timeZone } of file.services) {
+  for (const { name, window = '', run = '', timeZone = splitZone(run).timeZone } of file.services) {
     const zones = [
       ...zonesOf(window).map((zone) => ['window', zone] as const),
       ...(timeZone === undefined ? [] : [['timeZone', timeZone] as const]),

@@ -144,6 +144,10 @@ const habits: readonly (readonly [RegExp, string])[] = [
   ],
   [/^\s*(\/\/|\/\*)/, commentWords],
   [/(: |- |, ?|\[)\{\{/, bracesWords],
+  [
+    /^[^'"#]*: +\*(\/\d+)? +[\d*]/,
+    "a schedule that begins with `*` needs quotes, as in '*/5 * * * *'",
+  ],
 ];
 
 interface Spot {

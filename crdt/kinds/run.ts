@@ -1,6 +1,6 @@
 /** When a job runs: `run` and `timeZone` of services, and the moments that commands and edits keep beside them. */
 import { scalarText, wrong } from '../file/field-reader.ts';
-import { readSchedule } from '../schedule/schedule.ts';
+import { readSchedule, splitZone } from '../schedule/schedule.ts';
 import type { Form } from './field.ts';
 import { isText, oneLeaf } from './forms.ts';
 
@@ -18,12 +18,17 @@ const runText = oneLeaf<string>({
   read: (node, path, errors) => {
     const given = scalarText(node, path, errors);
     if (given === undefined) return undefined;
-    const read = cleanRun(given);
-    return 'fault' in read ? wrong(node, path, errors, read.fault) : read.text;
+    const { run, timeZone } = splitZone(given);
+    const read = cleanRun(run);
+    if ('fault' in read) return wrong(node, path, errors, read.fault);
+    if (timeZone === undefined) return read.text;
+    if (!zone.test(timeZone))
+      return wrong(node, path, errors, `has ${timeZone} for a time zone such as Europe/Berlin`);
+    return `CRON_TZ=${timeZone} ${read.text}`;
   },
   isGood: isText,
   fault: (text) => {
-    const read = cleanRun(text);
+    const read = cleanRun(splitZone(text).run);
     return 'fault' in read ? read.fault : null;
   },
 });
@@ -31,8 +36,17 @@ const runText = oneLeaf<string>({
 /** One host at a time runs a job, so the service is exclusive: every release knows what that means. */
 export const runForm: Form<string> = {
   ...runText,
+  read: (node, path, errors, beside) => {
+    const said = runText.read(node, path, errors, beside);
+    const hasZone = said !== undefined && splitZone(said).timeZone !== undefined;
+    return hasZone && beside.fields.has('timeZone')
+      ? wrong(node, path, errors, 'has a time zone, and so has `timeZone`: leave one out')
+      : said;
+  },
   store: (leaves, at, said) => {
-    leaves.set(at, said);
+    const { run, timeZone } = splitZone(said);
+    leaves.set(at, run);
+    if (timeZone !== undefined) leaves.set('/timeZone', timeZone);
     leaves.set('/isExclusive', true);
   },
 };

@@ -414,7 +414,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       change: 'nothing',
     },
     runSince: {
-      title: 'moment of its schedule',
+      title: 'its next run',
       inFile: null,
       about: 'Set by every edit that gives the job a new schedule or something new to do.',
       form: whole({ min: 0, max: secondsMax }),

@@ -66,6 +66,12 @@ export function readSchedule(given: string): ReadSchedule {
   return readFields(text);
 }
 
+/** `CRON_TZ=Asia/Tokyo 0 3 * * *` as its two parts; a text without a zone is all schedule. */
+export function splitZone(given: string): { readonly run: string; readonly timeZone?: string } {
+  const [, timeZone, run] = /^\s*(?:CRON_)?TZ=(\S+)\s+(.*)$/is.exec(given) ?? [];
+  return timeZone === undefined || run === undefined ? { run: given } : { run, timeZone };
+}
+
 /** One line without quotes around it, with single spaces and small letters. */
 function cleaned(given: string): string {
   let text = given.replaceAll(/[\s\u200B\uFEFF]+/g, ' ').trim();
@@ -79,6 +85,8 @@ function readWord(text: string): ReadSchedule {
     const read = readFields(fields);
     return 'fault' in read ? read : { ...read, text };
   }
+  const [word = '', ...rest] = text.split(' ');
+  if (Object.hasOwn(words, word)) return { fault: commandFault(rest) };
   if (text === '@reboot')
     return {
       fault:
@@ -108,6 +116,7 @@ function readEvery(every: string): ReadSchedule {
 
 function readFields(text: string): ReadSchedule {
   const given = text.split(' ');
+  if (isCrontabLine(given)) return { fault: commandFault(given.slice(kinds.length)) };
   const fields = given.length === 6 && /^0+$/.test(given[0]!) ? given.slice(1) : given;
   if (fields.length !== kinds.length) return { fault: countFault(given) };
   const sets: number[][] = [];
@@ -136,6 +145,19 @@ function readFields(text: string): ReadSchedule {
     },
     text: fields.join(' '),
   };
+}
+
+/** Five good fields, and then a word that no sixth field of other programs could be. */
+function isCrontabLine(given: readonly string[]): boolean {
+  const next = given[kinds.length];
+  if (next === undefined || /^[\d*?]/.test(next) || foreignWords(next) !== null) return false;
+  const isGood = (field: string, kind: FieldKind): boolean =>
+    typeof readField(field, kind) !== 'string';
+  return !isGood(next, kinds[4]) && kinds.every((kind, index) => isGood(given[index]!, kind));
+}
+
+function commandFault(rest: readonly string[]): string {
+  return `has a command after its times (${rest.join(' ').slice(0, 40)}): the command belongs in \`command\`, and here only the schedule`;
 }
 
 const secondsWords = 'of six fields the first would be seconds: leave it out';
@@ -168,6 +190,11 @@ function readPart(part: string, kind: FieldKind): readonly number[] | string {
   const [, range = '', step] = /^([^/]*)(?:\/(.*))?$/.exec(part) ?? [];
   const every = step === undefined ? 1 : /^\d{1,3}$/.test(step) ? Number(step) : 0;
   if (every === 0) return wrong('a step is a number from 1 on');
+  const count = kind.names === dayNames ? dayNames.length : max - min + 1;
+  if (every > count)
+    return wrong(
+      `a step counts within the ${count} values of its field and then begins anew, so it cannot be more than ${count}`,
+    );
   if (range === '*' || (range === '?' && step === undefined))
     // Sunday has two numbers, and a step must not come to both.
     return stepped(min, max === 7 ? 6 : max, every);

@@ -34,3 +34,21 @@ test('labels that run a command elsewhere are not run, and people are told what 
     "make it a service of its own, with the image and volumes of this one, its command, and `x-trellis: { run: '0 1 * * *' }`",
   );
 });
+
+const cron = "swarm.cronjob.enable: 'true', swarm.cronjob.schedule: '@daily'";
+
+test.each([
+  [`labels: { ${cron}, swarm.cronjob.replicas: '3' }`, 'replicas=3 is not used'],
+  [`labels: { ${cron}, swarm.cronjob.skip-running: 'false' }`, 'never overlap'],
+  [`mode: global, labels: { ${cron} }`, 'global is not used'],
+  [`replicas: 2, labels: { ${cron} }`, '2 is not used'],
+])('a job with %s is warned of', (deploy, words) => {
+  expect(JSON.stringify(service(`deploy: { ${deploy} }`).warnings)).toContain(words);
+});
+
+test('a time zone in the schedule of a label is that of the job', () => {
+  const labels =
+    "swarm.cronjob.enable: 'true', swarm.cronjob.schedule: 'CRON_TZ=Asia/Tokyo 0 3 * * *'";
+  const { a } = service(`labels: { ${labels} }`);
+  expect(a).toMatchObject({ run: '0 3 * * *', timeZone: 'Asia/Tokyo' });
+});

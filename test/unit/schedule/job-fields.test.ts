@@ -35,7 +35,24 @@ test.each([
   [`run: '30 0 3 * * *'`, 'the first for seconds'],
   [`run: '@daily', timeZone: +2`, 'must be a time zone such as Europe/Berlin'],
   [`run: once, restart: on-error`, 'is not for a job'],
+  [`run: 'TZ=UTC 0 3 * * *', timeZone: UTC`, 'leave one out'],
   [`run: once, count: 3`, 'one instance'],
 ])('%s is refused', (fields, words) => {
   expect(faultOf(fields)).toContain(words);
 });
+
+test('a time zone before the schedule is kept as `timeZone`', () => {
+  const made = read(`run: 'CRON_TZ=Asia/Tokyo 0 3 * * *'`);
+  if ('errors' in made) throw new Error(made.errors[0]?.message);
+  const leaves = objectToLeaves('service', made.ok.services[0]!);
+  const service = objectFromLeaves('service', 'a'.repeat(16) as ObjectId, leaves);
+  expect(service).toMatchObject({ run: '0 3 * * *', timeZone: 'Asia/Tokyo' });
+});
+
+test.each(['*/5 * * * *', '* * * * *', '* 3 * * *'])(
+  '%s without quotes is told to have them',
+  (run) => {
+    const text = `apiVersion: trellis/v1\nservices:\n  backup:\n    run: ${run}\n    role: web\n`;
+    expect(JSON.stringify(parseDesiredFile(text, 'jobs.yaml'))).toContain('needs quotes');
+  },
+);
