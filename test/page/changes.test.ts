@@ -5,7 +5,7 @@ import type { ServiceRow } from '../../daemon/operations/services/service-answer
 import { runNumber } from '../../daemon/jobs/runs.ts';
 import { eventually } from '../await.ts';
 import { launch, pageOf } from './browser.ts';
-import { changingWorld, tellRuns } from './changing.ts';
+import { changingWorld, farWindow, tellRuns } from './changing.ts';
 import type { PageWorld } from './world.ts';
 
 let world: PageWorld;
@@ -90,6 +90,7 @@ test('a job says how it went, and runs once more when it is asked to', async () 
   const page = await at('services/backup');
   const runs = page.getByRole('region', { name: 'Runs' });
   await runs.getByText('exit code 3').waitFor();
+  await runs.getByText('by this browser’s clock').waitFor();
   await runs.getByRole('button', { name: 'Run now' }).click();
   await page.getByRole('dialog').getByRole('button', { name: 'Run backup' }).click();
   const { node } = world.host(1);
@@ -98,4 +99,68 @@ test('a job says how it went, and runs once more when it is asked to', async () 
   tellRuns(world, 'backup', [{ number: runNumber(second, true), state: 'running' }]);
   await page.getByRole('status').filter({ hasText: 'backup has begun to run' }).waitFor();
   await runs.getByText('running').waitFor();
+});
+
+const apply = (services: object): Promise<unknown> =>
+  world.call('desired/apply', {
+    text: JSON.stringify({ apiVersion: 'trellis/v1', services }),
+    noPush: true,
+  });
+
+test('a change that is not to wait for its window says that the service will be away', async () => {
+  const window = farWindow(Date.now());
+  await apply({
+    vault: { role: 'web', image: 'demo/db:7', window, update: { order: 'stop-first' } },
+  });
+  world.pass(20_000);
+  await world.call('service/update', { service: 'vault', variables: { A: '1' } });
+  const page = await at('services/vault');
+  const change = page.getByRole('region', { name: 'The change of env A waits' });
+  await change.getByRole('button', { name: 'Do not wait' }).click();
+  const plan = page.getByRole('dialog').locator('.plan');
+  await plan.getByText(/vault-0 on h\d is replaced now \(env A\)\. vault is away/).waitFor();
+  expect(await plan.innerText()).not.toContain('Nothing starts');
+});
+
+test('the way back is named anew when the service changes under its dialog', async () => {
+  const page = await at('services/wiki');
+  const update = async (tag: string): Promise<void> => {
+    await apply({ wiki: { role: 'web', image: `demo/wiki${tag}` } });
+    world.pass(60_000);
+    await page.getByText(`Its instance runs ${tag}.`).waitFor({ timeout: 30_000 });
+  };
+  await update(':6');
+  await page.getByRole('button', { name: 'Go back to :5' }).click();
+  const dialog = page.getByRole('dialog');
+  await dialog.locator('.plan').waitFor();
+  await update(':7');
+  await dialog.getByRole('button', { name: 'Go back to :5' }).click();
+  await dialog.getByRole('button', { name: 'Go back to :6' }).waitFor();
+  await dialog.getByText('Take wiki back to :6').waitFor();
+});
+
+test('a job that has not run yet stands by', async () => {
+  await apply({ yearly: { role: 'web', image: 'demo/backup:1', run: '@yearly' } });
+  world.pass(20_000);
+  const page = await at('services');
+  await page.getByText('stands by · yearly has not run yet').waitFor();
+});
+
+test('a recommendation that was applied is shown no more', async () => {
+  await apply({ wide: { role: 'web', image: 'demo/site:1', count: { perRole: 3 } } });
+  for (const command of ['host/drain', 'host/undrain']) {
+    await world.call(command, { host: 'h3' });
+    world.pass(60_000);
+  }
+  const page = await at('changes');
+  await page.getByRole('button', { name: 'Look for some' }).click();
+  const button = page.getByRole('button', { name: 'Show plan: Spread instances again' });
+  await button.click();
+  await page
+    .getByRole('dialog')
+    .getByRole('button', { name: /^Apply \d/ })
+    .click();
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+  await page.getByRole('button', { name: 'Look again', disabled: false }).waitFor();
+  expect(await button.count()).toBe(0);
 });

@@ -28,7 +28,7 @@ services:
 `;
 
 /** A maintenance window that opens in three days. */
-function farWindow(nowMs: number): string {
+export function farWindow(nowMs: number): string {
   const day = new Date(nowMs + 3 * dayMs).toLocaleDateString('en', {
     weekday: 'short',
     timeZone: 'UTC',

@@ -17,9 +17,14 @@ const deeds: Readonly<Partial<Record<string, Words>>> = {
   runSince: (object) => `runs of ${object} count anew`,
   drained: (object, to) => `${object} is ${to === true ? '' : 'no longer '}drained`,
   'drain/boot': (object, to) =>
-    to === null ? null : `${object} is drained until it has started again`,
+    to === null
+      ? `no drain of ${object} ends with its next start`
+      : `${object} is drained until it has started again`,
   'drain/now': (object, to) =>
-    to === null ? null : `${object} is drained without waiting for a maintenance window`,
+    to === null
+      ? `no drain of ${object} is hurried`
+      : `${object} is drained without waiting for a maintenance window`,
+  'drain/sinceMs': (object, to) => `the drain of ${object} ${to === null ? 'ends' : 'begins'}`,
   frozen: (object, to) => `${object} is ${to === true ? '' : 'no longer '}frozen`,
   'lease/frozen': (object, to) => `lease of ${object} is ${to === true ? '' : 'no longer '}frozen`,
   source: (object, to) => (typeof to === 'string' ? `${object} belongs to ${to}` : null),

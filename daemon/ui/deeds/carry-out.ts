@@ -2,8 +2,9 @@
 import { ApiError, call } from '../data/api.ts';
 import type { CallOptions } from '../client/api.ts';
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
+import type { ServiceDetails } from '../../operations/services/service-answers.ts';
 import { planIn } from './deed.ts';
-import type { Deed, DeedAnswer } from './deed.ts';
+import type { Deed, DeedAnswer, DeedWords } from './deed.ts';
 
 export type Outcome =
   | { readonly done: DeedAnswer }
@@ -33,6 +34,13 @@ export async function carryOut(
     if (plan === null || !isStale(error)) throw error;
     return { now: await look() };
   }
+}
+
+/** Words of the deed by the last change of its service, as the host knows that now. */
+export async function wordsNow({ ofChange }: Pick<Deed, 'ofChange'>): Promise<DeedWords> {
+  if (ofChange === undefined) return {};
+  const { change } = await call<ServiceDetails>('service/show', { service: ofChange.service });
+  return change === undefined ? {} : ofChange.words(change);
 }
 
 /** `act` gets the parameter that says which plan was shown. */

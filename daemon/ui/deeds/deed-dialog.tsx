@@ -9,9 +9,9 @@ import { useIsShown } from '../parts/is-shown.ts';
 import { Plan, stepsOf } from '../parts/plan.tsx';
 import { Problem } from '../parts/problem.tsx';
 import { Words } from '../parts/words.tsx';
-import { carryOut } from './carry-out.ts';
+import { carryOut, wordsNow } from './carry-out.ts';
 import { current, notDone, notice, planIn } from './deed.ts';
-import type { Deed, DeedAnswer } from './deed.ts';
+import type { Deed, DeedAnswer, DeedWords } from './deed.ts';
 
 export function DeedDialog() {
   const deed = current.value;
@@ -21,7 +21,9 @@ export function DeedDialog() {
 
 function Considered({ deed }: { readonly deed: Deed }) {
   const problem = useSignal<string | null>(null);
-  const look = useLook(deed, problem);
+  const words = useSignal<DeedWords>({});
+  const look = useLook(deed, { problem, words });
+  const said = { ...deed, ...words.value };
   const progress = useSignal<string | null>(null);
   const typed = useSignal('');
   const isShown = useIsShown();
@@ -33,17 +35,18 @@ function Considered({ deed }: { readonly deed: Deed }) {
     await attempt(async () => {
       const outcome = await carryOut(deed, seen, (text) => (progress.value = text));
       if ('now' in outcome) {
+        words.value = await wordsNow(deed);
         look.value = outcome.now;
         if (seen !== null)
           problem.value = 'The cluster has changed meanwhile; see what this would do now.';
         return;
       }
-      notice.value = { text: deed.done, hash: outcome.done.hash ?? null };
+      notice.value = { text: said.done, hash: outcome.done.hash ?? null };
       if (isShown.current) deed.onDone?.(outcome.done);
       if (current.value === deed) current.value = null;
     }, problem);
     progress.value = null;
-    if (!isShown.current && problem.value !== null) notDone(deed.title, problem.value);
+    if (!isShown.current && problem.value !== null) notDone(said.title, problem.value);
   };
   // Where it could not be looked at, the button tries that again.
   const isUnseen = look.value === null && problem.value !== null;
@@ -55,14 +58,14 @@ function Considered({ deed }: { readonly deed: Deed }) {
   }, [isReady]);
   const isTyped = deed.typed === undefined || typed.value.trim() === deed.typed;
   return (
-    <Dialog title={deed.title} isWide onClose={() => (current.value = null)}>
+    <Dialog title={said.title} isWide onClose={() => (current.value = null)}>
       <form onSubmit={(event) => void make(event)}>
         {deed.about?.map((line) => (
           <p key={line}>
             <Words text={line} />
           </p>
         ))}
-        <Look answer={look.value} isFailed={problem.value !== null} />
+        <Look answer={look.value} effects={said.effects ?? []} isFailed={problem.value !== null} />
         <Problem text={problem.value} />
         {deed.typed !== undefined && <Typed name={deed.typed} typed={typed} field={next} />}
         <div class="buttons">
@@ -76,7 +79,7 @@ function Considered({ deed }: { readonly deed: Deed }) {
             disabled={!isReady || !(isTyped || isUnseen)}
             {...(deed.typed === undefined ? { ref: next } : {})}
           >
-            {isUnseen ? 'Show plan' : wordOf(deed, look.value)}
+            {isUnseen ? 'Show plan' : wordOf(said, look.value)}
           </button>
         </div>
       </form>
@@ -85,14 +88,23 @@ function Considered({ deed }: { readonly deed: Deed }) {
 }
 
 /** Effects of the deed; null: the host has not said it yet. */
-function useLook(deed: Deed, problem: Signal<string | null>): Signal<DeedAnswer | null> {
+function useLook(
+  deed: Deed,
+  {
+    problem,
+    words,
+  }: { readonly problem: Signal<string | null>; readonly words: Signal<DeedWords> },
+): Signal<DeedAnswer | null> {
   const look = useSignal<DeedAnswer | null>(deed.hasNoPlan === true ? {} : null);
   useEffect(() => {
     if (deed.hasNoPlan === true) return undefined;
     const ending = new AbortController();
     void attempt(async () => {
       const params = { ...deed.params, dryRun: true };
-      look.value = await call<DeedAnswer>(deed.call, params, { signal: ending.signal });
+      const answer = await call<DeedAnswer>(deed.call, params, { signal: ending.signal });
+      // After the plan: words that are newer than it stand under a plan that the host refuses.
+      words.value = await wordsNow(deed);
+      look.value = answer;
     }, problem);
     return () => ending.abort();
   }, [deed]);
@@ -121,14 +133,16 @@ function Typed({ name, typed, field }: TypedProps) {
 
 function Look({
   answer,
+  effects,
   isFailed,
 }: {
+  readonly effects: readonly string[];
   readonly answer: DeedAnswer | null;
   readonly isFailed: boolean;
 }) {
   if (answer === null) return isFailed ? null : <p class="muted">Looking what it would do…</p>;
   const plan = planIn(answer);
-  if (plan !== null) return <Plan plan={plan} />;
+  if (plan !== null) return <Plan plan={plan} effects={effects} />;
   const lines = Array.isArray(answer.plan) ? (answer.plan as readonly string[]) : [];
   return lines.length === 0 ? null : (
     <ul>

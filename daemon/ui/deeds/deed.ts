@@ -1,6 +1,7 @@
 /** Changes that people ask for: looked at first, then made, then taken back if it was not what they meant. */
 import { signal } from '@preact/signals';
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
+import type { ChangeAnswer } from '../../operations/services/change-answers.ts';
 
 export interface Deed {
   /** 'Scale mail to 3'. */
@@ -10,6 +11,10 @@ export interface Deed {
   readonly params: Readonly<Record<string, unknown>>;
   /** Sentences that people should read, and no plan has. */
   readonly about?: readonly string[];
+  /** What happens although the plan has no step for it: work that was planned before, and has waited. */
+  readonly effects?: readonly string[];
+  /** Words that depend on the last change of a service, asked for again with every plan that is shown: the plan and its button must say the same. */
+  readonly ofChange?: { readonly service: string; words(change: ChangeAnswer): DeedWords };
   /** Nothing is planned, so that there is nothing to look at first but `about`. */
   readonly hasNoPlan?: true;
   /** On the button: the deed and its size, 'Scale to 3', 'Remove h4'. Null: 'Apply 4 steps'. */
@@ -21,6 +26,8 @@ export interface Deed {
   /** Only while the dialog is open: nobody is led away from where he has gone meanwhile. */
   onDone?(answer: unknown): void;
 }
+
+export type DeedWords = Partial<Pick<Deed, 'title' | 'word' | 'done' | 'effects'>>;
 
 /** The answer of the dry run and of the deed itself, as far as every edit has it. Some answer with the plan alone. */
 export interface DeedAnswer extends Partial<Pick<PlanAnswer, 'steps'>> {

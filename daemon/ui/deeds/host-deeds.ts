@@ -26,6 +26,9 @@ export function drainNow(host: string, { endsWithBoot }: { readonly endsWithBoot
     ...drain(host),
     title: `Drain ${host} outside its maintenance window`,
     params: { host, now: true, ...(endsWithBoot ? { untilBoot: true } : {}) },
+    effects: [
+      `Work that has waited leaves ${host} now: it may be away until it has started elsewhere, and a run of a job that is under way there is ended.`,
+    ],
     word: 'Move it now',
     done: `Work leaves ${host} without waiting for its window`,
   };

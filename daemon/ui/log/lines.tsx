@@ -55,9 +55,9 @@ export function LogLines({ feed, look }: { readonly feed: LogFeed; readonly look
         onCopy={copyLines}
       >
         <div ref={content}>
-          {feed.state.value !== 'opening' && blocks.length === 0 && (
-            <p class="muted">It has written nothing yet.</p>
-          )}
+          {feed.state.value !== 'opening' &&
+            blocks.length === 0 &&
+            feed.missing.value.length === 0 && <p class="muted">It has written nothing yet.</p>}
           {blocks.length > 0 && (
             <p class="muted">
               {feed.hasOlder.value ? 'Reading older lines…' : 'Nothing older is kept.'}

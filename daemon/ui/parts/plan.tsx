@@ -16,7 +16,8 @@ interface PlanProps {
   readonly plan: PlanAnswer;
 }
 
-export function Plan({ plan }: PlanProps) {
+/** `effects`: what happens beside its steps. */
+export function Plan({ plan, effects = [] }: PlanProps & { readonly effects?: readonly string[] }) {
   const { steps, warnings, unplaceable, summary, powers = [] } = plan;
   return (
     <div class="plan">
@@ -25,7 +26,12 @@ export function Plan({ plan }: PlanProps) {
           <Sign tone="bad" word="Power" /> <span>{power}</span>
         </p>
       ))}
-      {steps.length === 0 && <p>Nothing starts, stops or moves.</p>}
+      {effects.map((effect) => (
+        <p key={effect} class="warning">
+          <Sign tone="warn" word="Warning" /> <span>{effect}</span>
+        </p>
+      ))}
+      {steps.length + effects.length === 0 && <p>Nothing starts, stops or moves.</p>}
       {steps.length > 0 && Boolean(summary) && <p>{summary}.</p>}
       {warnings.map((warning) => (
         <p key={warning} class="warning">

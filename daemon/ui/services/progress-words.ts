@@ -3,19 +3,54 @@ import type { ChangeAnswer, ChangedSlot } from '../../operations/services/change
 import type { Tone } from '../parts/tone.ts';
 
 /** Heading of its part of the page. */
-export function progressTitle({ state, from, to, slots }: ChangeAnswer): string {
-  if (state === 'waiting') return `The change from ${from} to ${to} waits`;
-  if (state === 'halted') return `Stands still between ${from} and ${to}`;
-  if (state !== 'back') return `Changes from ${from} to ${to}`;
+export function progressTitle(change: ChangeAnswer): string {
+  const { state, from, to, slots } = change;
+  const named = nameOf(change);
+  if (state === 'waiting')
+    return `The change ${named === null ? `from ${from} to ${to}` : `of ${named}`} waits`;
+  if (state === 'halted')
+    return named === null
+      ? `Stands still between ${from} and ${to}`
+      : `The change of ${named} stands still`;
+  if (state !== 'back')
+    return named === null ? `Changes from ${from} to ${to}` : `The change of ${named} is under way`;
   const isThere = slots.every((slot) => slot.state === 'there');
   return isThere ? `Back on ${from} by itself` : `Goes back to ${from} by itself`;
 }
 
+/** The host's word for a version whose image has the same name as before. */
+const unnamed = 'the new version';
+
+/** What changes, where no tags tell the versions apart: 'env A'. Null: tags do. */
+function nameOf({ to, what }: Pick<ChangeAnswer, 'to' | 'what'>): string | null {
+  return to !== unnamed ? null : what === '' ? 'its settings' : what;
+}
+
+/** After the end of a change. `image`: the one that the service has now. */
+export function changedWords({ to, slots }: ChangeAnswer, image: string): string {
+  const count = slots.length === 1 ? 'Its instance runs' : `All ${slots.length} instances run`;
+  return `${count} ${to === unnamed ? `${image}, as wanted` : to}.`;
+}
+
+/** What happens when a change waits for its window no more. Only a change that costs an outage waits for one. */
+export function hurriedWords({ service, state, what, slots }: ChangeAnswer): readonly string[] {
+  const left = slots.filter((slot) => slot.state !== 'there');
+  if (left.length === 0 || (state !== 'waiting' && state !== 'going')) return [];
+  const [only] = left.length === 1 ? left : [];
+  const which =
+    only === undefined
+      ? `${left.length} instances are replaced now, all at once`
+      : `${only.instance} on ${only.host} is replaced now`;
+  const outage = left.length === slots.length ? `${service} is away` : 'What is replaced is away';
+  return [`${which} (${what}). ${outage} until it has started again.`];
+}
+
 /** In lists: ':1 → :2, 1 of 3 there'. Why a change went no further is said in full. */
-export function progressMark({ state, from, to, slots, cause }: ChangeAnswer): string | null {
+export function progressMark(change: ChangeAnswer): string | null {
+  const { state, from, to, slots, cause } = change;
   if (state !== 'going' && state !== 'waiting') return cause;
   const there = slots.filter((slot) => slot.state === 'there').length;
-  const far = `${from} → ${to}, ${there} of ${slots.length} there`;
+  const far = `${nameOf(change) ?? `${from} → ${to}`}, ${there} of ${slots.length} there`;
   return state === 'waiting' ? `${far}, waits` : far;
 }
 

@@ -7,6 +7,7 @@ import { Sign } from '../parts/sign.tsx';
 import { Words } from '../parts/words.tsx';
 import { at } from '../route.ts';
 import {
+  changedWords,
   mayHurry,
   nextStep,
   progressTitle,
@@ -86,12 +87,12 @@ function WaysOn({ change }: ProgressProps) {
 }
 
 /** After its end: one line, with the way back. */
-export function Changed({ change: { service, from, to, slots, back } }: ProgressProps) {
-  const count = slots.length === 1 ? 'Its instance runs' : `All ${slots.length} instances run`;
+export function Changed({ change, image }: ProgressProps & { readonly image: string }) {
+  const { service, from, back } = change;
   return (
     <p class="changed">
       <span>
-        <Sign tone="ok" /> {count} {to}.
+        <Sign tone="ok" /> {changedWords(change, image)}
       </span>
       {back !== null && (
         <RightButton onClick={() => consider(rollback(service, from))}>

@@ -6,6 +6,7 @@ const tones: Readonly<Record<RunRow['state'], Tone>> = {
   running: 'busy',
   done: 'ok',
   failed: 'bad',
+  stopped: 'idle',
   lost: 'unknown',
 };
 

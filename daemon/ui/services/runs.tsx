@@ -20,7 +20,13 @@ export function Runs({ job }: { readonly job: string }) {
   const because = `${asked.value} ${Math.floor(nowMs.value / againMs)}`;
   const { answer, problem } = useAnswer<JobHistory>('job/history', { job }, because);
   const history = answer.value;
-  const deed = { ...runNow(job), onDone: () => void asked.value++ };
+  const deed = {
+    ...runNow(
+      job,
+      history?.runs.find(({ state }) => state === 'running'),
+    ),
+    onDone: () => void asked.value++,
+  };
   return (
     <section class="card about" aria-labelledby="runs">
       <h2 id="runs">Runs</h2>
@@ -48,7 +54,7 @@ function Next({ job: { enabled, next } }: { readonly job: JobHistory }) {
   if (next === null) return <>No further run is due.</>;
   return (
     <>
-      Next: <Clock of={next} />
+      Next: <Clock of={next} /> by this browser’s clock
     </>
   );
 }
@@ -75,6 +81,11 @@ function Run({ run }: { readonly run: RunRow }) {
           on {host} · {duration(durationMs)}
           {isAsked && ' · an operator asked for it'}
         </span>
+        {run.output?.map((line, index) => (
+          <p key={index} class="output">
+            {line}
+          </p>
+        ))}
       </div>
     </li>
   );

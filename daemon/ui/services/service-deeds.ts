@@ -1,5 +1,7 @@
 /** Deeds of people on a service, each with its plan first. */
-import type { Deed } from '../deeds/deed.ts';
+import type { RunRow } from '../../operations/jobs/job-answers.ts';
+import type { Deed, DeedWords } from '../deeds/deed.ts';
+import { hurriedWords } from './progress-words.ts';
 
 export function scaleTo(service: string, count: string, isPerHost: boolean): Deed {
   const where = isPerHost ? ' on each host' : '';
@@ -25,9 +27,20 @@ export function restart(service: string): Deed {
 /** `to`: the version before, as people know it. */
 export function rollback(service: string, to = 'the former version'): Deed {
   return {
-    title: `Take ${service} back to ${to}`,
+    ...backWords(service, to),
     call: 'service/rollback',
     params: { service },
+    ofChange: {
+      service,
+      words: ({ state, from }) =>
+        state === 'back' ? keepWords(service, from) : backWords(service, from),
+    },
+  };
+}
+
+function backWords(service: string, to: string): Required<Omit<DeedWords, 'effects'>> {
+  return {
+    title: `Take ${service} back to ${to}`,
     word: `Go back to ${to}`,
     done: `${service} goes back to ${to}`,
   };
@@ -35,8 +48,11 @@ export function rollback(service: string, to = 'the former version'): Deed {
 
 /** The service has gone back by itself, and the version that did not serve is still wanted. */
 export function keepFormer(service: string, former: string): Deed {
+  return { ...rollback(service, former), ...keepWords(service, former) };
+}
+
+function keepWords(service: string, former: string): DeedWords {
   return {
-    ...rollback(service, former),
     title: `Keep ${service} on ${former}`,
     word: `Keep ${former}`,
     done: `${service} stays on ${former}`,
@@ -48,17 +64,24 @@ export function changeNow(service: string): Deed {
     title: `Change ${service} outside its maintenance window`,
     call: 'service/update',
     params: { service, now: true },
+    ofChange: { service, words: (change) => ({ effects: hurriedWords(change) }) },
     word: 'Do not wait',
     done: `${service} changes without waiting for its window`,
   };
 }
 
-export function runNow(job: string): Deed {
+/** `before`: the run that is under way. */
+export function runNow(job: string, before?: Pick<RunRow, 'host'>): Deed {
   return {
     title: `Run ${job} now`,
     call: 'job/run',
     params: { job },
-    about: ['It runs once, beside its schedule, on one host of its role.'],
+    about: [
+      'It runs once, beside its schedule, on one host of its role.',
+      ...(before === undefined
+        ? []
+        : [`A run is under way on ${before.host}: this one waits until that has ended.`]),
+    ],
     hasNoPlan: true,
     word: `Run ${job}`,
     done: `${job} has begun to run`,

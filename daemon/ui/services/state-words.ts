@@ -8,6 +8,7 @@ type Counted = Pick<LiveService, 'condition' | 'desired' | 'running' | 'healthy'
 /** '1 of 2 run'. */
 export function countsOf(service: Counted): string {
   const { condition, desired, running, healthy } = service;
+  if (condition === 'standby') return 'stands by';
   const isUp = condition !== 'stopped' && condition !== 'done' && condition !== 'stopping';
   if (isUp && running === desired && healthy < running)
     return `${healthy} of ${running} are healthy`;
@@ -22,7 +23,7 @@ export function stateLine(service: Counted & Pick<LiveService, 'cause' | 'change
   const counts = countsOf(service);
   if (condition === 'stopping') return counts;
   if (cause !== null) return `${counts} · ${cause}`;
-  return ['running', counts].includes(condition) ? counts : `${counts} · ${condition}`;
+  return ['running', 'standby', counts].includes(condition) ? counts : `${counts} · ${condition}`;
 }
 
 /** '6 right, 2 under way, 1 stopped, 4 wrong'. */

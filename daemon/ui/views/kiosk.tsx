@@ -78,6 +78,7 @@ function Everything() {
 }
 
 function shortState({ condition, running, desired }: LiveService): string {
+  if (condition === 'standby') return 'stands by';
   return condition === 'stopped' || condition === 'done' ? condition : `${running} of ${desired}`;
 }
 

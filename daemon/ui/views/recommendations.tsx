@@ -28,6 +28,11 @@ export function Recommendations() {
     }
     progress.value = null;
   };
+  // Every recommendation was made for the cluster as it was before.
+  const renew = (): void => {
+    found.value = null;
+    void look();
+  };
   return (
     <section class="card about" aria-labelledby="recommended">
       <h2 id="recommended">Recommendations</h2>
@@ -37,7 +42,7 @@ export function Recommendations() {
       {found.value?.length === 0 && <p>Nothing: everything has its place, and no host is spare.</p>}
       <ul class="choices">
         {found.value?.map((one) => (
-          <One key={one.command} recommendation={one} />
+          <One key={one.command} recommendation={one} onDone={renew} />
         ))}
       </ul>
       <Problem text={problem.value} />
@@ -51,7 +56,12 @@ export function Recommendations() {
   );
 }
 
-function One({ recommendation: { text, command } }: { readonly recommendation: Recommendation }) {
+interface OneProps {
+  readonly recommendation: Recommendation;
+  readonly onDone: () => void;
+}
+
+function One({ recommendation: { text, command }, onDone }: OneProps) {
   const way = wayOf(command);
   return (
     <li>
@@ -63,7 +73,10 @@ function One({ recommendation: { text, command } }: { readonly recommendation: R
           Invite host
         </a>
       ) : (
-        <RightButton aria-label={`Show plan: ${way.title}`} onClick={() => consider(way)}>
+        <RightButton
+          aria-label={`Show plan: ${way.title}`}
+          onClick={() => consider({ ...way, onDone })}
+        >
           Show plan
         </RightButton>
       )}

@@ -85,7 +85,9 @@ export function Service({ name }: { readonly name: string }) {
         <div>
           <h2>Changed last</h2>
           <Edits object={`service ${name}`} max={1} />
-          {change === undefined && last?.state === 'done' && <Changed change={last} />}
+          {change === undefined && last?.state === 'done' && (
+            <Changed change={last} image={image} />
+          )}
         </div>
       </section>
       <LogPlace service={name} />

@@ -4,6 +4,7 @@ import type {
   ChangedSlot,
 } from '../../../daemon/operations/services/change-answers.ts';
 import {
+  changedWords,
   mayHurry,
   nextStep,
   progressMark,
@@ -72,4 +73,11 @@ test('a change that went back leaves a choice, and one that waits for its window
   const cause = 'it may happen in Sun 02:00; `trellis service update site --now` is at once';
   const waiting = { ...going, state: 'waiting', cause } as const;
   expect([mayHurry(waiting), mayHurry(going)]).toEqual([true, false]);
+});
+
+test('versions that no tag tells apart are named by what changes', () => {
+  const change = { ...going, what: 'env A', from: 'the former version', to: 'the new version' };
+  expect(progressTitle({ ...change, state: 'waiting' })).toBe('The change of env A waits');
+  expect(progressMark(change)).toBe('env A, 1 of 3 there');
+  expect(changedWords(change, 'demo/site:2')).toBe('All 3 instances run demo/site:2, as wanted.');
 });

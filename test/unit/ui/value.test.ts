@@ -24,3 +24,10 @@ test.each([
 ])('%j', (value, text) => {
   expect(textOf(value, text.includes('…') ? 4 : undefined)).toBe(text);
 });
+
+test('the moment of a drain is a sentence, and no stored field', () => {
+  const change = { object: 'host h3', field: 'drain/sinceMs', from: null, to: 1_798_224_021_233 };
+  expect(changeWords([change as Parameters<typeof changeWords>[0][number]])).toEqual([
+    'the drain of host h3 begins',
+  ]);
+});
