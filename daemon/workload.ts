@@ -207,6 +207,7 @@ export class Workload {
     const storage = this.#storage;
     this.#options.leases.attach({
       control: this.#docker?.exclusive ?? null,
+      runtime: this.runtime,
       storage: storage === null ? null : storageControl(storage),
       requestReconcile: () => this.#reconciler?.request(dockerName),
     });

@@ -68,7 +68,7 @@ export class AlertBook {
       this.#firstMs.set(one.id, firstMs);
       if (known !== undefined) next.set(one.id, { ...one, sinceWallMs: known.sinceWallMs });
       else if (now.nowMs - firstMs >= (one.holdMs ?? holdDownMs[one.kind])) {
-        const fresh = { ...one, sinceWallMs: Math.round(now.wallMs) };
+        const fresh = { ...one, sinceWallMs: Math.round(one.sinceWallMs ?? now.wallMs) };
         next.set(one.id, fresh);
         raised.push(fresh);
       }

@@ -34,6 +34,8 @@ export interface Alert {
   readonly seers?: readonly HostId[];
   /** Raised only after it has lasted for so long; absent: as its kind. Not published. */
   readonly holdMs?: number;
+  /** When the trouble began, where every host knows that alike. Absent: when it is raised. */
+  readonly sinceWallMs?: number;
 }
 
 export interface RaisedAlert extends Alert {

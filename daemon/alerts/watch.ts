@@ -10,6 +10,8 @@ import { alertsMax } from './alert.ts';
 import type { AlertKind, RaisedAlert } from './alert.ts';
 import { AlertBook } from './alert-book.ts';
 import { findAlerts, overIn } from './find-alerts.ts';
+import { datedByRuns } from './job-failures.ts';
+import { knownRuns } from '../jobs/runs.ts';
 import { alertSnapshot, isGone } from './snapshot.ts';
 import type { AlertSnapshot } from './snapshot.ts';
 import type { NodeApi } from '../node-api.ts';
@@ -83,7 +85,11 @@ export class AlertWatch {
     const snapshot = { ...seen, troubles, faults: this.#options.faults() };
     const now = { nowMs, wallMs };
     const over = new Set([...overIn(snapshot), ...this.#servicesOver()]);
-    const { raised, cleared } = this.#book.look(findAlerts(snapshot), now, over);
+    const { services } = node.envView();
+    const found = findAlerts(snapshot).map((one) =>
+      datedByRuns(one, services, () => knownRuns(node)),
+    );
+    const { raised, cleared } = this.#book.look(found, now, over);
     this.#publish();
     for (const one of raised) this.#tell(snapshot, one, 'raised');
     for (const one of cleared) this.#tell(snapshot, one, 'cleared');

@@ -1,6 +1,7 @@
 /** Views of jobs and their runs. */
 import type { JobHistory, JobRow, RunRow } from '../operations/jobs/job-answers.ts';
 import { pairs, table, when } from './layout.ts';
+import { plainText } from './plain-text.ts';
 import type { Style } from './terminal.ts';
 import type { Views } from './view.ts';
 
@@ -31,7 +32,7 @@ export const jobViews: Views = {
         run.isAsked ? 'an operator' : when(run.due),
       ]),
       style,
-    )}`;
+    )}${keptText(job.runs)}`;
   },
 };
 
@@ -49,6 +50,13 @@ export function jobPairs(job: JobRow, style: Style): readonly (readonly [string,
   ];
 }
 
+function keptText(runs: readonly RunRow[]): string {
+  const run = runs.find(({ output }) => output !== undefined);
+  if (run?.output === undefined) return '';
+  const lines = run.output.map((line) => `  ${plainText(line)}`);
+  return ['', `last lines of the run of ${when(run.started)}:`, ...lines].join('\n');
+}
+
 function scheduleText({ run, timeZone }: JobRow): string {
   return timeZone === 'UTC' ? run : `${run} (${timeZone})`;
 }
@@ -60,6 +68,7 @@ function nextText({ next, enabled }: JobRow): string {
 export function resultText({ state, exitCode, why }: RunRow, style: Style): string {
   if (state === 'running') return 'running';
   if (state === 'done') return style.good('done');
+  if (state === 'stopped') return 'stopped by an operator';
   return style.bad(why ?? (exitCode === null ? state : `exit code ${exitCode}`));
 }
 

@@ -9,13 +9,14 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { HostView } from '../../crdt/model.ts';
 import type { ObjectId } from '../../crdt/ids.ts';
-import type { JobTurn, ReconcileOutcome } from '../../plugins/api.ts';
+import type { ContainerRuntime, JobTurn, ReconcileOutcome } from '../../plugins/api.ts';
 import type { ExclusiveControl } from '../../plugins/docker/exclusive.ts';
 import type { GuardNotice } from '../lease/guard-api.ts';
 import { guardRunFiles } from '../lease/guard-start.ts';
 import type { GuardStart } from '../lease/guard-start.ts';
 import type { Epoch, LeaseName } from '../lease/model.ts';
 import type { OwnMember } from '../member/own-member.ts';
+import { isHurried } from '../plan/held-moves.ts';
 import { holdersOf, isHeld } from '../plan/holders.ts';
 import { plannerLeaseOf } from '../plan/leases.ts';
 import type { Grants, Holder } from '../plan/leases.ts';
@@ -90,6 +91,7 @@ export class Leases implements PlanningLeases {
   readonly #moves: MoveCommands;
   readonly #votersWord = new VotersWord();
   #requestReconcile: () => void = () => {};
+  #runtime: ContainerRuntime | null = null;
   #refreshTimer: Timer | null = null;
   #refreshDelayMs = refreshDelayMsMin;
   #tickTimer: Timer | null = null;
@@ -131,13 +133,23 @@ export class Leases implements PlanningLeases {
     agreeOnInvites({ member, link, withLease, clock, log });
     this.jobs = new JobScheduler({ node, withLease, clock, log });
     const held = (): ReadonlyMap<LeaseName, Epoch> => this.workload.startable();
-    this.runner = new JobRunner({ node, withLease, held, stateDir, clock, log });
+    this.runner = new JobRunner({
+      node,
+      withLease,
+      held,
+      isLeaving: (lease) => this.#moves.isLeaving(lease),
+      runtime: () => this.#runtime,
+      stateDir,
+      clock,
+      log,
+    });
     this.workload = new LeaseWorkload({
       clock,
       log,
       guard: link,
       gates: () => link.gates(),
       onGates: () => this.#gatesChanged(),
+      onStop: (lease, purpose) => this.runner.endRuns(lease, this.#whyStopped(purpose)),
       requestReconcile: () => this.#requestReconcile(),
       later: (leases) => this.#wish.later(leases),
     });
@@ -190,8 +202,10 @@ export class Leases implements PlanningLeases {
   attach(parts: {
     readonly control: ExclusiveControl | null;
     readonly storage: StorageControl | null;
+    readonly runtime: ContainerRuntime | null;
     requestReconcile(): void;
   }): void {
+    this.#runtime = parts.runtime;
     this.#requestReconcile = () => parts.requestReconcile();
     this.workload.attach(parts.control, parts.storage);
   }
@@ -248,7 +262,10 @@ export class Leases implements PlanningLeases {
     this.#ownFact.publish();
     const pushed = this.#wish.push();
     if (pushed !== null && !this.#wish.isLeaving)
-      this.#moves.look(pushed.input, pushed.outlooks, this.#starts.failing);
+      this.#moves.look(pushed.input, pushed.outlooks, {
+        failing: this.#starts.failing,
+        isBusy: (lease) => this.runner.isBusy(lease),
+      });
   }
 
   #tick(): void {
@@ -275,6 +292,16 @@ export class Leases implements PlanningLeases {
       this.#options.member.node.leasesChanged();
     }
     this.refresh();
+  }
+
+  /** For the record of a run that is ended by it. */
+  #whyStopped(purpose: 'leave' | 'restart'): string {
+    const { node } = this.#options.member;
+    if (purpose === 'restart') return 'everything on its storage was started again';
+    if (this.#wish.isLeaving) return 'its host left the cluster';
+    return isHurried(node.envView(), node.self.host)
+      ? 'its host was drained with --now'
+      : 'its lease was taken from its host';
   }
 
   #onNotice(notice: GuardNotice): void {

@@ -2,6 +2,7 @@
 import type { Service } from '../../crdt/objects.ts';
 import type { GuardCommand, GuardStatus } from '../lease/guard-api.ts';
 import { isOfObject } from '../lease/model.ts';
+import type { LeaseName } from '../lease/model.ts';
 import { isHurried } from '../plan/held-moves.ts';
 import { waitTogetherUntilMs } from '../plan/windows.ts';
 import type { Clock, Log } from '../ports.ts';
@@ -28,11 +29,19 @@ export class MoveCommands {
     this.#log = parts.log;
   }
 
+  /** See `LeaseMoves.isLeaving`. */
+  isLeaving(lease: LeaseName): boolean {
+    return this.#moves.isLeaving(lease, this.#clock.monotonicMs());
+  }
+
   /** At every look: what came to nothing is asked again after a while. */
   look(
     input: LeaseDesiredInput,
     outlooks: readonly LeaseOutlook[],
-    failing: MoveInput['failing'],
+    {
+      failing,
+      isBusy,
+    }: Pick<MoveInput, 'failing'> & { isBusy(this: void, lease: LeaseName): boolean },
   ): void {
     const status = this.#link.status();
     if (status === null) return;
@@ -48,6 +57,7 @@ export class MoveCommands {
       failing,
       movesOf: (lease) => this.#movesOf(status, lease),
       isWaiting: ({ services }) => this.#isWaiting(services, input),
+      isBusy: (lease) => !isHurried(input.view, input.self) && isBusy(lease),
       isFrozen: input.view.isFrozen || input.view.hosts.get(input.self)?.isFrozen === true,
     });
     for (const move of moves) {

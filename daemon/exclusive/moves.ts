@@ -26,6 +26,8 @@ export interface MoveInput {
   readonly isFrozen: boolean;
   /** Does healthy work under the lease wait for its maintenance window? Absent: no. */
   isWaiting?(subject: LeaseSubject): boolean;
+  /** Is a run of a job under way under the lease, which a handover has to wait for? Absent: no. */
+  isBusy?(lease: LeaseName): boolean;
 }
 
 export type Move =
@@ -42,6 +44,8 @@ export const moveRetryMs = 10_000;
 /** Of a lease, after which it moves to no better candidate; tries that came to nothing count as well. */
 export const movesPerHourMax = 3;
 const hourMs = 3_600_000;
+/** A handover that has not come about by then keeps no job from running. */
+const handoverMsMax = 20_000;
 
 export class LeaseMoves {
   /** Since when another host has been the better one. */
@@ -49,6 +53,13 @@ export class LeaseMoves {
   /** The last move of each, with its reason. */
   readonly #asked = new Map<LeaseName, { readonly what: string; readonly atMs: number }>();
   readonly #moves = new Map<LeaseName, number[]>();
+  /** When a handover was first asked for, of tries that follow each other. */
+  readonly #leavingMs = new Map<LeaseName, number>();
+
+  /** A handover of the lease was asked for, and may come about at any moment. */
+  isLeaving(lease: LeaseName, nowMs: number): boolean {
+    return nowMs - (this.#leavingMs.get(lease) ?? Number.NEGATIVE_INFINITY) < handoverMsMax;
+  }
 
   /** Returns the moves to ask of the guard now. */
   decide(input: MoveInput): readonly Move[] {
@@ -56,10 +67,14 @@ export class LeaseMoves {
       const { lease } = outlook.subject;
       if (!input.active.has(lease)) {
         this.#better.delete(lease);
+        if (!this.isLeaving(lease, input.nowMs)) this.#leavingMs.delete(lease);
         return [];
       }
       const move = this.#moveOf(outlook, input);
       if (move === null || this.#isAsked(lease, whatOf(move), input)) return [];
+      const askedMs = this.#asked.get(lease)?.atMs ?? Number.NEGATIVE_INFINITY;
+      const isAgain = this.#leavingMs.has(lease) && input.nowMs - askedMs < 2 * moveRetryMs;
+      if (move.kind === 'switch' && !isAgain) this.#leavingMs.set(lease, input.nowMs);
       this.#asked.set(lease, { what: whatOf(move), atMs: input.nowMs });
       return [move];
     });
@@ -85,6 +100,10 @@ export class LeaseMoves {
     const to = others.find((host) => input.isFit(host, lease));
     if (to === undefined) {
       this.#better.delete(lease);
+      return null;
+    }
+    if (input.isBusy?.(lease) === true && !input.failing.has(lease)) {
+      this.#leavingMs.delete(lease);
       return null;
     }
     const isWaiting = input.isWaiting?.(subject) === true;

@@ -31,6 +31,8 @@ export interface LeaseWorkloadOptions {
   gates(): ReadonlyMap<LeaseName, HeldGate>;
   /** The set of leases under which work may run here has changed, and with it the views of plugins. */
   onGates(): void;
+  /** Everything under the lease is about to be stopped: because it leaves this host, or to be started again. */
+  onStop?(lease: LeaseName, purpose: 'leave' | 'restart'): void;
   /** Level-triggered: looks at everything. */
   requestReconcile(): void;
   /** See `ExclusiveControl.askLater`. */
@@ -124,6 +126,7 @@ export class LeaseWorkload {
   restart(name: LeaseName): void {
     if (!this.#open().get(name)?.mayStart) return;
     this.#once({ kind: 'restart', id: name }, async () => {
+      this.#options.onStop?.(name, 'restart');
       this.#restarting.add(name);
       this.gatesChanged();
       try {
@@ -164,6 +167,7 @@ export class LeaseWorkload {
         this.#once(notice, () => this.#prepare(notice.name, notice.id));
         return;
       case 'stop':
+        this.#options.onStop?.(notice.name, 'leave');
         this.#stopping.add(notice.name);
         this.gatesChanged();
         this.#once(notice, () => this.#stop(notice.name, notice.id));

@@ -17,15 +17,28 @@ import { epochsPerTick, jobLeaseOf } from '../exclusive/jobs.ts';
 import type { Epoch, LeaseName } from '../lease/model.ts';
 import type { NodeApi } from '../node-api.ts';
 import { leaseNameOfService } from '../plan/leases.ts';
-import type { JobTurn } from '../../plugins/api.ts';
+import type { ContainerRuntime, JobTurn } from '../../plugins/api.ts';
+import { exactMomentOf } from '../../plugins/shared/moments.ts';
 import { reportedInstances } from '../plan/reported.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 import { LatestFile } from '../store/latest-file.ts';
 import { zoneOffset } from '../time-zones.ts';
 import { dueRun, lateMsMax } from './due-run.ts';
 import type { Due } from './due-run.ts';
+import { keptLinesMax, readKeptLines } from './kept-lines.ts';
 import { outcomeOf } from './run-outcome.ts';
-import { isAsked, knownRuns, merged, readRuns, runsFact, runsTopic, tickOf } from './runs.ts';
+import type { RunSituation } from './run-outcome.ts';
+import {
+  hasFailed,
+  isAsked,
+  knownRuns,
+  merged,
+  readRuns,
+  runsFact,
+  runsTopic,
+  runUnderWay,
+  tickOf,
+} from './runs.ts';
 import type { RunRecord } from './runs.ts';
 
 export interface JobRunnerOptions {
@@ -39,6 +52,10 @@ export interface JobRunnerOptions {
   readonly withLease: WithLease;
   /** Leases under which containers may be started here. */
   readonly held: () => ReadonlyMap<LeaseName, Epoch>;
+  /** The lease is about to be handed over: a run that began now would be ended by that. */
+  readonly isLeaving: (lease: LeaseName) => boolean;
+  /** Null: the container engine is not known yet. */
+  readonly runtime: () => Pick<ContainerRuntime, 'pastLines'> | null;
   readonly stateDir: string;
   readonly clock: Clock;
   readonly log: Log;
@@ -47,6 +64,8 @@ export interface JobRunnerOptions {
 const lookMs = 1_000;
 /** No majority answers, or somebody else asks for the same run. */
 const retryMs = 5_000;
+/** After a handover in order, the former holder's word of how its run ended may come a moment after the lease. */
+const lastWordMs = 3_000;
 
 export class JobRunner {
   readonly #options: JobRunnerOptions;
@@ -57,6 +76,8 @@ export class JobRunner {
   readonly #next = new Map<ObjectId, Due & { readonly key: string }>();
   readonly #retryAtMs = new Map<ObjectId, number>();
   readonly #trying = new Set<ObjectId>();
+  /** By job: since when this host has the lease while another host is said to run it. */
+  readonly #orphanedMs = new Map<ObjectId, number>();
   #jobs: { readonly inputs: PlanInputs; readonly all: readonly Service[] } | null = null;
   readonly #ending = new AbortController();
   #timer: Timer | null = null;
@@ -91,6 +112,27 @@ export class JobRunner {
     );
   }
 
+  /** A run is under way here under this lease, or is just being begun. */
+  isBusy(lease: LeaseName): boolean {
+    return this.#jobsUnder(lease).some(
+      (job) => this.#running(job) !== null || this.#trying.has(job.id),
+    );
+  }
+
+  /** Everything under the lease is about to be stopped. `why` completes 'Trellis ended it: '. */
+  endRuns(lease: LeaseName, why: string): void {
+    for (const job of this.#jobsUnder(lease)) {
+      const run = this.#running(job);
+      if (run !== null) this.#follow(job, run, { isHeld: true, endedBy: why });
+    }
+  }
+
+  #jobsUnder(lease: LeaseName): readonly Service[] {
+    const inputs = this.#options.node.committedPlan()?.inputs;
+    if (inputs === undefined) return [];
+    return this.#jobsOf(inputs).filter(({ id }) => leaseNameOfService(id, inputs) === lease);
+  }
+
   #tick(): void {
     this.#timer = this.#options.clock.setTimer(lookMs, () => {
       if (this.#ending.signal.aborted) return;
@@ -101,7 +143,7 @@ export class JobRunner {
 
   /** One look; the timer does it. */
   look(): void {
-    const { node, held } = this.#options;
+    const { node, held, isLeaving } = this.#options;
     const inputs = node.committedPlan()?.inputs;
     if (inputs === undefined) return;
     const jobs = this.#jobsOf(inputs);
@@ -113,8 +155,14 @@ export class JobRunner {
       const lease = leaseNameOfService(job.id, inputs);
       const isHeld = lease !== null && leases.has(lease);
       const running = this.#running(job);
-      if (running !== null) this.#follow(job, running, isHeld);
-      else if (isHeld && job.isEnabled) this.#lookAt(job, heard.get(job.id) ?? []);
+      const runs = heard.get(job.id) ?? [];
+      if (running !== null) {
+        this.#follow(job, running, { isHeld });
+        this.#acceptLoss(job, runs);
+      } else if (isHeld) {
+        this.#closeOrphan(job, runs);
+        if (job.isEnabled && !isLeaving(lease)) this.#lookAt(job, runs);
+      } else this.#orphanedMs.delete(job.id);
     }
   }
 
@@ -153,7 +201,7 @@ export class JobRunner {
   /** This host has the lease: whoever had it before runs the job no more. */
   #asEnded(run: RunRecord): RunRecord {
     if (run.state !== 'running' || run.host === this.#options.node.self.host) return run;
-    const why = 'its host was not heard to end it';
+    const why = 'its host lost the lease, and was not heard to end the run';
     return { ...run, state: 'lost', endedMs: this.#options.clock.wallMs(), why };
   }
 
@@ -197,17 +245,60 @@ export class JobRunner {
 
   // ---- End ------------------------------------------------------------------------------------------------------------
 
-  #follow(job: Service, run: RunRecord, isHeld: boolean): void {
-    const { clock, node } = this.#options;
-    const end = outcomeOf(run, this.#instanceOf(job), {
-      isHeld,
-      isEnabled: job.isEnabled,
-      wallMs: clock.wallMs(),
-    });
+  #follow(job: Service, run: RunRecord, lease: Pick<RunSituation, 'isHeld' | 'endedBy'>): void {
+    const instance = this.#instanceOf(job);
+    const wallMs = this.#options.clock.wallMs();
+    const end = outcomeOf(run, instance, { ...lease, isEnabled: job.isEnabled, wallMs });
     if (end === null) return;
     this.#keep(job.id, end, []);
-    if (end.state === 'done') return;
-    node.emit({
+    if (!hasFailed(end)) return;
+    this.#tellFailure(job, end);
+    if (instance?.run === run.number) void this.#keepOutput(job, end, instance);
+  }
+
+  /** This host has the lease, so a run of another host is over, whether or not a further one is due. */
+  #closeOrphan(job: Service, heard: readonly RunRecord[]): void {
+    const orphan = runUnderWay(merged(this.#book.get(job.id) ?? [], heard));
+    const nowMs = this.#options.clock.monotonicMs();
+    const sinceMs = this.#orphanedMs.get(job.id) ?? nowMs;
+    this.#orphanedMs.delete(job.id);
+    if (orphan === null || orphan.host === this.#options.node.self.host) return;
+    if (nowMs - sinceMs < lastWordMs) {
+      this.#orphanedMs.set(job.id, sinceMs);
+      return;
+    }
+    const end = this.#asEnded(orphan);
+    this.#keep(job.id, end, heard);
+    this.#tellFailure(job, end);
+  }
+
+  /** Another holder has given this host's run up. Were it left open here, its container would be made and started again with the lease. */
+  #acceptLoss(job: Service, heard: readonly RunRecord[]): void {
+    const own = this.#running(job);
+    const lost = heard.find(
+      ({ number, host, state }) => number === own?.number && host === own.host && state === 'lost',
+    );
+    if (lost === undefined) return;
+    const instance = this.#instanceOf(job);
+    const mayTell = instance?.run === lost.number && ['running', 'exited'].includes(instance.state);
+    if (!mayTell) this.#keep(job.id, lost, []);
+  }
+
+  /** Never rejects: the record is worth having without its lines. */
+  async #keepOutput(job: Service, end: RunRecord, instance: InstanceFact): Promise<void> {
+    const { runtime, log } = this.#options;
+    const { signal } = this.#ending;
+    const span = { after: exactMomentOf(end.startedMs), before: null, tail: keptLinesMax, signal };
+    try {
+      const output = readKeptLines((await runtime()?.pastLines(instance, span)) ?? []);
+      if (output.length > 0 && !signal.aborted) this.#keep(job.id, { ...end, output }, []);
+    } catch (error) {
+      log.debug('job-run.no-output', { name: job.name, code: asClusterError(error).code });
+    }
+  }
+
+  #tellFailure(job: Service, end: RunRecord): void {
+    this.#options.node.emit({
       kind: 'job.failed',
       severity: 'warn',
       text: `job ${job.name} has failed: ${end.why ?? 'nobody knows why'}`,

@@ -12,13 +12,15 @@ export interface RunSituation {
   readonly isHeld: boolean;
   readonly isEnabled: boolean;
   readonly wallMs: number;
+  /** Why Trellis stops everything under the lease now, to complete 'Trellis ended it: '. Absent: it does not. */
+  readonly endedBy?: string | undefined;
 }
 
 /** Null: it is under way. */
 export function outcomeOf(
   run: RunRecord,
   instance: InstanceFact | null,
-  { isHeld, isEnabled, wallMs }: RunSituation,
+  { isHeld, isEnabled, wallMs, endedBy }: RunSituation,
 ): RunRecord | null {
   const failed = (why: string, more: Partial<RunRecord> = {}): RunRecord => ({
     ...run,
@@ -28,10 +30,14 @@ export function outcomeOf(
     ...more,
   });
   const isMade = instance?.run === run.number;
+  // Judged before the program ends: one that is told to end may exit with 0, its work half done.
+  if (!isMade || instance.state !== 'exited' || instance.lastEnd === undefined) {
+    if (!isEnabled) return failed('an operator has stopped it', { state: 'stopped' });
+    if (endedBy !== undefined) return failed(`Trellis ended it: ${endedBy}`);
+  }
   const reason = instance?.reason?.replace(/^[A-Z][A-Z_]+: /, '');
   if (!isMade || instance.state !== 'exited') {
     if (isMade && instance.state === 'running') return null;
-    if (!isEnabled) return failed('an operator has stopped it');
     const isRefused = isMade && instance.reason?.startsWith('START_FAILED') === true;
     const isLate = wallMs - run.startedMs > beginMsMax;
     if (isRefused || isLate)
@@ -48,6 +54,5 @@ export function outcomeOf(
     return failed(lastEnd.text, { endedMs, ...(exitCode === null ? {} : { exitCode }) });
   }
   if (wallMs - Math.max(run.startedMs, instance.sinceMs) < endKnownMs) return null;
-  if (!isEnabled) return failed('an operator has stopped it');
   return failed(isHeld ? 'it was stopped before it had ended' : 'its host has lost the lease');
 }

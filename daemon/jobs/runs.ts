@@ -4,18 +4,20 @@
  */
 import { fieldsOf, numberOr, textOr, wordOr } from '../../crdt/facts/fact-fields.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
+import type { OutputLine } from '../../plugins/api.ts';
 import type { NodeApi } from '../node-api.ts';
+import { keptCharsMax, readKeptLines } from './kept-lines.ts';
 
 /** Topic of the fact, by every host that ever ran a job. */
 export const runsTopic = 'runs';
 
-const states = ['running', 'done', 'failed', 'lost'] as const;
+const states = ['running', 'done', 'failed', 'stopped', 'lost'] as const;
 
 export interface RunRecord {
   /** Names the run, see `runNumber`. */
   readonly number: number;
   readonly host: HostId;
-  /** `lost`: nobody can say whether it has ended, or even begun. */
+  /** `stopped`: an operator stopped the service, which is no failure. `lost`: nobody can say whether it has ended, or even begun. */
   readonly state: (typeof states)[number];
   /** Wall clock of the host, as all times here. */
   readonly startedMs: number;
@@ -23,8 +25,10 @@ export interface RunRecord {
   readonly endedMs?: number;
   /** Absent: it runs, or there is none. */
   readonly exitCode?: number;
-  /** Why it has failed, for people. Absent: it has not. */
+  /** Why the run did not end well, for people. Absent: it did, or it runs. */
   readonly why?: string;
+  /** Last lines of a failed run, which outlive its container. Absent: none are kept. */
+  readonly output?: readonly OutputLine[];
 }
 
 export interface RunsFact {
@@ -39,6 +43,7 @@ export const runsMax = 10;
 /** Of all jobs of one host, so that the fact stays small. */
 const allRunsMax = 1_000;
 const whyCharsMax = 300;
+const allOutputCharsMax = 60_000;
 
 /** From the second for which it is due, and whether an operator asked for it: both may fall on the same second. */
 export function runNumber(tick: number, isAsked: boolean): number {
@@ -63,8 +68,23 @@ export function merged(...lists: readonly (readonly RunRecord[])[]): readonly Ru
   return [...runs.values()].toSorted((a, b) => b.number - a.number).slice(0, runsMax);
 }
 
-function weightOf({ state }: RunRecord): number {
-  return state === 'running' ? 0 : state === 'lost' ? 1 : 2;
+function weightOf({ state, output }: RunRecord): number {
+  if (state === 'running') return 0;
+  return state === 'lost' ? 1 : output === undefined ? 2 : 3;
+}
+
+export function hasFailed({ state }: Pick<RunRecord, 'state'>): boolean {
+  return state === 'failed' || state === 'lost';
+}
+
+/** Failed runs since the last success, newest first. A run that is under way or was stopped says nothing either way. */
+export function failuresIn(runs: readonly RunRecord[]): readonly RunRecord[] {
+  const success = runs.findIndex(({ state }) => state === 'done');
+  return (success < 0 ? runs : runs.slice(0, success)).filter(hasFailed);
+}
+
+export function runUnderWay(runs: readonly RunRecord[] = []): RunRecord | null {
+  return runs.find(({ state }) => state === 'running') ?? null;
 }
 
 /** By the word of all hosts. */
@@ -89,7 +109,7 @@ export function readRuns(value: unknown): KnownRuns {
 }
 
 function readRun(value: unknown): readonly RunRecord[] {
-  const { number, host, state, startedMs, endedMs, exitCode, why } = fieldsOf(value);
+  const { number, host, state, startedMs, endedMs, exitCode, why, output } = fieldsOf(value);
   if (!Number.isSafeInteger(number) || typeof host !== 'string') return [];
   return [
     {
@@ -100,13 +120,28 @@ function readRun(value: unknown): readonly RunRecord[] {
       ...(typeof endedMs === 'number' ? { endedMs } : {}),
       ...(typeof exitCode === 'number' ? { exitCode } : {}),
       ...(why === undefined ? {} : { why: textOr(why).slice(0, whyCharsMax) }),
+      ...(Array.isArray(output) ? { output: readKeptLines(output) } : {}),
     },
   ];
 }
 
-/** The oldest runs are left out where there are too many. */
+/** The oldest runs are left out where there are too many, and only the newest outputs are kept. */
 export function runsFact(all: KnownRuns): RunsFact {
   const each = Math.max(1, Math.min(runsMax, Math.floor(allRunsMax / Math.max(1, all.size))));
   const jobs = [...all].slice(0, allRunsMax);
-  return { v: 1, jobs: jobs.map(([service, runs]) => ({ service, runs: runs.slice(0, each) })) };
+  const whole = new Set(
+    jobs
+      .flatMap(([, runs]) => runs.find(({ output }) => output !== undefined) ?? [])
+      .toSorted((a, b) => b.startedMs - a.startedMs)
+      .slice(0, Math.floor(allOutputCharsMax / keptCharsMax)),
+  );
+  const told = (run: RunRecord): RunRecord => (whole.has(run) ? run : withoutOutput(run));
+  return {
+    v: 1,
+    jobs: jobs.map(([service, runs]) => ({ service, runs: runs.slice(0, each).map(told) })),
+  };
+}
+
+function withoutOutput({ output: _output, ...run }: RunRecord): RunRecord {
+  return run;
 }

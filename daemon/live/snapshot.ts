@@ -4,6 +4,7 @@ import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import type { ServiceChange } from '../../crdt/plan.ts';
 import { addressPort } from '../net/written-address.ts';
 import type { NodeApi } from '../node-api.ts';
+import { isWithoutResult } from '../operations/jobs/job-standing.ts';
 import type { HostRow } from '../operations/hosts/host-answers.ts';
 import type { InstanceRow } from '../operations/services/service-answers.ts';
 import { hostFactOf, instancesOf } from '../operations/hosts/host-rows.ts';
@@ -134,6 +135,7 @@ function serviceOf(
   const service = node.envView().services.get(row.name);
   return {
     ...row,
+    ...(service?.run !== undefined && isWithoutResult(row) ? { condition: 'standby' } : {}),
     ...(change === undefined
       ? {}
       : { change: { ...change, slots: change.slots.slice(0, marksMax) } }),

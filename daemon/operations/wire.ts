@@ -131,6 +131,8 @@ export interface FailedLog {
   readonly instance: string;
   readonly host: string;
   readonly reason: string;
+  /** The output of a job's run cannot be had any more, and `reason` is a whole sentence. Absent: the host gave no answer. */
+  readonly isGone?: true;
 }
 
 export interface ExecAnswer extends Collected {

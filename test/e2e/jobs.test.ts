@@ -1,5 +1,5 @@
 /** Jobs on three hosts: each run once, wherever it is, with a history that outlives its host. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { JobHistory, RunRow } from '../../daemon/operations/jobs/job-answers.ts';
@@ -35,6 +35,8 @@ beforeAll(async () => {
   await makeImage(cluster.bed.host(0), 'demo/tick:1', {
     files: {
       '/bin/tally': '#!/bin/sh\necho "one more"\ndate +%s >> /shared/runs\n',
+      '/bin/gated':
+        '#!/bin/sh\ntrap "exit 0" TERM\necho begin\nuntil [ -e /shared/go ]; do sleep 0.2; done\necho end\n',
       '/bin/fail': '#!/bin/sh\necho "no more"\nexit 3\n',
     },
   });
@@ -110,5 +112,104 @@ describe('a job that runs every minute on three hosts', { timeout: 1_200_000 }, 
       everyMs: 500,
       what: 'the alert is over',
     });
+  });
+});
+
+describe('a job that takes long', { timeout: 600_000 }, () => {
+  const long = (name: string, run: string): string => `
+apiVersion: trellis/v1
+services:
+  ${name}: { role: web, image: 'demo/tick:1', command: [gated], run: '${run}', hostPaths: { /shared: /srv/shared } }
+`;
+  const gate = (): string => join(cluster.bed.dir, 'shared', 'go');
+  const on = (): number => [0, 1, 2].find((one) => cluster.bed.host(one).isOn) ?? 0;
+  const soon = { withinMs: 2 * minuteMs, everyMs: 500 };
+  const last = (job: string, state: RunRow['state']): Promise<RunRow> =>
+    eventually(
+      async () => {
+        const { last: run } = await cluster.json<JobHistory>(on(), ['job', 'history', job]);
+        return run?.state === state ? run : null;
+      },
+      { ...soon, what: `the last run of ${job} is ${state}` },
+    );
+  const alerted = (job: string): Promise<unknown> =>
+    eventually(
+      async () =>
+        (await cluster.json<AlertRow[]>(on(), ['alert', 'ls'])).some(
+          ({ subject }) => subject === job,
+        ),
+      { ...soon, what: `an alert tells of ${job}` },
+    );
+  const speaking = async (job: string): Promise<RunRow> => {
+    const run = await last(job, 'running');
+    await eventually(
+      async () => {
+        const { instances } = await cluster.json<ServiceDetails>(on(), ['service', 'show', job]);
+        return instances.some(({ state }) => state === 'running');
+      },
+      { ...soon, what: `${job} runs` },
+    );
+    return run;
+  };
+  const drain = (host: string, now: boolean): Promise<unknown> =>
+    cluster.trellis(on(), ['host', 'drain', host, '--timeout', '5s', ...(now ? ['--now'] : [])]);
+
+  beforeAll(async () => {
+    for (const index of [0, 1, 2]) {
+      if (!cluster.bed.host(index).isOn) await cluster.powerOn(index);
+      await cluster.login(index);
+    }
+    await cluster.mustApply(0, long('slow', '@yearly'));
+  }, 300_000);
+
+  it('passes its output on while it runs', async () => {
+    for (let round = 0; round < 3; round += 1) {
+      // The run ends only once its first line has come through.
+      const stdout = await cluster.bed
+        .host(0)
+        .mustExec(
+          'trellis job run slow --follow | while read line; do echo $line; touch /srv/shared/go; done',
+        );
+      expect(stdout.trim()).toBe('begin\nend');
+      rmSync(gate());
+    }
+  });
+
+  it('is waited for by a drain', async () => {
+    await cluster.json(0, ['job', 'run', 'slow']);
+    const { host, number } = await speaking('slow');
+    await drain(host, false);
+    writeFileSync(gate(), '');
+    expect(await last('slow', 'done')).toMatchObject({ number, exitCode: 0 });
+    rmSync(gate());
+    await cluster.json(0, ['host', 'drain', host, '--wait']);
+    await cluster.json(0, ['host', 'undrain', host]);
+  });
+
+  it('is ended by a drain with --now, which is a failure although it exits with 0', async () => {
+    await cluster.json(0, ['job', 'run', 'slow']);
+    const { host } = await speaking('slow');
+    await drain(host, true);
+    expect((await last('slow', 'failed')).why).toBe(
+      'Trellis ended it: its host was drained with --now',
+    );
+    await alerted('slow');
+    const { stdout } = await eventually(
+      async () => {
+        const said = await cluster.trellis(0, ['logs', 'slow']);
+        return said.stderr.includes(`was on ${host} and is gone`) ? said : null;
+      },
+      { ...soon, what: 'the output is said to be gone' },
+    );
+    expect(stdout).toBe('begin\n');
+    await cluster.json(0, ['host', 'undrain', host]);
+  });
+
+  it('is lost, with an alert, when its host loses power', async () => {
+    await cluster.mustApply(0, long('single', 'once'), []);
+    const { host } = await speaking('single');
+    await cluster.bed.host(names.indexOf(host)).powerCut();
+    expect(await last('single', 'lost')).toMatchObject({ host });
+    await alerted('single');
   });
 });

@@ -1,9 +1,13 @@
 /** `trellis job run`: begins a run; with --follow its output is passed on, and its exit code is that of the command. */
+import { setTimeout as pause } from 'node:timers/promises';
 import type { RunRow } from '../../operations/jobs/job-answers.ts';
 import type { OutputText } from '../../operations/wire.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
 import { resultText } from '../views-jobs.ts';
+
+/** Output is asked for again after this while the container of the run is being made. */
+const againMs = 250;
 
 export async function run(run: Run): Promise<number> {
   const { client, params, terminal, options } = run;
@@ -33,15 +37,30 @@ async function followed(run: Run, begun: RunRow, isOver: Promise<RunRow>): Promi
     after = at;
     if (!options.isJson) terminal.out(`${text}\n`);
   };
-  const output = await client.open('service/logs', { ...which, follow: true, after });
-  const closing = isOver.finally(() => output.close());
-  try {
-    for await (const line of output.lines) if (line.type === 'data') tell(line.data);
-  } catch {
-    // The connection is closed once the run is over.
-  }
-  const ended = await closing;
-  // A short program is over before anybody has listened.
-  await client.call('service/logs', { ...which, after }, { onData: tell });
+  const over = new AbortController();
+  const listen = async (): Promise<void> => {
+    const output = await client.open('service/logs', { ...which, follow: true, after });
+    const close = (): void => output.close();
+    if (over.signal.aborted) return close();
+    over.signal.addEventListener('abort', close);
+    try {
+      for await (const line of output.lines) if (line.type === 'data') tell(line.data);
+    } finally {
+      over.signal.removeEventListener('abort', close);
+      close();
+    }
+  };
+  // A stream also ends, or fails, when the container before is removed: only the end of the run ends the listening.
+  const keepListening = async (): Promise<void> => {
+    while (!over.signal.aborted) {
+      await Promise.allSettled([listen()]);
+      if (!over.signal.aborted) await pause(againMs);
+    }
+  };
+  const [ended] = await Promise.all([isOver.finally(() => over.abort()), keepListening()]);
+  // A short program is over before anybody has listened. A host that has lost the run must not hide how that ended.
+  await client
+    .call('service/logs', { ...which, after }, { onData: tell })
+    .catch(() => terminal.note(`the last lines may be missing: ${begun.host} did not give them`));
   return ended;
 }

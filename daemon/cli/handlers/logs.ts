@@ -37,8 +37,10 @@ export async function run(run: Run): Promise<number> {
   })) as { failed?: readonly FailedLog[] } | null;
   splitter.flush().forEach(emit);
   if (options.isJson && !isFollowing) await show(run, entries);
-  const failed = answer?.failed ?? [];
-  if (failed.length === 0) return 0;
+  const missing = answer?.failed ?? [];
+  for (const { reason, isGone } of missing) if (isGone === true) terminal.note(plainText(reason));
+  const failed = missing.filter(({ isGone }) => isGone !== true);
+  if (failed.length === 0) return missing.length === 0 ? 0 : 1;
   const names = failed.map(({ instance, host }) => `${instance} on ${host}`).join(', ');
   const why = isOneTry ? 'gave no such try' : 'did not answer';
   terminal.note(`not all of it is here: ${plainText(names)} ${why}`);

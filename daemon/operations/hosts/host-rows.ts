@@ -15,6 +15,7 @@ import type { InstanceRow } from '../services/service-answers.ts';
 import { isoOf } from '../time-words.ts';
 import { changesIn } from '../services/change-progress.ts';
 import type { AwaitedFiles } from '../services/awaited-files.ts';
+import { asJobInstance } from '../jobs/job-instance.ts';
 import type { RowMemory } from '../row-memory.ts';
 import { judgeInstance, judgeWaiting } from '../services/work-state.ts';
 
@@ -283,15 +284,17 @@ function judgedRow(fact: InstanceFact, host: HostView, seen: SeenAround): Instan
     isDue: fact.isDue === true || turn !== null,
     ...(idlePort === null ? {} : { idlePort }),
   };
-  const shown =
+  const leased =
     guard !== null
       ? { ...row, epoch: guard.epoch, reason: row.reason ?? daemonGone }
       : held === undefined || isGone
         ? row
         : underLease(row, host, held.holder);
+  const { row: shown, remark } =
+    service?.run === undefined ? { row: leased, remark: null } : asJobInstance(leased, fact);
   const isStopped = service?.isEnabled === false;
   // Exclusive work that nobody holds has been tried here: that it stands by would hide why it does not run.
-  const isTried = held?.holder === null && shown.state === 'standby' && shown.lastEnd !== null;
+  const isTried = held?.holder === null && leased.state === 'standby' && shown.lastEnd !== null;
   const state = isTried ? 'exited' : shown.state;
   const judged = judgeInstance({
     ...shown,
@@ -307,7 +310,7 @@ function judgedRow(fact: InstanceFact, host: HostView, seen: SeenAround): Instan
       ? judgeWaiting(fact.instance, files).cause
       : isGone
         ? `${host.name} does not answer`
-        : judged.cause;
+        : (judged.cause ?? (isStopped ? null : remark));
   return { ...shown, condition: judged.state, cause };
 }
 

@@ -8,8 +8,8 @@ export interface RunRow {
   /** An operator asked for it. */
   readonly isAsked: boolean;
   readonly host: string;
-  /** `lost`: nobody can say whether it has ended, or even begun. */
-  readonly state: 'running' | 'done' | 'failed' | 'lost';
+  /** `stopped`: an operator stopped the service, which is no failure. `lost`: nobody can say whether it has ended, or even begun. */
+  readonly state: 'running' | 'done' | 'failed' | 'stopped' | 'lost';
   readonly started: string;
   /** Null: it runs. */
   readonly ended: string | null;
@@ -17,8 +17,10 @@ export interface RunRow {
   readonly exitCode: number | null;
   /** Milliseconds; so far, while it runs. */
   readonly durationMs: number;
-  /** Why it has failed, for people. Null: it has not. */
+  /** Why the run did not end well, for people. Null: it did, or it runs. */
   readonly why: string | null;
+  /** Last lines of the newest run that failed. Absent: none are kept. */
+  readonly output?: readonly string[];
 }
 
 export interface JobRow {

@@ -23,6 +23,17 @@ export function briefly({ runs: _runs, ...row }: JobHistory): JobRow {
   return row;
 }
 
+/** Why the run with this number has not begun yet. */
+export function waitingWords(
+  { name, runs }: Pick<JobHistory, 'name' | 'runs'>,
+  number: number,
+): string {
+  const other = runs.find((run) => run.state === 'running' && run.number !== number);
+  return other === undefined
+    ? `waiting for a host to begin ${name}`
+    : `${name} is running on ${other.host}: this run waits until that one has ended, for an hour at most`;
+}
+
 interface Around {
   readonly names: ReadonlyMap<string, string>;
   readonly wallMs: number;
@@ -63,6 +74,7 @@ function rowOf(record: RunRecord, { names, wallMs }: Around): RunRow {
     exitCode,
     durationMs: Math.max(0, (endedMs ?? wallMs) - startedMs),
     why,
+    ...(record.output === undefined ? {} : { output: record.output.map(({ text }) => text) }),
   };
 }
 

@@ -4,8 +4,9 @@
  */
 import { runOnce } from '../../../crdt/kinds/run.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import { runNumber } from '../../jobs/runs.ts';
+import { failuresIn, runNumber, runUnderWay } from '../../jobs/runs.ts';
 import type { RunRecord } from '../../jobs/runs.ts';
+import type { ServiceRow } from '../services/service-answers.ts';
 import type { ServiceStanding } from '../services/service-standing.ts';
 import type { Judgement } from '../services/work-state.ts';
 
@@ -32,8 +33,10 @@ export function jobStanding(
   if (!row.enabled || !ofRuns.includes(judged.state) || isRefused) return standing;
   const verdict = verdictOn(job, runs, hosts);
   const { state: condition, cause, todo } = verdict;
-  const isFine = condition === 'done';
-  const counts = isFine ? { running: row.desired, healthy: row.desired } : {};
+  const isFine = condition === 'done' || condition === 'running';
+  // A container that rests says nothing of the last run, which may have been on another host.
+  const count = isFine || runUnderWay(runs) !== null ? row.desired : 0;
+  const counts = { running: count, healthy: count };
   return {
     ...standing,
     row: { ...row, ...counts, condition, cause, todo },
@@ -53,8 +56,11 @@ function verdictOn(
     const cause = `${name} has not ${wanted === undefined ? 'begun' : 'ended'} yet`;
     return { ...fine, state: 'starting', cause };
   }
-  const last = runs.find(({ state }) => state !== 'running');
-  if (last === undefined || last.state === 'done') return fine;
+  // Failures of a job that runs once belong to the change that they were for.
+  const [last] = failuresIn(
+    isOnce ? runs.filter(({ number }) => number >= (wanted?.number ?? 0)) : runs,
+  );
+  if (last === undefined) return withoutFailure(name, runs);
   return {
     state: 'failing',
     cause: `${name} has failed on ${hosts.get(last.host) ?? 'a host'}: ${last.why ?? 'nobody knows why'}`,
@@ -62,6 +68,23 @@ function verdictOn(
     isLasting: true,
     ...(isOnce ? {} : { isOfPast: true }),
   };
+}
+
+function withoutFailure(name: string, runs: readonly RunRecord[]): Verdict {
+  if (runUnderWay(runs) !== null) return { ...fine, state: 'running' };
+  const [last] = runs;
+  if (last === undefined) return { ...fine, cause: `${name} has not run yet` };
+  return last.state === 'stopped'
+    ? { ...fine, cause: `an operator stopped the last run of ${name}` }
+    : fine;
+}
+
+/** A job that lacks nothing and has no success to show: it has not run yet, or its last run was stopped. */
+export function isWithoutResult({
+  condition,
+  cause,
+}: Pick<ServiceRow, 'condition' | 'cause'>): boolean {
+  return condition === 'done' && cause !== null;
 }
 
 /** For whoever waits for a change: a run before it says nothing of what comes now. */

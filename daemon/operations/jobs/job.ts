@@ -13,7 +13,7 @@ import { changeCommon } from '../services/service-change.ts';
 import { roundedSeconds } from '../time-words.ts';
 import { until } from '../until.ts';
 import type { JobHistory, JobRow, RunRow } from './job-answers.ts';
-import { briefly, jobsOf } from './job-rows.ts';
+import { briefly, jobsOf, waitingWords } from './job-rows.ts';
 
 const jobShape = { ...envParam, job: z.string().min(1).max(63) };
 
@@ -59,8 +59,9 @@ export const jobOperations: readonly Operation[] = [
       const put = { object: job.id, pointer: '/runAsked', value: askedS };
       const options = { wait: false, timeoutMs: given.timeoutMs };
       await editAndPlan(context, options, { message: `run ${job.name}`, puts: [put] });
-      context.progress(`waiting for a host to begin ${job.name}`);
-      return await untilRun(context, job, { ...given, number: runNumber(askedS, true) });
+      const number = runNumber(askedS, true);
+      context.progress(waitingWords(historyOf(node, job, context.clock.wallMs()), number));
+      return await untilRun(context, job, { ...given, number });
     },
   }),
   define({

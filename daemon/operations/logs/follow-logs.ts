@@ -6,6 +6,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { ContainerRuntime } from '../../../plugins/api.ts';
 import { asClusterError, ClusterError } from '../../errors.ts';
+import { knownRuns, runUnderWay } from '../../jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { nodeOf } from '../member-access.ts';
 import { selfHost } from '../find-host.ts';
@@ -43,7 +44,7 @@ export async function followRuns(
     run !== null;
     run = await nextRun(context, { ...of, instance }, { ...run, readMs: context.clock.wallMs() })
   ) {
-    if (run.isAgain || run.containerId !== containerId)
+    if (of.fact.run === undefined && (run.isAgain || run.containerId !== containerId))
       context.progress(`${instance} on ${selfHost(nodeOf(context)).name} was started again`);
     await read(run);
     if (context.signal.aborted) return;
@@ -66,9 +67,12 @@ async function nextRun(
     const startedAt = containerId === '' ? null : await runtime.startedAt(containerId);
     const isAgain = containerId === last.containerId;
     // Where nobody could say when it had started, what it said until then was read all the same.
+    // Not so the container of a job, which is made some time before it starts.
     const isRead =
       startedAt === last.startedAt ||
-      (last.startedAt === null && Date.parse(startedAt ?? '') < last.readMs);
+      (last.startedAt === null &&
+        fact.run === undefined &&
+        Date.parse(startedAt ?? '') < last.readMs);
     if (startedAt !== null && !(isAgain && isRead)) return { containerId, startedAt, isAgain };
     if (isOver(node, fact)) return null;
     await change(context);
@@ -77,8 +81,10 @@ async function nextRun(
 }
 
 /** Nothing more is to be expected of it: a job is done, or its service was stopped or taken away. */
-function isOver(node: NodeApi, { service, isDone }: InstanceFact): boolean {
-  return isDone === true || isStopped(node, service);
+function isOver(node: NodeApi, { service, serviceId, isDone, run }: InstanceFact): boolean {
+  // The container of the run before is done while that of a run that has begun is still being made.
+  const isAwaited = run !== undefined && runUnderWay(knownRuns(node).get(serviceId)) !== null;
+  return (isDone === true && !isAwaited) || isStopped(node, service);
 }
 
 function isStopped(node: NodeApi, service: string): boolean {

@@ -128,7 +128,12 @@ export async function sendEnd(
 }
 
 export async function sendLine(
-  { host, fact, io, options }: LinesJob,
+  {
+    host,
+    fact,
+    io,
+    options,
+  }: Pick<LinesJob, 'host' | 'io' | 'options'> & { readonly fact: Pick<InstanceFact, 'instance'> },
   line: OutputLine,
 ): Promise<void> {
   const from = { host, instance: fact.instance };

@@ -10,6 +10,10 @@ import { define, envParam, params } from '../define.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
 import { nodeOf, removedError } from '../member-access.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
+import { hostNames } from '../../host-names.ts';
+import { knownRuns } from '../../jobs/runs.ts';
+import { holdsRun, runMeant, sendKept, withoutStandbys } from './job-output.ts';
+import type { MeantRun } from './job-output.ts';
 import { withNamedInstance } from './named-instance.ts';
 import { followLines } from './follow-lines.ts';
 import { followPlaces, followRuns, needsLogin } from './follow-logs.ts';
@@ -189,7 +193,8 @@ function whyNoneRuns(
   const world = worldOf(nodeOf(context), context.leases);
   const row = toldRows(world).find(({ name }) => name === service);
   const todo = row?.todo ?? `look with \`trellis ps ${service}\``;
-  if (row?.condition === 'done') return { reason: `${service} is a job, and done`, todo };
+  if (row?.condition === 'done')
+    return { reason: row.cause ?? `${service} is a job, and done`, todo };
   if (row?.condition === 'stopped')
     return { reason: `${service} is stopped`, todo: `run \`trellis service start ${service}\`` };
   const cause = row?.cause ?? null;
@@ -220,7 +225,12 @@ async function serviceLogs(
   const { follow } = options;
   assertFollowable(options);
   const isPast = !follow && (after !== undefined || isByLine(options));
-  const found = findInstances(context, given, isPast).slice(0, followedMax);
+  const isWhole =
+    !follow && [before, after, options.sinceMs, host].every((one) => one === undefined);
+  const meant = isWhole ? jobRunMeant(node, given, options.attempt) : null;
+  if (meant !== null) return await runLogs(context, { given, meant, options });
+  const all = findInstances(context, given, isPast).slice(0, followedMax);
+  const found = follow || options.attempt === undefined ? all : withoutStandbys(all);
   const { io, result } = ioOf(context);
   await io.send({ instances: found.map(({ fact }) => fact.instance) });
   const failed = silentInstances(node, given, found);
@@ -242,6 +252,45 @@ async function serviceLogs(
     if (reason !== null) failed.push({ instance: one.fact.instance, host: one.host.name, reason });
   }
   return { ...result(), failed };
+}
+
+/** Null: no single job is meant, or it has had no such run. */
+function jobRunMeant(node: NodeApi, { services }: Which, attempt?: number): MeantRun | null {
+  const job = services.length === 1 ? node.envView().services.get(services[0] ?? '') : undefined;
+  return job?.run === undefined ? null : runMeant(knownRuns(node).get(job.id) ?? [], attempt);
+}
+
+/** Output of a job from the host of the run that is meant, or what is left of it. */
+async function runLogs(
+  context: OperationContext,
+  { given, meant, options }: { given: Which; meant: MeantRun; options: LogsParams },
+): Promise<LogsAnswer> {
+  const node = nodeOf(context);
+  const { run, attempt } = meant;
+  const one = instancesThere(node, given, true).find(({ host }) => host.id === run.host);
+  const instance = one?.fact.instance ?? `${given.services[0]}-0`;
+  const host = hostNames(node).get(run.host) ?? run.host.slice(0, 12);
+  const { io, result } = ioOf(context);
+  await io.send({ instances: [instance] });
+  let hasSpoken = false;
+  if (one !== undefined) {
+    const isThere = holdsRun(one, run) || run.state === 'running';
+    // Bytes come from the present container alone; tries also from those that were made anew since.
+    const isOfTry = options.attempt !== undefined || (!isThere && !isByLine(options));
+    const send: StreamIo['send'] = (message) => {
+      hasSpoken = true;
+      return io.send(message);
+    };
+    const asked = isOfTry ? { ...options, attempt } : options;
+    const reason = await readOne(context, { one, options: asked, io: { send, input: noInput } });
+    if (reason !== null) return { ...result(), failed: [{ instance, host, reason }] };
+    if (isThere || hasSpoken || options.tail === 0) return { ...result(), failed: [] };
+  }
+  const isHostSilent = node
+    .hosts()
+    .some(({ id, liveness }) => id === run.host && liveness === 'dead');
+  const gone = await sendKept(run, { host, instance, isHostSilent, options, io });
+  return { ...result(), failed: [gone] };
 }
 
 /** Throws INVALID unless one of both is named, and NOT_FOUND for a project that is not there. */

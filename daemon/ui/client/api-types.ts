@@ -1226,8 +1226,8 @@ export interface RunRow {
   /** An operator asked for it. */
   readonly isAsked: boolean;
   readonly host: string;
-  /** `lost`: nobody can say whether it has ended, or even begun. */
-  readonly state: 'running' | 'done' | 'failed' | 'lost';
+  /** `stopped`: an operator stopped the service, which is no failure. `lost`: nobody can say whether it has ended, or even begun. */
+  readonly state: 'running' | 'done' | 'failed' | 'stopped' | 'lost';
   readonly started: string;
   /** Null: it runs. */
   readonly ended: string | null;
@@ -1235,8 +1235,10 @@ export interface RunRow {
   readonly exitCode: number | null;
   /** Milliseconds; so far, while it runs. */
   readonly durationMs: number;
-  /** Why it has failed, for people. Null: it has not. */
+  /** Why the run did not end well, for people. Null: it did, or it runs. */
   readonly why: string | null;
+  /** Last lines of the newest run that failed. Absent: none are kept. */
+  readonly output?: readonly string[];
 }
 
 export interface JobRow {
@@ -1756,6 +1758,8 @@ export interface FailedLog {
   readonly instance: string;
   readonly host: string;
   readonly reason: string;
+  /** The output of a job's run cannot be had any more, and `reason` is a whole sentence. Absent: the host gave no answer. */
+  readonly isGone?: true;
 }
 
 export interface ChangeAnswer {

@@ -542,6 +542,18 @@ describe('healthy work', () => {
     expect(decide(new LeaseMoves(), 0, drained, { isFit, isFrozen: true })).toEqual([]);
   });
 
+  test('waits for the run of a job, and keeps the next one from beginning for a short while only', () => {
+    const hosts = [planHost(h1, 'h1', { isDrained: true }), planHost(h2, 'h2')];
+    const drained = { inputs: inputs([service()], hosts) };
+    const moves = new LeaseMoves();
+    expect(decide(moves, 0, drained, { isBusy: () => true })).toEqual([]);
+    expect(moves.isLeaving(db, 0)).toBe(false);
+    for (const nowMs of [0, moveRetryMs, 2 * moveRetryMs]) {
+      expect(decide(moves, nowMs, drained)).toHaveLength(1);
+      expect(moves.isLeaving(db, nowMs)).toBe(nowMs < 2 * moveRetryMs);
+    }
+  });
+
   test('waits for its maintenance window, unless it fails or may not stay', () => {
     const hosts = [planHost(h1, 'h1', { isDrained: true }), planHost(h2, 'h2')];
     const drained = { inputs: inputs([service()], hosts) };

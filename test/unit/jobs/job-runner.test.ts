@@ -22,6 +22,11 @@ let wallMs = startMs;
 /** Highest epochs that a majority has granted. */
 let granted = new Map<string, number>();
 let job: Service;
+const lastLine = {
+  at: '2026-12-22T03:00:01.000000000Z',
+  stream: 'stderr',
+  text: 'disk full',
+} as const;
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'trellis-jobs-'));
@@ -38,6 +43,7 @@ class Host {
   readonly events: string[] = [];
   isHolder = false;
   hasMajority = true;
+  isLeaving = false;
   runner: JobRunner;
 
   constructor(letter: string) {
@@ -65,6 +71,8 @@ class Host {
         const lease = leaseNameOfService(job.id, inputsOf([job], [hostOf(0)], { env: 'prod' }));
         return new Map(this.isHolder ? [[lease ?? '', 1]] : []);
       },
+      isLeaving: () => this.isLeaving,
+      runtime: () => ({ pastLines: () => Promise.resolve([lastLine]) }),
       stateDir: join(dir, this.id),
       clock: { monotonicMs: () => wallMs, wallMs: () => wallMs, setTimer: () => ({ cancel() {} }) },
       log: silentLog,
@@ -173,4 +181,62 @@ test('without a majority nothing begins, and a missed run is made up for', async
   wallMs += 6_000;
   await host.look();
   expect(host.runs()).toMatchObject([{ number: ((startMs + 10_000) / 1_000) * 2 }]);
+});
+
+const leaseOfJob = (): string =>
+  leaseNameOfService(job.id, inputsOf([job], [hostOf(0)], { env: 'prod' })) ?? '';
+
+/** A holder whose container runs the first run of a job that has no further one. */
+async function running(): Promise<{ readonly host: Host; readonly run: number }> {
+  job = { ...job, run: 'once' };
+  const host = new Host('a');
+  host.isHolder = true;
+  await host.look();
+  const run = host.runs()[0]!.number;
+  host.container({ run, state: 'running' });
+  return { host, run };
+}
+
+test('a run that Trellis ends has failed at once, keeps its last lines, and is not done by exit code 0', async () => {
+  const { host, run } = await running();
+  expect(host.runner.isBusy(leaseOfJob())).toBe(true);
+  host.runner.endRuns(leaseOfJob(), 'its host was drained with --now');
+  const why = 'Trellis ended it: its host was drained with --now';
+  expect(host.events).toEqual([`job ${job.name} has failed: ${why}`]);
+  host.container({ run, state: 'exited', lastEnd: { atMs: wallMs, exitCode: 0, text: '' } });
+  await host.look();
+  expect(host.runs()).toMatchObject([{ state: 'failed', why, output: [lastLine] }]);
+  expect(host.runner.isBusy(leaseOfJob())).toBe(false);
+});
+
+test('no run begins under a lease that is being handed over', async () => {
+  const host = new Host('a');
+  [host.isHolder, host.isLeaving] = [true, true];
+  wallMs += 10_000;
+  await host.look();
+  expect(host.runs()).toEqual([]);
+});
+
+test('a new holder gives a run up though no other is due, and its host does not start it again', async () => {
+  const { host: first } = await running();
+  const second = new Host('b');
+  second.hearRunsOf(first);
+  second.isHolder = true;
+  await second.look();
+  expect(second.runs()).toMatchObject([{ state: 'running' }]);
+  wallMs += 3_000;
+  await second.look();
+  expect(second.runs()).toMatchObject([{ state: 'lost', host: first.id }]);
+  expect(second.events).toHaveLength(1);
+  first.heard.delete(`docker ${first.node}`);
+  first.hearRunsOf(second);
+  await first.look();
+  expect(first.runner.turns().get(job.id)?.mayStart).not.toBe(true);
+});
+
+test('a run of a service that an operator stops is no failure', async () => {
+  const { host } = await running();
+  job = { ...job, isEnabled: false };
+  await host.look();
+  expect([host.runs()[0]?.state, host.events]).toEqual(['stopped', []]);
 });

@@ -67,3 +67,19 @@ test('a container that cannot be made is told of before a run needs it', () => {
   const seen = jobStanding(nightly, standing('failing', cause), { runs: [run(9, 'done')], hosts });
   expect(seen.row.cause).toBe(cause);
 });
+
+test('a job is running during a run, and says so where it has no result', () => {
+  const rowOf = (runs: readonly RunRecord[]) =>
+    jobStanding(nightly, standing('done'), { runs, hosts }).row;
+  expect(rowOf([run(9, 'running')])).toMatchObject({ condition: 'running', running: 1 });
+  expect(rowOf([]).cause).toBe('backup has not run yet');
+  expect(rowOf([run(9, 'stopped')])).toMatchObject({ condition: 'done', todo: null });
+  expect(rowOf([run(9, 'stopped'), run(8, 'failed')]).condition).toBe('failing');
+});
+
+test('a job that has failed has no healthy instance, whatever stands by for it', () => {
+  const idle = standing('done');
+  const ready = { ...idle, row: { ...idle.row, running: 1, healthy: 1 } };
+  const { row } = jobStanding(nightly, ready, { runs: [run(9, 'failed')], hosts });
+  expect(row).toMatchObject({ condition: 'failing', running: 0, healthy: 0 });
+});

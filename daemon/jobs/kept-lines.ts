@@ -1,0 +1,23 @@
+/** The last lines of a failed run, cut to a size that its record can carry to every host. Pure. */
+import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
+import type { OutputLine } from '../../plugins/api.ts';
+
+export const keptLinesMax = 10;
+const lineCharsMax = 200;
+const momentCharsMax = 40;
+export const keptCharsMax = keptLinesMax * (lineCharsMax + momentCharsMax);
+
+/** Lines of the engine, or those in the fact of another host. */
+export function readKeptLines(lines: readonly unknown[]): readonly OutputLine[] {
+  return lines.slice(-keptLinesMax).flatMap((line): OutputLine[] => {
+    const { at, stream, text } = fieldsOf(line);
+    if (typeof at !== 'string' || typeof text !== 'string') return [];
+    return [
+      {
+        at: at.slice(0, momentCharsMax),
+        stream: stream === 'stderr' ? 'stderr' : 'stdout',
+        text: text.length > lineCharsMax ? `${text.slice(0, lineCharsMax - 1)}…` : text,
+      },
+    ];
+  });
+}
