@@ -132,17 +132,7 @@ export class Leases implements PlanningLeases {
     const { withLease } = this.holds;
     agreeOnInvites({ member, link, withLease, clock, log });
     this.jobs = new JobScheduler({ node, withLease, clock, log });
-    const held = (): ReadonlyMap<LeaseName, Epoch> => this.workload.startable();
-    this.runner = new JobRunner({
-      node,
-      withLease,
-      held,
-      isLeaving: (lease) => this.#moves.isLeaving(lease),
-      runtime: () => this.#runtime,
-      stateDir,
-      clock,
-      log,
-    });
+    this.runner = this.#makeRunner();
     this.workload = new LeaseWorkload({
       clock,
       log,
@@ -153,16 +143,7 @@ export class Leases implements PlanningLeases {
       requestReconcile: () => this.#requestReconcile(),
       later: (leases) => this.#wish.later(leases),
     });
-    this.#probes = new LeaseProbes({
-      stateDir,
-      runDir,
-      clock,
-      log,
-      engine: () => member.ownFact.published?.engine ?? 'absent',
-      isNeeded: () => this.workload.startable().size > 0,
-      diskProgress: diskProgress(stateDir),
-      onChange: () => this.refresh(),
-    });
+    this.#probes = this.#makeProbes();
     this.#founding = new Founding(stateDir, log);
     this.#ownFact = new OwnLeaseFact({ member, link, clock });
     this.#starts = new StartWatch({ member, clock, log });
@@ -177,6 +158,34 @@ export class Leases implements PlanningLeases {
       probes: this.#probes,
       storageEpochs: new StorageEpochs({ node, dir: this.#start.stateDir, log }),
       requestReconcile: () => this.#requestReconcile(),
+    });
+  }
+
+  #makeRunner(): JobRunner {
+    const { member, stateDir, clock, log } = this.#options;
+    return new JobRunner({
+      node: member.node,
+      withLease: this.holds.withLease,
+      held: () => this.workload.startable(),
+      isLeaving: (lease) => this.#moves.isLeaving(lease),
+      runtime: () => this.#runtime,
+      stateDir,
+      clock,
+      log,
+    });
+  }
+
+  #makeProbes(): LeaseProbes {
+    const { member, stateDir, runDir, clock, log } = this.#options;
+    return new LeaseProbes({
+      stateDir,
+      runDir,
+      clock,
+      log,
+      engine: () => member.ownFact.published?.engine ?? 'absent',
+      isNeeded: () => this.workload.startable().size > 0,
+      diskProgress: diskProgress(stateDir),
+      onChange: () => this.refresh(),
     });
   }
 

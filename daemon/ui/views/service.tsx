@@ -32,7 +32,7 @@ export function Service({ name }: { readonly name: string }) {
   const { condition, todo, image, role, change } = row;
   // Words of a change stand with that change.
   const cause = row.cause === change?.cause ? null : row.cause;
-  const last = details?.change;
+  const last = change === undefined ? details?.change : undefined;
   return (
     <>
       <div class="over-list">
@@ -85,9 +85,7 @@ export function Service({ name }: { readonly name: string }) {
         <div>
           <h2>Changed last</h2>
           <Edits object={`service ${name}`} max={1} />
-          {change === undefined && last?.state === 'done' && (
-            <Changed change={last} image={image} />
-          )}
+          {last?.state === 'done' && <Changed change={last} image={image} />}
         </div>
       </section>
       <LogPlace service={name} />

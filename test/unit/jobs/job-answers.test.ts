@@ -19,7 +19,7 @@ beforeEach(async () => {
   const text = `apiVersion: trellis/v1\nroles: { web: {} }\nservices:\n  tick: { role: web, image: x, run: '@daily' }\n`;
   await runOperation(applyOperations, 'desired/apply', { text }, { node });
   const { lease } = exclusiveServices(node).get('tick')!;
-  node.holders = new Map([[lease, { host: node.host('h1').id, epoch: 1 }]]);
+  node.holders.set(lease, { host: node.host('h1').id, epoch: 1 });
   for (const host of ['h1', 'h2']) container(host, { state: 'created', isDone: true, run: 0 });
 });
 
