@@ -52,9 +52,9 @@ test('a change is followed place by place until its end, and taken back after it
   world.fates.delete('site-1');
   await page.getByText('All 3 instances run :2.').waitFor({ timeout: 30_000 });
   expect(await change.count()).toBe(0);
-  await agree(page, 'Go back to :1');
-  // Each of the three is watched before the next has its turn.
+  // A version counts as one to come back from once its watch is over.
   world.pass(60_000);
+  await agree(page, 'Go back to :1');
   await page.getByText('All 3 instances run :1.').waitFor({ timeout: 30_000 });
   expect(await imageOf('site')).toBe('demo/site:1');
 });
