@@ -98,7 +98,9 @@ function whyLater(
     : `${host.name} starts it, and this host gets ready afterwards`;
 }
 
-function hasComeUp({ state, health, isDue }: InstanceFact): boolean {
+function hasComeUp({ state, health, isDue, isDone }: InstanceFact): boolean {
+  // The container of a job that is made ready starts only at the job's next time.
+  if (isDone === true && isDue !== true) return true;
   return isDue !== true && (state === 'running' ? health !== 'starting' : state === 'exited');
 }
 

@@ -51,6 +51,10 @@ describe('a host that may take over', () => {
     expect(standbys.isWaiting).toBe(false);
   });
 
+  test('does not wait for the next run of a job', () => {
+    expect(laterOf(seen([said(db), said(app, { state: 'created', isDone: true })]))).toBeNull();
+  });
+
   test('does not take instances from before a change for the wanted ones', () => {
     const up = [said(db), said(app)];
     expect(laterOf(seen(up))).toBeNull();
