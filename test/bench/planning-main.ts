@@ -12,10 +12,12 @@ import type { HostView, ImageEntry } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../crdt/plan.ts';
 import { withPartsOf } from '../../crdt/shared-parts.ts';
+import { buildEnvView } from '../../crdt/view.ts';
 import type { CommittedPlan, FactEntry, NodeApi } from '../../daemon/node-api.ts';
 import { systemCrypto } from '../../daemon/crypto.ts';
 import { plan } from '../../daemon/plan/plan.ts';
 import { propose } from '../../daemon/operations/planning/planning.ts';
+import { MemoryDocument } from '../property/plan/arbitraries.ts';
 import { fewestHosts } from '../property/plan/lower-bound.ts';
 
 export interface MeasuredPlans {
@@ -97,6 +99,8 @@ function inputsWith(policy: 'spread' | 'pack'): PlanInputs {
   return { v: 1, env: 'prod', roles: [], services, hosts, images, numbers, previous: [] };
 }
 
+const view = buildEnvView('prod', new MemoryDocument());
+
 /** The parts of a node that a proposal asks for. */
 function nodeWith(committed: CommittedPlan | null, inputs: PlanInputs): NodeApi {
   const hosts = inputs.hosts.map((host): HostView => ({
@@ -117,7 +121,7 @@ function nodeWith(committed: CommittedPlan | null, inputs: PlanInputs): NodeApi 
   const known: Partial<NodeApi> = {
     clusterId: 'c'.repeat(32) as NodeApi['clusterId'],
     env: 'prod',
-    envView: () => ({}) as ReturnType<NodeApi['envView']>,
+    envView: () => view,
     committedPlan: () => committed,
     leaseHolders: () => new Map(),
     hosts: () => hosts,

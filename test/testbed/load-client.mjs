@@ -135,12 +135,13 @@ async function repeat(everyMs, send) {
 function end() {
   isEnding = true;
   clearInterval(timer);
+  // The time in which the client only waits for its slow request is no gap of the service.
+  console.log(`end ${Date.now()}`);
   endWhenIdle();
 }
 
 function endWhenIdle() {
   if (!isEnding || open.size > 0) return;
-  console.log(`end ${Date.now()}`);
   process.exit(0);
 }
 
