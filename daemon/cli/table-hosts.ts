@@ -105,7 +105,11 @@ export const hostCommands: readonly Command[] = [
         kind: 'boolean',
         summary: 'end the drain when the host has started again',
       },
-      { name: 'now', kind: 'boolean', summary: 'wait for no maintenance window' },
+      {
+        name: 'now',
+        kind: 'boolean',
+        summary: 'wait for no maintenance window, and end runs of jobs',
+      },
       { name: 'partly', kind: 'boolean', summary: 'leave there what cannot leave its files' },
       ...editFlags.map((flag) =>
         flag.name === 'wait'

@@ -87,6 +87,15 @@ export function judgeOf(carrying: Carrying): Judge {
   };
 }
 
+/** Names of services whose change was under way, or waited, and is now to happen at once. */
+function hurriedIn(before: PlanInputs, { changes = [], services }: PlanInputs): readonly string[] {
+  const isNow = changes.filter((one) => one.isNow === true && one.isDone !== true);
+  if (isNow.length === 0) return [];
+  const was = new Set(before.changes?.flatMap((one) => (one.isNow === true ? one.service : [])));
+  const ids = new Set(isNow.flatMap(({ service }) => (was.has(service) ? [] : service)));
+  return services.flatMap(({ id, name }) => (ids.has(id) ? name : []));
+}
+
 /** Names of services to which the plan may do something: of thousands mostly a few. */
 function concernedIn(before: Planned, { after, steps }: Carrying): ReadonlySet<string> {
   const names = new Set(steps.map(({ service }) => service));
@@ -102,6 +111,7 @@ function concernedIn(before: Planned, { after, steps }: Carrying): ReadonlySet<s
     if (!unchanged.delete(service) || !isAlone || !isSameImages) names.add(service.name);
   }
   for (const { name } of unchanged) names.add(name);
+  for (const name of hurriedIn(before.inputs, after.inputs)) names.add(name);
   return names;
 }
 
@@ -202,7 +212,9 @@ function remadeBy(
     (!isSameAround && looksAround(service)) ||
     !isSameValue(storageOf(was, earlier.inputs), storageOf(service, later.inputs));
   const imageOf = ({ image }: Service, { images }: Surroundings) => images.get(image);
+  const hurried = new Set(hurriedIn(before.inputs, after.inputs));
   const hasChanged = (service: Service, was: Service): boolean =>
+    hurried.has(service.name) ||
     !isSameValue(was, service) ||
     !isSameValue(imageOf(was, earlier), imageOf(service, later)) ||
     isOtherAround(service, was);
@@ -219,7 +231,7 @@ function remadeBy(
     // The same version is tried again where it had failed.
     const isSame = wanted === revisionOf(was, imageOf(was, earlier), sha256);
     const isRetried = isSame && earlier.changeOf(service) !== later.changeOf(service);
-    if (isRetried && running !== undefined) return true;
+    if ((isRetried || hurried.has(service.name)) && running !== undefined) return true;
     const specOf = (one: Service, { inputs, hosts }: Surroundings): string =>
       containerSpec(one, inputs, {
         clusterId,

@@ -19,7 +19,7 @@ const digestChars = 12;
 
 /** Fields that say how much there is of a service, and where: changes of them replace no instance. */
 const aroundIt: ReadonlySet<string> = new Set(
-  'id name source role needs count placement relocatable isEnabled lease update window onIsolation'.split(
+  'id name source role needs count placement relocatable isEnabled lease update window onIsolation runSince runAsked'.split(
     ' ',
   ),
 );

@@ -5,6 +5,7 @@ import { andMore } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
 import type { NodeApi } from '../../node-api.ts';
+import { isHurried } from '../../plan/held-moves.ts';
 import { carefulIn, freezeOf, subjectOf } from '../../plan/move-holds.ts';
 import type { Move } from '../../plan/move-holds.ts';
 import { waitWords } from '../../plan/windows.ts';
@@ -20,13 +21,16 @@ const namedMax = 3;
 const noOtherHost = 'no other host can take it';
 const homeless = `stays: ${noOtherHost}`;
 const hurry = '(--now)';
+const finishing = 'goes on until its run is over, which --now ends';
 const ending = 'ends with its last connection';
 /** Of a successor: a large image, and a program that takes long to start, say nothing new for minutes. */
 const comingWords = ['(pulling)', '(starting)'] as const;
 
 /** Will the instance end by itself, though nothing new may be heard of it for long? */
 export function isUnderWay({ reason }: LeftWork): boolean {
-  return reason === ending || comingWords.some((words) => reason.endsWith(words));
+  return (
+    reason === ending || reason === finishing || comingWords.some((words) => reason.endsWith(words))
+  );
 }
 
 /** By name; nothing of what has ended. */
@@ -78,6 +82,9 @@ function reasonOf(
     return { stays: true, reason: `stays: ${why ?? unplanned(inputs, host)}` };
   const hold = move !== null && (isHeld || title === undefined) ? holdOf(move, time) : null;
   if (hold !== null && isHeld) return hold;
+  const isRunning = fact.run !== undefined && fact.state === 'running';
+  if (isHeld && isRunning && !isHurried(node.envView(), host.id))
+    return { stays: false, reason: finishing };
   if (isHeld) return { stays: false, reason: 'is handed over' };
   if (fact.isLeaving === true || place === undefined) return { stays: false, reason: ending };
   const target = node.hosts().find(({ id }) => id === place.host);

@@ -2638,7 +2638,7 @@ export interface Operations {
       readonly partly?: boolean | undefined;
       /** end the drain when the host has started again */
       readonly untilBoot?: boolean | undefined;
-      /** wait for no maintenance window */
+      /** wait for no maintenance window, and end runs of jobs */
       readonly now?: boolean | undefined;
       readonly follow?: boolean | undefined;
     };

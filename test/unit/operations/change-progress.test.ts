@@ -16,6 +16,7 @@ import type {
   ServiceDetails,
 } from '../../../daemon/operations/services/service-answers.ts';
 import { watchedServices } from '../../../daemon/operations/services/service-troubles.ts';
+import { updateOperations } from '../../../daemon/operations/services/update.ts';
 import { revisionOf } from '../../../daemon/plan/revisions.ts';
 import { Trouble } from '../live/troubled.ts';
 import { runOperation } from './fake-node.ts';
@@ -36,6 +37,7 @@ const operations = [
   ...psOperations,
   ...progressOperations,
   ...rollbackOperations,
+  ...updateOperations,
 ];
 const run = <T>(name: string, given: object = {}): Promise<T> =>
   runOperation(operations, name, given, { node: world.node, leases: world.leases }) as Promise<T>;
@@ -126,6 +128,12 @@ describe('a change under way', () => {
     );
     runs('demo/site:1', 'demo/site:1', 'demo/site:1');
     expect(await how()).toBe('without a stop');
+  });
+
+  test('is hurried by a plan that says what is replaced at once', async () => {
+    const given = { service: 'site', now: true, dryRun: true };
+    const { plan } = await run<ApplyAnswer>('service/update', given);
+    expect(plan?.services).toMatchObject([{ name: 'site', how: '2 instances, all at once' }]);
   });
 
   test('is over when all of it is there', async () => {
