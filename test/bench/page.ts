@@ -23,6 +23,8 @@ const methods: Readonly<Record<string, string>> = {
   'lease-cost-500': 'the same',
   'lease-sim': 'one core',
   'apply-30': 'one file by `trellis apply`, image on all hosts beforehand; Swarm by its API',
+  'rolling-10': '50 new connections a second on each host, one that is kept, and requests of 20 s',
+  'plan-1000x10000': 'a generated cluster in one process',
   'compose-apply': 'small stand-ins for the images, each project in turn with Docker Compose',
   ready: 'release bundle, warm compile cache',
   'rss-idle': 'proportional set size, a container on each host',

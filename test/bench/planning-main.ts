@@ -25,6 +25,9 @@ export interface MeasuredPlans {
   readonly againMs: readonly number[];
   /** The pure planner on inputs as they come from another host: what every host does with a plan that it is to follow. */
   readonly judgeMs: readonly number[];
+  /** Instances that those plans move, and instances on the hosts that were drained for them. */
+  readonly moved: number;
+  readonly movedMin: number;
   readonly heapMegabytes: number;
   /** With policy `pack`: hosts that carry something, and the fewest that could. */
   readonly used: number;
@@ -161,6 +164,7 @@ function heard(
 const firstMs: number[] = [];
 const againMs: number[] = [];
 const judgeMs: number[] = [];
+let [moved, movedMin] = [0, 0];
 const inputs = inputsWith('spread');
 const first = propose(nodeWith(null, inputs), inputs);
 for (let round = 0; round < rounds; round++) {
@@ -177,6 +181,8 @@ for (let round = 0; round <= rounds; round++) {
   const judged = timed(() =>
     plan(withPartsOf(other, committed.inputs), (bytes) => systemCrypto.sha256(bytes)),
   );
+  moved += again.result.answer.steps.filter(({ effect }) => effect === 'move').length;
+  movedMin += changed.previous.filter(({ host }) => host === hosts[round]?.id).length;
   committed = heard(again.result, committed);
   // The first time after a start everything is encoded.
   if (round === 0) continue;
@@ -189,6 +195,8 @@ const found: MeasuredPlans = {
   firstMs,
   againMs,
   judgeMs,
+  moved,
+  movedMin,
   heapMegabytes: Math.round(process.memoryUsage().heapUsed / 1e6),
   used: new Set(placements.map(({ host }) => host)).size,
   usedMin: fewestHosts(packed),
