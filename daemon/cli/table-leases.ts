@@ -258,7 +258,7 @@ function envCommands(): Command[] {
         'without the other, nobody takes over by itself. `voters witness H`: two hosts and H, which only votes. ' +
         '`voters H1,H2,H3`: these. `frozen on`: in the whole environment nothing exclusive moves by itself, and no update replaces another instance. ' +
         '`auto-apply safe`: changes of hosts (a new one, a role, a drain) are planned and committed without a person; with ' +
-        '`auto-apply off` they wait for `trellis plan apply` or the next edit. ' +
+        '`auto-apply off` they wait for `trellis plan apply` or the next command that plans, such as `host drain`. ' +
         '`level N`: allows the fields that came with a new release. Every host must have it, also those that are off; ' +
         'afterwards none can go back to the release before. ' +
         '`window TIMES`: steps that cost an outage wait for these times, as `Sat,Sun 22:00-06:00 Europe/Berlin`; several ' +

@@ -12,6 +12,6 @@ export const adviceViews: Views = {
 
 function whyNothing(unplaceable: readonly string[] = []): string {
   return unplaceable.length === 0
-    ? 'everything has a place, and every host is needed'
+    ? 'everything has a place, and without any one host room or failover would be lacking'
     : `no move, role or host was found that gives ${listed(unplaceable)} a place; \`trellis plan\` has the reasons`;
 }

@@ -56,7 +56,9 @@ export function adviceToSpare(
   const hasEnough = now.inputs.roles
     .filter(({ name }) => host.roles.includes(name))
     .every(({ name, minHosts }) => {
-      const left = inputs.hosts.filter(({ roles, isAlive }) => isAlive && roles.includes(name));
+      const left = inputs.hosts.filter(
+        ({ roles, isAlive, isDrained }) => isAlive && !isDrained && roles.includes(name),
+      );
       return left.length >= Math.max(1, minHosts);
     });
   if (!hasEnough) return null;
@@ -64,10 +66,17 @@ export function adviceToSpare(
   const isWorse =
     plan.placements.length < now.plan.placements.length - countPerHost(now, host.id) ||
     plan.unplaceable.length > now.plan.unplaceable.length ||
+    onSeveralHosts(plan) < onSeveralHosts(now.plan) ||
     plan.warnings.some((warning) => !now.plan.warnings.includes(warning));
   if (isWorse || !hasRoomToSpare({ inputs, plan }, host)) return null;
   const text = `${host.name} is not needed: the other hosts have room for all that it runs, and a fifth stays free`;
   return { text, command: `trellis host drain ${host.name}` };
+}
+
+/** Services that go on when one host dies. */
+function onSeveralHosts({ placements }: Plan): number {
+  const own = Map.groupBy(placements, ({ service }) => service).values();
+  return [...own].filter((places) => places.some(({ host }) => host !== places[0]?.host)).length;
 }
 
 /** Instances that every host has: they end with their host. */
@@ -81,7 +90,9 @@ function countPerHost({ inputs, plan }: Planned, host: HostId): number {
 function hasRoomToSpare({ inputs, plan }: Planned, gone: PlanHost): boolean {
   const promised = promisedOn(inputs, plan.placements);
   return gone.roles.every((role) => {
-    const hosts = inputs.hosts.filter(({ roles, isAlive }) => isAlive && roles.includes(role));
+    const hosts = inputs.hosts.filter(
+      ({ roles, isAlive, isDrained }) => isAlive && !isDrained && roles.includes(role),
+    );
     const all = hosts.reduce((sum, host) => sum + usableMemory(host), 0);
     const taken = hosts.reduce((sum, host) => sum + (promised.get(host.id) ?? 0), 0);
     return taken <= (1 - freeShare) * all;

@@ -51,7 +51,9 @@ export function changesAfter(
       const isRestart = isSameVersion({ service, image: imageOf(service, next.images) }, former);
       const earlier = isRestart ? wayBackOf(change, was, committed.images) : null;
       const made = earlier === null ? former : { ...former, earlier };
+      // On its way back a server may serve nowhere for a moment.
       const serves = (): boolean =>
+        takesTurns(was, change) ||
         known.isServing(was.id, revision(was, committed)) ||
         known.isServing(was.id, revisionOf(former.former, former.formerImage, known.sha256));
       const isInTurns = was.isEnabled && (!isJob(service) || (mayServe(service, next) && serves()));
@@ -152,7 +154,7 @@ function formerOf(
   const { change, committed, known } = now;
   const isGood =
     change === undefined
-      ? was.run !== undefined ||
+      ? (isJob(was) && !mayServe(was, committed)) ||
         known.isServing(was.id, revisionOf(was, imageOf(was, committed.images), known.sha256))
       : change.isBack !== true && (change.isDone === true || known.isComplete?.(was.id) === true);
   const made = { service: was.id, number: known.number };

@@ -6,6 +6,7 @@ import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs, PlanStep, StepEffect } from '../../crdt/plan.ts';
 import type { Planned } from './fates.ts';
 import { isInTurn, missingMax, orderOf } from './replacement.ts';
+import { isJob } from './render-settings.ts';
 import { describedAs } from './revisions.ts';
 import { formerName, versionNews } from './version-words.ts';
 import type { Version } from './version-words.ts';
@@ -167,7 +168,8 @@ function replacedWords(
   const instances = count === 1 ? '1 instance' : `${count} instances`;
   if (!isInTurn(service, inputs)) return `${instances}${count === 1 ? '' : ', all at once'}`;
   const { onFailure = updateDefaults.onFailure } = service.update ?? {};
-  const failing = `if ${count === 1 ? 'it' : 'the first'} does not serve`;
+  const mayBeDone = isJob(service) && service.ports.length === 0;
+  const failing = `if ${count === 1 ? 'it' : 'the first'} ${mayBeDone ? 'fails' : 'does not serve'}`;
   // A version that never served on all its places is none to go back to.
   const change = inputs.changes?.find((one) => one.service === service.id);
   const { former, formerImage = null } = change ?? {};

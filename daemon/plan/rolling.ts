@@ -51,7 +51,7 @@ export const turnsTopic = 'turns';
 const settledMs = 2_000;
 /** After a plan that could not be committed. */
 const retryMs = 60_000;
-/** Instances that belong to a host are given up when it is dead for longer than any replacement takes. */
+/** Instances that no other host takes over are given up when theirs is dead for longer than any replacement takes. */
 const givenUpMs = 300_000;
 const reasonCharsMax = 500;
 
@@ -329,13 +329,15 @@ export class Rolling {
       const key = slotKey(service, slot);
       const report = reports.get(`${key}@${host}`);
       const isLive = report?.host.liveness === 'alive' || host === this.#options.self;
-      const isOwned = goal.wanted.service.count.perRole === undefined;
+      // Failover has had its time by then; a service with nothing else that could serve is not changed without its host.
+      const { perRole } = goal.wanted.service.count;
+      const hasOthers = perRole === undefined || perRole.min > 1;
       const deadMs = nowMs - (this.#deadSince.get(host) ?? nowMs);
       slots.get(service)?.push({
         key,
         host,
         // The change itself may have ended a host to which it had come.
-        isGivenUp: isOwned && deadMs > givenUpMs && !this.#isTurned(key, host),
+        isGivenUp: hasOthers && deadMs > givenUpMs && !this.#isTurned(key, host),
         ...stateOf(isLive ? report?.instance : undefined, goal),
       });
     }
@@ -443,6 +445,8 @@ export class Rolling {
   #noteDead(nowMs: number): void {
     const dead = this.#hosts.members().filter(({ liveness }) => liveness === 'dead');
     this.#deadSince = new Map(dead.map(({ id }) => [id, this.#deadSince.get(id) ?? nowMs]));
+    for (const sinceMs of this.#deadSince.values())
+      if (nowMs <= sinceMs + givenUpMs) this.dueMs = Math.min(this.dueMs, sinceMs + givenUpMs + 1);
   }
 
   /** Said before anything is replaced: this runs in one turn with the view that follows from it. */

@@ -106,7 +106,8 @@ export class InPlace {
   /** Finds out whether the new containers of these instances serve, where nobody does so yet. */
   watch(instances: readonly DesiredInstance[], containers: readonly Observed[]): void {
     for (const instance of this.#starting)
-      if (!instances.some((one) => one.instance === instance)) this.#starting.delete(instance);
+      if (!instances.some((one) => one.instance === instance && this.#parts.tries.isOn(one)))
+        this.#starting.delete(instance);
     for (const instance of instances) {
       if (!this.#parts.tries.isOn(instance) || this.#watched.has(instance.instance)) continue;
       const own = containers.find(({ names }) => names.includes(instance.containerName));

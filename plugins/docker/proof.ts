@@ -20,8 +20,8 @@ export interface Candidate {
   isReady(): boolean;
   /** Nothing else serves: it need not be watched before it gets traffic. */
   isAlone(): boolean;
-  /** Called when it begins to serve, and when it does so no more. */
-  onState(state: 'starting' | 'watched'): void;
+  /** Called when it begins to serve, when it does so no more, and when the reason for that is another one. */
+  onState(state: 'starting' | 'watched', fault: string | null): void;
   /** Called when its program has ended and the engine leaves it at that. */
   onOver(): Promise<void>;
 }
@@ -47,8 +47,9 @@ export async function prove(
     const verdict = trial.judge(look, nowMs());
     if (typeof verdict === 'object') return verdict;
     const state = verdict === 'starting' ? verdict : 'watched';
-    if (state !== told) candidate.onState(state);
-    told = state;
+    const said = `${state} ${look.fault}`;
+    if (said !== told) candidate.onState(state, look.fault);
+    told = said;
     const isEnough = verdict === 'serves' || (verdict === 'watched' && candidate.isAlone());
     if (isEnough && candidate.isReady()) return { startedAt: look.startedAt };
     if (look.isOver) await candidate.onOver();

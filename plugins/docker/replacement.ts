@@ -137,8 +137,10 @@ export class Replacement {
       isWanted: () => situations.isWanted(instance),
       isReady: () => this.#parts.seen().isKnownWell(next.id),
       isAlone: () => !this.#parts.seen().isRunning(old.id),
-      onState: (state: keyof typeof words) =>
-        situations.settle(instance.instance, { state: 'waiting', reason: words[state] }),
+      onState: (state: keyof typeof words, fault: string | null) => {
+        const reason = fault === null ? words[state] : `${words[state]} (${fault})`;
+        situations.settle(instance.instance, { state: 'waiting', reason });
+      },
       onOver: () => lifecycle.start(instance, next.id),
     };
     return await prove(candidate, this.#parts, this.#stopping.signal);

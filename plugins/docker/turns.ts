@@ -92,7 +92,14 @@ export class Turns {
     const storage = travellingStorage(instance, view);
     const past = storage === null ? this.#over.get(name) : pastJobs(storage)[name];
     if (past?.work === work && past.end !== undefined) return past.end;
-    return storage === null ? (endedElsewhere ?? null) : null;
+    if (storage !== null || endedElsewhere === undefined) return null;
+    // The other host tells of it no more once its container is gone.
+    this.#remember(
+      instance,
+      { spec: instance.spec, run: 'elsewhere' },
+      { end: endedElsewhere, view },
+    );
+    return endedElsewhere;
   }
 
   /** Is it known to have ended for good under this lease, or since this boot? */

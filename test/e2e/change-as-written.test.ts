@@ -82,6 +82,18 @@ describe('a Compose service without `restart`', { timeout: 300_000 }, () => {
     const down = await cluster.trellis(0, ['down', 'one', '--yes']);
     expect(down.code, said(down)).toBe(0);
   });
+
+  it('stays protected when a second bad version and a correction come during its way back', async () => {
+    const more = 'ports: ["8099:80"]';
+    expect((await up('quick', '1', more)).code).toBe(0);
+    for (const version of ['exits', 'done', 'exits']) {
+      const bad = await up('quick', version, more);
+      expect([bad.code, said(bad)]).toEqual([1, expect.stringMatching(/back (on|to) :1/)]);
+    }
+    const good = await up('quick', '2', more);
+    expect(good.code, said(good)).toBe(0);
+    expect(await imagesOf('quick-web')).toEqual(['demo/site:2']);
+  });
 });
 
 describe('a change', { timeout: 300_000 }, () => {

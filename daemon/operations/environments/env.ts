@@ -25,7 +25,7 @@ import { levelOfAll, raisedLevel } from './level.ts';
 import { forceCommand, lostMajority } from './lost-majority.ts';
 import type { LostMajority } from './lost-majority.ts';
 import type { Operation, OperationContext } from '../operation.ts';
-import { editAndPlan } from '../planning/planning.ts';
+import { editAndPlan, isPlanStale } from '../planning/planning.ts';
 import { quorumOf, votersOf } from './quorum.ts';
 import { chooseVoters, twoHostChoices } from './voters.ts';
 
@@ -159,7 +159,9 @@ async function set(context: OperationContext, given: SetGiven): Promise<EditAnsw
   // Voters change by their own votes.
   const without = lost === null ? null : `no majority of the voters answers${whenGone(lost)}`;
   if (without !== null && given.wait && !given.dryRun) throw refused(node.env, without);
-  const answer = await editAndPlan(context, given, { message, puts: [put] });
+  // A freeze and a window are no part of a plan, and must not commit edits that nobody has applied.
+  const noPlan = (key === 'frozen' || key === 'window') && isPlanStale(node);
+  const answer = await editAndPlan(context, { ...given, noPlan }, { message, puts: [put] });
   const notes = [
     ...(without === null ? [] : [`the voters stay as they are: ${without}`]),
     ...warnings,

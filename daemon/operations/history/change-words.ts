@@ -13,7 +13,7 @@ const deeds: Readonly<Partial<Record<string, Words>>> = {
   deleted: (object, to) => `${object} ${to === true ? 'is removed' : 'is back'}`,
   isEnabled: (object, to) => `${object} is ${to === false ? 'stopped' : 'started'}`,
   restarts: (object) => `${object} is restarted`,
-  runAsked: (object) => `${object} is run by hand`,
+  runAsked: (object, to) => `${object} is ${to === null ? 'no longer to be run' : 'run'} by hand`,
   runSince: (object) => `runs of ${object} count anew`,
   drained: (object, to) => `${object} is ${to === true ? '' : 'no longer '}drained`,
   'drain/boot': (object, to) =>

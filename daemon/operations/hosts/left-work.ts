@@ -20,6 +20,7 @@ const namedMax = 3;
 
 const noOtherHost = 'no other host can take it';
 const homeless = `stays: ${noOtherHost}`;
+const frozen = 'stays while';
 const hurry = '(--now)';
 const finishing = 'goes on until its run is over, which --now ends';
 const ending = 'ends with its last connection';
@@ -104,7 +105,7 @@ function holdOf(move: Move, time: WallTime): Omit<LeftWork, 'instance'> | null {
   if (freeze !== null)
     return {
       stays: true,
-      reason: `stays while ${freeze.why}`,
+      reason: `${frozen} ${freeze.why}`,
       todo: `end that with \`${freeze.command}\``,
     };
   const [opens] = carefulIn(move).flatMap((one) => waitWords(one, move.view, time) ?? []);
@@ -129,6 +130,11 @@ function unplanned(inputs: PlanInputs | undefined, { id }: HostView): string {
 /** Should the instance leave, and has no host to go to? */
 export function isHomeless({ reason }: LeftWork): boolean {
   return reason === homeless;
+}
+
+/** Is the instance to leave, and does a window, a freeze or its run keep it? */
+export function isHeldUp(one: LeftWork): boolean {
+  return waitsForWindow(one) || one.reason === finishing || one.reason.startsWith(frozen);
 }
 
 export function waitsForWindow({ reason }: LeftWork): boolean {

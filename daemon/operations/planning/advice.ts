@@ -74,7 +74,10 @@ async function advise(context: OperationContext, node: NodeApi): Promise<AdviceA
     const hosts = emptiestHosts(now);
     for (const [index, host] of hosts.entries()) {
       if (index > 0) context.progress(`looking at host ${index + 1} of ${hosts.length}`);
-      await add(adviceToSpare(now, host, makePlan));
+      const advice = adviceToSpare(now, host, makePlan);
+      await add(advice);
+      // Each host was looked at with all others there: a second one could not go as well.
+      if (advice !== null) break;
     }
     return { recommendations };
   }

@@ -2,6 +2,7 @@
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Placement, PlanInputs, PlanStep } from '../../../crdt/plan.ts';
+import { isHurried } from '../../plan/held-moves.ts';
 import { carefulIn, freezeOf } from '../../plan/move-holds.ts';
 import type { Move } from '../../plan/move-holds.ts';
 import { promisedBy, usableMemory } from '../../plan/room.ts';
@@ -50,6 +51,8 @@ export function withHolds(steps: readonly PlanStep[], around: Around): Held {
     } else if (window !== null && isKept(step)) {
       words.set(step, window);
       careful.push(step);
+    } else if (service.run !== undefined && from.isDrained) {
+      words.set(step, runWords(isHurried(view, from.id)));
     }
   }
   for (const [step, text] of awaitingRoom(steps, careful, around))
@@ -60,6 +63,10 @@ export function withHolds(steps: readonly PlanStep[], around: Around): Held {
     ),
     summary: `${said(frozen, 'only after the freeze')}${said(careful, 'only in a maintenance window')}`,
   };
+}
+
+function runWords(isNow: boolean): string {
+  return `a run under way is ${isNow ? 'ended' : 'waited for'}, and the output of past runs is not taken along`;
 }
 
 function windowWords(move: Move, isDrained: boolean): string | null {

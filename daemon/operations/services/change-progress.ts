@@ -206,7 +206,7 @@ function instanceOn(node: NodeApi, host: HostView, instance: string): InstanceFa
 function whyNobody(
   goal: Goal,
   slots: readonly ChangedSlot[],
-  { node, inputs, giver }: Around,
+  { node, inputs, giver, hosts }: Around,
 ): { readonly why: string; readonly isMeant?: true } {
   const { service } = goal.wanted;
   const view = node.envView();
@@ -229,11 +229,15 @@ function whyNobody(
         : `${first.name} comes first`,
     };
   const missing = slots.find(({ state }) => state === 'missing');
+  const isDead = [...hosts.values()].some(
+    ({ name, liveness }) => name === missing?.host && liveness === 'dead',
+  );
+  const waysOut = `, and its host does not answer; \`trellis service update ${service.name} --now\` goes on without it`;
   return {
     why:
       missing === undefined
         ? 'the next turn has yet to come'
-        : `${missing.instance} on ${missing.host} does not serve`,
+        : `${missing.instance} on ${missing.host} does not serve${isDead ? waysOut : ''}`,
   };
 }
 

@@ -44,7 +44,11 @@ type Puts = (service: Service) => readonly Omit<LeafPut, 'object'>[];
 /** Changes that people make to work that is there, by the name of the command. */
 export const workPuts = {
   start: () => [{ pointer: '/isEnabled', value: true }],
-  stop: () => [{ pointer: '/isEnabled', value: false }],
+  // A run that was asked for and has not begun would begin at the next start.
+  stop: ({ runAsked }) => [
+    { pointer: '/isEnabled', value: false },
+    ...(runAsked === undefined ? [] : [{ pointer: '/runAsked', value: null }]),
+  ],
   restart: ({ restarts }) => [{ pointer: '/restarts', value: restarts + 1 }],
 } satisfies Readonly<Record<string, Puts>>;
 

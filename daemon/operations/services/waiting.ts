@@ -88,6 +88,8 @@ class Waiting {
   /** Lines that the caller has read: what comes and goes is told once. */
   readonly #said = new Set<string>();
   #missing: readonly string[] = [];
+  /** What new instances say that do not serve yet. */
+  #tried: readonly string[] = [];
   readonly #beganMs: number;
 
   constructor(context: OperationContext, wanted: Wait) {
@@ -107,7 +109,8 @@ class Waiting {
     const seen = look(this.#node, this.#wanted);
     // The plan says so: all instances may run well, as the version before.
     const backOnes = seen.own.filter(({ change }) => change !== undefined && hasGoneWrong(change));
-    if (backOnes.length > 0) return backOnes;
+    if (backOnes.length > 0) return backOnes.map(withCauseOfChange);
+    this.#tried = seen.own.flatMap(({ change }) => triedIn(change));
     this.#missing = seen.missing;
     // Hosts are busy and done by turns, which is news only while nothing else is waited for.
     const work = seen.missing.filter((one) => !one.startsWith('host '));
@@ -149,7 +152,10 @@ class Waiting {
     return new ClusterError('TIMED_OUT', {
       what: `waiting for ${missing.join(', ') || 'services to run on without an end'}`,
       seconds: roundedSeconds(this.#wanted.timeoutMs),
-      todo: `the change is made, and ${hindrance ?? 'it goes on by itself; look with `trellis status`'}`,
+      todo: [
+        ...this.#tried.slice(0, failuresNamedMax),
+        `the change is made, and ${hindrance ?? 'it goes on by itself; look with `trellis status`'}`,
+      ].join('; '),
       missing,
     });
   }
@@ -285,6 +291,19 @@ function hasPlan(node: NodeApi, host: HostView): boolean {
 
 function hasGoneWrong({ state }: Pick<ChangeAnswer, 'state'>): boolean {
   return state === 'back' || state === 'halted';
+}
+
+/** An instance that is on its way back may say nothing, or that it is done. */
+function withCauseOfChange(standing: ServiceStanding): ServiceStanding {
+  const { row, change } = standing;
+  if (change === undefined || row.cause !== null) return standing;
+  return { ...standing, row: { ...row, cause: change.cause, todo: change.todo } };
+}
+
+function triedIn(change: ChangeAnswer | undefined): readonly string[] {
+  return (change?.slots ?? []).flatMap(({ instance, host, state, why }) =>
+    state === 'replacing' && why !== null ? `${instance} on ${host}: ${why}` : [],
+  );
 }
 
 /** The change waits because operators want it so: for longer than anybody waits for a command. */

@@ -169,7 +169,11 @@ describe('a job that runs once', () => {
       expect(here.endOf(newer, known)).toBeNull();
       const end = { atMs: 1, exitCode: 0, text: '' };
       expect(turns('h2').endOf(job, known)).toBeNull();
-      expect(turns('h2').endOf({ ...job, endedElsewhere: end }, known)).toEqual(end);
+      const there = turns(`after-${job.whenEnded}-${known.instances.length}`);
+      expect(there.endOf({ ...job, endedElsewhere: end }, known)).toEqual(end);
+      // The host that ran it was drained, and says nothing of it any more.
+      expect(there.endOf(job, known)).toEqual(end);
+      await there.written();
     }
     expect(readdirSync(join(dir, 'shop'))).toEqual([]);
   });

@@ -83,8 +83,8 @@ function homeOf(service: string, slot = '0'): string {
 }
 
 /** Returns the host that holds its lease. */
-async function applyExclusive(): Promise<string> {
-  await apply({ ex: 'exclusive: true' });
+async function applyExclusive(fields = 'exclusive: true'): Promise<string> {
+  await apply({ ex: fields });
   const [lease = ''] = leaseSubjects(node.planInputs()).keys();
   const host = homeOf('ex');
   node.holders.set(lease, { host: node.host(host).id, epoch: 1 } as never);
@@ -173,6 +173,10 @@ describe('an exclusive service', () => {
       (await run<EditAnswer>('host/drain', { host, dryRun: true, now })).plan?.join();
     expect(await said(false)).toContain('waits until its window is open (Sun 02:00-05:00)');
     expect(await said(true)).not.toContain('window');
+    await run('host/drain', { host });
+    expect(presentPlan(node, mondayMs).warnings).toContain(
+      `ex-0 on ${host} waits for Sun 02:00 UTC (--now)`,
+    );
   });
 
   test('fails a drain that is waited for when no other host can take it', async () => {
@@ -237,4 +241,24 @@ test('a move that is called off waits for no window', async () => {
   const { planned } = await run<EditAnswer>('host/undrain', { host });
   expect(planned?.steps).toMatchObject([{ host }]);
   expect(JSON.stringify(planned)).not.toContain('window');
+});
+
+test('a freeze commits no edit that nobody has applied', async () => {
+  await apply({ first: '' });
+  await run('desired/apply', { text: fileOf({ first: '', later: '' }), noPlan: true });
+  await run('env/set', { key: 'frozen', value: 'on' });
+  expect(node.committed?.inputs.services.map(({ name }) => name)).toEqual(['first']);
+});
+
+test('the advice names one host that is not needed, since the others are needed then', async () => {
+  await apply({ small: 'count: { perRole: 1 }' });
+  expect(await run('plan/advise')).toMatchObject({ recommendations: [{}] });
+});
+
+test('the dry run of a drain says what becomes of a run under way', async () => {
+  const host = await applyExclusive("run: '@daily'");
+  const said = async (now: boolean) =>
+    (await run<EditAnswer>('host/drain', { host, dryRun: true, now })).plan?.join();
+  expect(await said(false)).toContain('a run under way is waited for');
+  expect(await said(true)).toContain('a run under way is ended');
 });

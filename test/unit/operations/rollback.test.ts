@@ -171,6 +171,18 @@ describe('changes at once', () => {
   });
 });
 
+test('a run that was asked for does not outlast a stop of its job', async () => {
+  const text =
+    "apiVersion: trellis/v1\nservices: { backup: { role: web, image: x, run: '@daily' } }";
+  await run('desired/apply', { text, source: 'jobs' });
+  const { id } = world.node.envView().services.get('backup')!;
+  world.node.doc.edit('5e'.repeat(16) as never, 'run', [
+    { object: id, pointer: '/runAsked', value: 5 },
+  ]);
+  await run('service/stop', { service: 'backup' });
+  expect(world.node.envView().services.get('backup')?.runAsked).toBeUndefined();
+});
+
 test('service update leaves all else as it is, and takes variables away', async () => {
   await update('site', { variables: { A: '1', B: '2' } });
   await update('site', { variables: { A: null } });

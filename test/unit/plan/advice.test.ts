@@ -106,3 +106,12 @@ test('every obstacle of a host is named', () => {
     /^dc is .*, and rack is .*of memory.*, and needs 64 processors/,
   );
 });
+
+test('a host is needed where a service would be left on one host alone', () => {
+  const twice = serviceOf(0, { count: { perRole: { min: 2, max: 2 } } });
+  const now = planned([twice], [hostOf(0), hostOf(1)]);
+  expect(emptiestHosts(now).map((host) => adviceToSpare(now, host, makePlan))).toEqual([
+    null,
+    null,
+  ]);
+});

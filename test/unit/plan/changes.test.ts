@@ -98,6 +98,8 @@ test('a program that may end takes turns only where it ran when it was changed',
   expect(takesTurns(next, { ...server!, isBack: true, isDone: true })).toBe(true);
   const [ended] = after(next, committed([{ ...server!, isDone: true }]), false);
   expect([ended?.former.image, takesTurns(next, ended)]).toEqual(['i:1', false]);
+  const [meanwhile] = after(next, committed([{ ...server!, isBack: true }]), false);
+  expect(takesTurns(next, meanwhile)).toBe(true);
   const waiting = serviceOf(1, { waitFor: { [next.name]: 'done' } });
   const known = { sha256, number: 1, isServing: () => true };
   const [migration] = changesAfter({ services: [next, waiting] }, committed(), known);

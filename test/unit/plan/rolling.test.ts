@@ -139,3 +139,47 @@ test('a change is not complete while its only instance is watched, also by a dae
   });
   expect(doneAtMs).toBeGreaterThanOrEqual(30_000);
 });
+
+test('an instance of a dead host that nobody takes over holds a change up for five minutes', () => {
+  const [self, gone] = [hostId(0), hostId(1)];
+  const service = serviceOf(0, { count: { perRole: { min: 2, max: 2 } } });
+  const inputs = inputsOf([service], [hostOf(0), hostOf(1)]);
+  const placements = [self, gone].map((host, n) => ({
+    service: service.id,
+    serviceName: 's0',
+    slot: String(n),
+    host,
+  }));
+  const committed = { inputs, plan: { placements } } as unknown as CommittedPlan;
+  const host = { id: self, liveness: 'alive' };
+  const instance = {
+    serviceId: service.id,
+    slot: '0',
+    containerId: 'c',
+    state: 'running',
+    health: 'none',
+    revision: 'another',
+  };
+  const said: TurnsFact[] = [];
+  const rolling = new Rolling(
+    {
+      self,
+      level: 5,
+      turns: { facts: () => [], publish: (fact: TurnsFact) => said.push(fact), run: 1 },
+      facts: () => [],
+      crypto: { sha256 },
+      committed: () => committed,
+      envView: () => ({}),
+      leases: { plannerLease: () => 1, held: () => new Set() },
+    } as unknown as PlanningOptions,
+    {
+      members: () => [host, { id: gone, liveness: 'dead' }],
+      instances: () => [{ host, instance, isDead: false }],
+    } as unknown as HostReports,
+  );
+  const busyAt = (nowMs: number): number | undefined => {
+    rolling.evaluate({ nowMs, committed, places: () => placements });
+    return said.at(-1)?.busy.length;
+  };
+  expect([0, 299_000, 301_000].map(busyAt)).toEqual([0, 0, 1]);
+});
