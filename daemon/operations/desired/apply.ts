@@ -113,7 +113,8 @@ export const applyOperations: readonly Operation[] = [
       const { text } = given;
       if (given.without !== undefined) {
         const without = findHost(node, given.without).id;
-        return propose(node, node.planInputs({ view: node.envView(), without })).answer;
+        const inputs = node.planInputs({ view: node.envView(), without });
+        return propose(node, inputs, { lost: without }).answer;
       }
       if (text === undefined) return presentPlan(node, context.clock.wallMs());
       const file = await parse(context, node, { ...given, text });

@@ -57,6 +57,8 @@ interface Supposing {
   readonly view?: EnvView;
   /** Reason of the moves that somebody has asked for, by writing them into `inputs.previous`. */
   readonly asked?: string | undefined;
+  /** A host that is supposed to be lost with all that runs there. Instances of one that is only removed may run on. */
+  readonly lost?: HostId;
 }
 
 /** Moves that come with an edit, and that the planner would not make by itself. */
@@ -69,7 +71,7 @@ export interface AskedMoves {
 export function propose(
   node: NodeApi,
   inputs: PlanInputs = node.planInputs(),
-  { view = node.envView(), asked }: Supposing = {},
+  { view = node.envView(), asked, lost }: Supposing = {},
 ): Proposal {
   const { plan, judge, ...found } = outcomeOf(node, inputs, asked);
   const held = withHolds(withFirstStarts(node, found.steps), {
@@ -91,9 +93,11 @@ export function propose(
     ...sharedMemoryWarnings(inputs, former),
     ...unserved.map(({ warning }) => warning),
   ];
+  const members = new Set(inputs.hosts.map((host) => host.id));
   // An instance that does not serve keeps no service from standing still.
   const running = runningInstances(node).filter(
-    ({ service, slot }) =>
+    ({ service, slot, host }) =>
+      (members.has(host) || host === lost) &&
       !unserved.some((one) => one.service === service && one.slots.includes(slot)),
   );
   const interrupts = interruptions(judge.verdicts(running), { inputs, plan });

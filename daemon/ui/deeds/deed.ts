@@ -11,7 +11,7 @@ export interface Deed {
   readonly params: Readonly<Record<string, unknown>>;
   /** Sentences that people should read, and no plan has. */
   readonly about?: readonly string[];
-  /** What happens although the plan has no step for it: work that was planned before, and has waited. */
+  /** Words for what happens although the plan has no step for it: work that was planned before, and has waited. */
   readonly effects?: readonly string[];
   /** Words that depend on the last change of a service, asked for again with every plan that is shown: the plan and its button must say the same. */
   readonly ofChange?: { readonly service: string; words(change: ChangeAnswer): DeedWords };

@@ -21,7 +21,7 @@ export function progressTitle(change: ChangeAnswer): string {
 /** The host's word for a version whose image has the same name as before. */
 const unnamed = 'the new version';
 
-/** What changes, where no tags tell the versions apart: 'env A'. Null: tags do. */
+/** The things that change, where no tags tell the versions apart: 'env A'. Null: tags do. */
 function nameOf({ to, what }: Pick<ChangeAnswer, 'to' | 'what'>): string | null {
   return to !== unnamed ? null : what === '' ? 'its settings' : what;
 }
@@ -32,7 +32,7 @@ export function changedWords({ to, slots }: ChangeAnswer, image: string): string
   return `${count} ${to === unnamed ? `${image}, as wanted` : to}.`;
 }
 
-/** What happens when a change waits for its window no more. Only a change that costs an outage waits for one. */
+/** The effect when a change waits for its window no more. Only a change that costs an outage waits for one. */
 export function hurriedWords({ service, state, what, slots }: ChangeAnswer): readonly string[] {
   const left = slots.filter((slot) => slot.state !== 'there');
   if (left.length === 0 || (state !== 'waiting' && state !== 'going')) return [];

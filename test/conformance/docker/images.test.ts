@@ -125,7 +125,7 @@ test('of two images under one name the older is known as such, also on a host th
     await pluginA.call.compare('app:1', two),
     await pluginA.call.compare('app:2', one),
   ];
-  expect(found).toEqual(['same', 'older', 'other']);
+  expect(found).toEqual(['same', 'older', 'newer']);
 });
 
 test('of several images under one name the intended one is copied', async () => {

@@ -1,4 +1,4 @@
-/** What `ps`, `logs`, alerts and `job run` say of a job. */
+/** Words of `ps`, `logs`, alerts and `job run` for a job. */
 import { beforeEach, expect, test } from 'vitest';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import { AlertBook } from '../../../daemon/alerts/alert-book.ts';
