@@ -31,22 +31,27 @@ function waitedNow() {
   return Number(readFileSync('/proc/self/schedstat', 'latin1').split(' ')[1]) / 1e6;
 }
 
-function stoodNow() {
-  const late = performance.now() - tickedMs - tickMs;
+function stoodAt(nowMs) {
+  const late = nowMs - tickedMs - tickMs;
   // A process that was stopped did not even wait.
   return stoodMs + Math.max(waitedNow() - waitedMs, late > stoppedMsMin ? late : 0);
 }
 
 function tick() {
-  const stood = stoodNow() - stoodMs;
+  // The clock is read once: a stop between two readings would count as time in which the process ran.
+  const nowMs = performance.now();
+  const stood = stoodAt(nowMs) - stoodMs;
   if (stood >= 1) console.log(`stood ${Date.now()} ${stood.toFixed(1)}`);
   stoodMs += stood;
-  tickedMs = performance.now();
+  tickedMs = nowMs;
   waitedMs = waitedNow();
   for (const one of open) if (runMs() - one.heardMs > patienceMs) one.finish('failed', 'SILENT');
 }
 
-const runMs = () => performance.now() - stoodNow();
+function runMs() {
+  const nowMs = performance.now();
+  return nowMs - stoodAt(nowMs);
+}
 
 // ---- Requests ---------------------------------------------------------------------------------------------------
 

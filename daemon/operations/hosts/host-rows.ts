@@ -281,7 +281,7 @@ function judgedRow(fact: InstanceFact, host: HostView, seen: SeenAround): Instan
     ...instanceRow(fact, host, { ...seen, mayEnd }),
     ports: withProtocols(fact.ports, service),
     closedPort,
-    isDue: fact.isDue === true || turn !== null,
+    isDue: fact.isDue === true || awaitsTurn(fact, turn),
     ...(idlePort === null ? {} : { idlePort }),
   };
   const leased =
@@ -312,6 +312,13 @@ function judgedRow(fact: InstanceFact, host: HostView, seen: SeenAround): Instan
         ? `${host.name} does not answer`
         : (judged.cause ?? (isStopped ? null : remark));
   return { ...shown, condition: judged.state, cause };
+}
+
+/** A new container that fails has had its turn, though its slot counts as being replaced until it serves. */
+function awaitsTurn({ state, health }: InstanceFact, turn: SeenAround['turn']): boolean {
+  return (
+    turn === 'waiting' || (turn === 'replacing' && state === 'running' && health !== 'unhealthy')
+  );
 }
 
 /** A host says only their names, and the service what they are for. */

@@ -88,7 +88,7 @@ class Waiting {
   /** Lines that the caller has read: what comes and goes is told once. */
   readonly #said = new Set<string>();
   #missing: readonly string[] = [];
-  /** What new instances say that do not serve yet. */
+  /** Reasons of new instances that do not serve yet. */
   #tried: readonly string[] = [];
   readonly #beganMs: number;
 
