@@ -128,7 +128,7 @@ class Waiting {
       seen.onPlan.filter((host) => this.#isOfNow(host, nowMs)).map(({ name }) => name),
     );
     const settled = seen.own.filter(
-      ({ judged }) => judged.host === null || certain.has(judged.host),
+      (one) => (one.judged.host === null || certain.has(one.judged.host)) && !isOnTrial(one),
     );
     const found = this.#failures.look(settled, nowMs);
     return found.length > 0 || (seen.missing.length === 0 && seen.isSteady) ? found : null;
@@ -293,10 +293,18 @@ function hasGoneWrong({ state }: Pick<ChangeAnswer, 'state'>): boolean {
   return state === 'back' || state === 'halted';
 }
 
-/** An instance that is on its way back may say nothing, or that it is done. */
+/** The host that tries a new version says within its time whether that serves, and the plan then says what follows. */
+function isOnTrial({ judged, change }: ServiceStanding): boolean {
+  const isTried = change?.slots.some(
+    ({ state, host }) => state === 'replacing' && host === judged.host,
+  );
+  return isTried === true && (judged.state === 'unhealthy' || judged.isTrying === true);
+}
+
+/** The change says why it failed and what follows; an instance on its way back says only how it has ended. */
 function withCauseOfChange(standing: ServiceStanding): ServiceStanding {
   const { row, change } = standing;
-  if (change === undefined || row.cause !== null) return standing;
+  if (change === undefined) return standing;
   return { ...standing, row: { ...row, cause: change.cause, todo: change.todo } };
 }
 
