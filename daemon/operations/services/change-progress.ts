@@ -171,11 +171,13 @@ function slotOf(
     fact?.refused !== undefined && hasRefusedIt(fact, { wanted: tried, change: tried.change });
   const refusal = hasRefused ? (fact.refused?.reason ?? null) : null;
   const isWell = fact?.health === 'none' || fact?.health === 'healthy';
+  // A slot keeps its turn while its new instance is watched: a program that keeps ending runs in between.
   const isTurned = around.turned.has(slotKey(service, slot));
   const state =
     refusal !== null && wanted === tried.revision
       ? 'refused'
-      : (isThere && isWell) || (fact?.isDone === true && (fact.revision ?? wanted) === wanted)
+      : (isThere && isWell && !isTurned) ||
+          (fact?.isDone === true && (fact.revision ?? wanted) === wanted)
         ? 'there'
         : isTurned
           ? 'replacing'

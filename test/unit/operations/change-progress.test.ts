@@ -138,6 +138,7 @@ describe('a change under way', () => {
 
   test('is over when all of it is there', async () => {
     runs('demo/site:2', 'demo/site:2', 'demo/site:2');
+    turns(null);
     expect(await progress()).toMatchObject({ state: 'done', cause: null });
     expect(statusOf(world.node, 0).ok).toBe(true);
   });
