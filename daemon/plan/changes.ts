@@ -82,7 +82,8 @@ function isRetried(change: ServiceChange | undefined, was: Service, service: Ser
   if (change === undefined) return false;
   const mayHaveHalted = change.isDone !== true && was.update?.onFailure === 'halt';
   const mayHaveFailed = change.isDone !== true && change.isFirst === true;
-  const trialOf = ({ update }: Service) => [update?.before, update?.healthTimeoutMs];
+  // Such a change may still be going well: more time alone must not run its command a second time.
+  const trialOf = ({ update }: Service) => update?.before ?? update?.healthTimeoutMs;
   return change.isBack === true
     ? !isSameValue(was.update, service.update)
     : (mayHaveHalted || mayHaveFailed) && !isSameValue(trialOf(was), trialOf(service));

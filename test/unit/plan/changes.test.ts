@@ -135,3 +135,16 @@ test('a service waits for the change of one that it needs, also where that went 
     firstWith({}, { ...api, dependsOn: [{ service: front.name, onChange: 'none' }] }),
   ).toBeNull();
 });
+
+test('more time for a change under way does not run its command again; another command does', () => {
+  const update = { onFailure: 'halt', before: ['migrate'] } as const;
+  const [first] = after(site('i:2', { update }), plan('i:1'));
+  const committed = inputsOf([site('i:2', { update })], [], {
+    changes: [{ ...first!, number: 0 }],
+  });
+  const numberWith = (more: object) =>
+    after(site('i:2', { update: { ...update, ...more } }), committed)[0]?.number;
+  expect([numberWith({ healthTimeoutMs: 60_000 }), numberWith({ before: ['other'] })]).toEqual([
+    0, 1,
+  ]);
+});
