@@ -14,7 +14,7 @@ export function isBeingMade(lan: string): boolean {
 export async function whileMaking(lan: string, make: () => Promise<void>): Promise<void> {
   const file = fileOf(lan);
   mkdirSync(runsDir(), { recursive: true, mode: 0o755 });
-  writeFileSync(`${file}.new`, JSON.stringify(processId(process.pid)));
+  writeFileSync(`${file}.new`, JSON.stringify(processId(process.pid)), { flush: true });
   renameSync(`${file}.new`, file);
   try {
     await make();
