@@ -74,7 +74,7 @@ export interface ServiceChange {
   readonly isFirst?: true;
   /** All instances go back to the former description, because the new one did not serve. */
   readonly isBack?: true;
-  /** Where and why the new one did not serve, with `isBack`. Absent: the change goes back with another one. */
+  /** Where and why the new one did not serve, with `isBack`. Absent: no host had said it. */
   readonly refusal?: { readonly host: string; readonly reason: string };
   /** All instances are as they are to be: from now on the former description counts only for a way back. */
   readonly isDone?: true;
