@@ -109,7 +109,7 @@ class Waiting {
     const seen = look(this.#node, this.#wanted);
     // The plan says so: all instances may run well, as the version before.
     const backOnes = seen.own.filter(({ change }) => change !== undefined && hasGoneWrong(change));
-    if (backOnes.length > 0) return backOnes.map(withCauseOfChange);
+    if (backOnes.length > 0) return backOnes;
     this.#tried = seen.own.flatMap(({ change }) => triedIn(change));
     this.#missing = seen.missing;
     // Hosts are busy and done by turns, which is news only while nothing else is waited for.
@@ -304,7 +304,7 @@ function isOnTrial({ judged, change }: ServiceStanding): boolean {
 /** The change says why it failed and what follows; an instance on its way back says only how it has ended. */
 function withCauseOfChange(standing: ServiceStanding): ServiceStanding {
   const { row, change } = standing;
-  if (change === undefined) return standing;
+  if (change === undefined || !hasGoneWrong(change)) return standing;
   return { ...standing, row: { ...row, cause: change.cause, todo: change.todo } };
 }
 
@@ -373,8 +373,9 @@ class Failures {
 
 async function failureOf(
   context: OperationContext,
-  failed: readonly ServiceStanding[],
+  standings: readonly ServiceStanding[],
 ): Promise<ClusterError> {
+  const failed = standings.map(withCauseOfChange);
   const [first] = failed;
   const isAlone = failed.length === 1;
   const causes = failed.map(({ row: { name, cause, todo } }) => {
@@ -385,7 +386,7 @@ async function failureOf(
   const names = failed.map(({ row }) => row.name);
   const waiting = dependentsOf(node.envView().services.values(), names);
   const instance = instanceRows(node, { service: first?.row.name }).find(
-    ({ cause }) => cause !== null && cause === first?.row.cause,
+    ({ cause }) => cause !== null && cause === standings[0]?.row.cause,
   );
   return new ClusterError('SERVICE_FAILED', {
     services: names,

@@ -97,3 +97,15 @@ test('another number of instances, or another choice of hosts, changes none that
   const placed = await plan(site('placement: { policy: pack }', 'demo/site:1'));
   expect([placed.steps, placed.services, placed.isQuiet]).toEqual([[], [], true]);
 });
+
+test('a job says when it runs, and that a change counts from its next run', async () => {
+  const job = (run: string, image = 'demo/dump:1'): string =>
+    `services: { dump: { role: web, image: '${image}', run: '${run}' } }`;
+  const how = async (text: string) => (await plan(text)).services?.map((one) => one.how);
+  expect(await how(job('once'))).toEqual(['a job: runs once for this change']);
+  expect(await how(job('0 3 * * *'))).toEqual(['a job: runs at 0 3 * * * (UTC)']);
+  await run('desired/apply', { text: `apiVersion: trellis/v1\n${job('0 3 * * *')}` });
+  expect(await how(job('0 3 * * *', 'demo/dump:2'))).toEqual([
+    'a job: runs at 0 3 * * * (UTC); counts from its next run',
+  ]);
+});
