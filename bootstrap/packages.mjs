@@ -31,6 +31,9 @@ export const testPackages = [
   { name: 'openssl', has: () => onPath('openssl') },
   { name: 'ca-certificates', has: () => existsSync('/etc/ssl/certs/ca-certificates.crt') },
   { name: 'nftables', has: () => onPath('nft') },
+  { name: 'haproxy', has: () => onPath('haproxy') },
+  // An authority for certificates, with a name server.
+  { name: 'pebble', has: () => onPath('pebble') },
   { name: 'ebtables', has: () => onPath('ebtables') },
   { name: 'procps', has: () => onPath('ps') },
   { name: 'util-linux', has: () => onPath('nsenter') && onPath('unshare') },

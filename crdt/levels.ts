@@ -7,6 +7,8 @@ import { isHostAddress } from './addresses/host-address.ts';
 import type { Shape } from './kinds/field.ts';
 import { objectKinds, tableOf } from './kinds/kinds.ts';
 import type { ObjectKind } from './kinds/kinds.ts';
+import { sitesLevel } from './kinds/site.ts';
+import { siteSettingGroups } from './sites/site-settings.ts';
 import type { LeafPut, LeafReader, LeafValue } from './document/leaves.ts';
 import { isServiceNumber } from './addresses/numbers.ts';
 import { segmentsOf } from './document/pointer.ts';
@@ -15,7 +17,7 @@ import { segmentsOf } from './document/pointer.ts';
 export const firstLevel: number = 1;
 
 /** Level of this release. Raised once for a release, with the first field that it adds. */
-export const knownLevel: number = 5;
+export const knownLevel: number = 6;
 
 /** From here on every host can ask whoever joins to prove that it has the code. */
 export const provenInvitesLevel = 3;
@@ -51,6 +53,7 @@ const fieldLevels: readonly FieldLevel[] = [
   { of: 'settings', path: ['exposed'], level: serviceAddressLevel },
   { of: 'settings', path: ['window'], level: 5 },
   { of: 'settings', path: ['hosts', '*', 'drain'], level: 5 },
+  ...siteSettingGroups.map((group) => ({ of: 'settings', path: [group], level: sitesLevel })),
   { of: 'service', path: ['ports', '*', 'host'], level: 4, isFor: isServiceNumber },
   { of: 'service', path: ['publish', '*'], level: 4, isFor: isHostAddress },
   ...objectKinds.flatMap(levelsOf),

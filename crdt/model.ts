@@ -5,6 +5,7 @@
 import type { Problem } from './document/problem.ts';
 import type { Hash, HostId, NodeId } from './ids.ts';
 import type { ObjectMaps } from './kinds/kinds.ts';
+import type { SiteSettings } from './sites/site.ts';
 
 /** `roles`, `services`, `storage`: by name; of two live objects with one name the index's winner is listed, the other is a problem. */
 export interface EnvView extends ObjectMaps {
@@ -24,6 +25,8 @@ export interface EnvView extends ObjectMaps {
   readonly needs?: number;
   /** When steps that cost an outage may be taken, see `window-text.ts`. Absent: at any time. */
   readonly window?: string;
+  /** Absent: nothing is set. */
+  readonly siteSettings?: SiteSettings;
   readonly problems: readonly Problem[];
 }
 

@@ -53,6 +53,8 @@ export interface Service extends ContainerSettings {
   readonly runSince?: number;
   /** Seconds since 1970 at which an operator last asked for a run by itself. */
   readonly runAsked?: number;
+  /** Networks that may use its fixed ports. Absent: as each port says. */
+  readonly allow?: readonly string[];
   readonly onIsolation: 'keep' | 'stop';
   readonly stopGraceMs: number;
   /** `service stop` sets false: placements stay, containers are stopped. */

@@ -8,6 +8,8 @@ import { readImagePorts } from './containers/image-ports.ts';
 import { isServiceNumber } from './addresses/numbers.ts';
 import { segmentsOf } from './document/pointer.ts';
 import { isAddressPlace } from './addresses/service-address.ts';
+import { readSiteSettings } from './sites/site-settings.ts';
+import type { SiteSettings } from './sites/site.ts';
 import { isWindowText } from './window-text.ts';
 
 export interface Settings {
@@ -24,6 +26,7 @@ export interface Settings {
   readonly isFrozen: boolean;
   readonly needs?: number;
   readonly window?: string;
+  readonly siteSettings?: SiteSettings;
 }
 
 const votersMax = 7;
@@ -80,7 +83,9 @@ export function readSettings(leaves: ReadonlyMap<string, LeafValue>): Settings {
       window = value;
     }
   }
+  const siteSettings = readSiteSettings(leaves);
   const more = {
+    ...(siteSettings === undefined ? {} : { siteSettings }),
     ...(needs === firstLevel ? {} : { needs }),
     ...(window === undefined ? {} : { window }),
   };

@@ -28,6 +28,7 @@ import { firstLevel, narrowPortsLevel, serviceAddressLevel } from './levels.ts';
 import { chosenNumber, freeNumber, resolveNumbers } from './addresses/numbers.ts';
 import { pointerOf } from './document/pointer.ts';
 import { addressPlaces } from './addresses/service-address.ts';
+import { siteProblems } from './sites/site-faults.ts';
 import { readSettings } from './settings.ts';
 import type { Settings } from './settings.ts';
 import { referencesOf } from './file/templates.ts';
@@ -141,25 +142,20 @@ export class EnvViewCache {
     checkCircles(services, problems);
     checkExclusive(services, storage, problems);
     checkContainers(services, problems);
+    problems.push(...siteProblems({ ...this.#settings, ...objects }));
     problems.sort(
       (a, b) =>
         compareText(a.kind, b.kind) ||
         compareText(a.detail, b.detail) ||
         compareText(a.object ?? '', b.object ?? ''),
     );
-    const { hosts, images, autoApply, voters, isFrozen, needs, window } = this.#settings;
+    const { numbers: _numbers, addresses: _addresses, ...settings } = this.#settings;
     return {
       env: this.#env,
       ...objects,
-      hosts,
-      images,
+      ...settings,
       numbers,
       ...this.#addresses(services),
-      autoApply,
-      voters,
-      isFrozen,
-      ...(needs === undefined ? {} : { needs }),
-      ...(window === undefined ? {} : { window }),
       problems,
     };
   }

@@ -153,6 +153,7 @@ export class TrellisNode extends NodeAnswers {
       // While it is not decided whose edits count, what runs stays as it is.
       isBehind: () => this.isBehind() || this.replica.roster.standing().disputed().size > 0,
       facts: () => this.facts('docker'),
+      factsOf: (topic) => this.facts(topic),
       filesOf: (storage, members) => storageFilesOf(this, storage, members),
       ...(dataFile === undefined ? {} : { dataFile }),
       isDataKnown: (members) => isDataKnown(this, members),

@@ -4,6 +4,8 @@
  */
 import type { DockerPlugin, RunningDocker } from '../plugins/docker/plugin.ts';
 import { dockerPlugin } from '../plugins/docker/plugin.ts';
+import { filesPlugin } from '../plugins/files/plugin.ts';
+import { firewallPlugin } from '../plugins/firewall/plugin.ts';
 import { inventoryPlugin } from '../plugins/inventory/inventory.ts';
 import type { RunningInventory } from '../plugins/inventory/inventory.ts';
 import { namesPlugin } from '../plugins/names/names.ts';
@@ -20,6 +22,8 @@ import type { HostId } from '../crdt/ids.ts';
 import type { InstancesFact } from '../crdt/facts/instances-fact.ts';
 import { BlobCollection } from './member/blob-collection.ts';
 import { BlobCopies } from './member/blob-copies.ts';
+import { filesPorts } from './member/files-ports.ts';
+import { firewallPorts } from './member/firewall-ports.ts';
 import { FirstSight } from './member/first-sight.ts';
 import type { BlobTransfer } from './net/blob-transfer.ts';
 import { ClusterError } from './errors.ts';
@@ -75,6 +79,7 @@ export class Workload {
   #inventory: RunningInventory | null = null;
   #names: RunningNames | null = null;
   #storage: RunningStorage | null = null;
+  readonly #running = new Map<string, RunningPlugin>();
   #stopListening: () => void = () => {};
   #lookTimer: Timer | null = null;
   readonly #copies: BlobCopies;
@@ -162,6 +167,8 @@ export class Workload {
         config: undefined,
       },
       { plugin: namesPlugin, config: { hostsFile } },
+      { plugin: filesPlugin(filesPorts(member, () => this.runtime)), config: undefined },
+      { plugin: firewallPlugin(firewallPorts(member, () => this.runtime)), config: undefined },
     ]);
     for (const one of started) this.#meet(one);
     this.isStarted = true;
@@ -192,6 +199,7 @@ export class Workload {
   }
 
   #meet({ name, running }: Started): void {
+    this.#running.set(name, running);
     if (name === inventoryPlugin.name) this.#inventory = running as RunningInventory;
     if (name === dockerName) this.#docker = running as RunningDocker;
     if (name === namesPlugin.name) this.#names = running as RunningNames;
@@ -338,6 +346,11 @@ export class Workload {
 
   get names(): RunningNames | null {
     return this.#names;
+  }
+
+  /** Null: it has not started. */
+  plugin(name: string): RunningPlugin | null {
+    return this.#running.get(name) ?? null;
   }
 
   faults(): readonly HostFault[] {

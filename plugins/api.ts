@@ -1,5 +1,5 @@
 /**
- * The contract between the daemon and whatever touches a host. A leaf: it imports only types of `crdt/`.
+ * The contract between the daemon and whatever touches a host. A leaf: it imports only types of `crdt/` and of the leaves beside it.
  *
  * Level-triggered on purpose: in a gossip system edges get lost and merged, and a plugin that counts edges is wrong on
  * the first partition. A plugin gets the whole desired slice of this host, makes the world match it and may be called
@@ -17,6 +17,9 @@ import type {
   StorageBegin,
 } from '../crdt/objects.ts';
 import type { Slot } from '../crdt/plan.ts';
+import type { DesiredBalancer, SiteName } from './balancer-api.ts';
+import type { InstanceFiles, ViewFiles } from './files-api.ts';
+import type { DesiredFirewall } from './firewall-api.ts';
 
 export const pluginApiVersion = 1;
 
@@ -309,7 +312,7 @@ export interface ExecSession {
 }
 
 /** The desired slice of one host. Everything a plugin needs, nothing it has to ask for. */
-export interface DesiredView {
+export interface DesiredView extends ViewFiles {
   readonly clusterId: ClusterId;
   /** First 8 digits of the cluster id: prefix of everything we own. */
   readonly cluster8: string;
@@ -335,9 +338,17 @@ export interface DesiredView {
   readonly storage?: readonly DesiredStorage[];
   /** Every service of the environment with its number and where it can be reached now. */
   readonly routes: readonly ServiceRoute[];
+  /** Absent: this host carries no site. */
+  readonly balancer?: DesiredBalancer;
+  /** Ports that sites lead to, as '<service>/<port>'. Absent: none. */
+  readonly balanced?: readonly string[];
+  /** Absent: none. */
+  readonly siteNames?: readonly SiteName[];
+  /** Absent: this host closes nothing. */
+  readonly firewall?: DesiredFirewall;
 }
 
-export interface DesiredInstance {
+export interface DesiredInstance extends InstanceFiles {
   readonly service: string;
   readonly serviceId: ObjectId;
   readonly slot: Slot;

@@ -34,7 +34,7 @@ function isIpv4(text: string): boolean {
   return isWritten && first > 0 && first !== 127 && first < 224;
 }
 
-function groupsOf(text: string): readonly number[] | null {
+export function groupsOf(text: string): readonly number[] | null {
   const [head = '', tail, ...more] = text.split('::');
   const read = (part: string): string[] => (part === '' ? [] : part.split(':'));
   const [before, after] = [read(head), read(tail ?? '')];
@@ -47,7 +47,7 @@ function groupsOf(text: string): readonly number[] | null {
 }
 
 /** RFC 5952: the longest run of zeros, and of equal ones the first, is left out. */
-function written(groups: readonly number[]): HostAddress {
+export function written(groups: readonly number[]): HostAddress {
   const text = groups.map((group) => group.toString(16)).join(':');
   const runs = text.match(/\b0(:0)+\b/g) ?? [];
   const longest = runs.reduce((best, run) => (run.length > best.length ? run : best), '');

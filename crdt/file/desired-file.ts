@@ -18,6 +18,10 @@ import type { ServiceSpec } from '../kinds/service.ts';
 import type { Storage } from '../objects.ts';
 import { circleWords, neededToStart, startCircles } from '../containers/start-circles.ts';
 import type { StartNeeds } from '../containers/start-circles.ts';
+import { checkSites } from './check-sites.ts';
+import type { AroundSites } from './check-sites.ts';
+import { keysIn, locate, pathOf } from './locate.ts';
+import type { Where } from './locate.ts';
 import { topNames } from './other-names.ts';
 import { kubernetesWords } from './syntax-words.ts';
 import { parseTemplate } from './templates.ts';
@@ -32,7 +36,7 @@ export interface DesiredFile extends SaidLists {
 }
 
 /** Services of the cluster, which a file may refer to besides its own; an `EnvView` fits. */
-export interface ExistingServices {
+export interface ExistingServices extends AroundSites {
   readonly services: ReadonlyMap<
     string,
     StartNeeds & { readonly ports: readonly { readonly name: string }[] }
@@ -48,7 +52,6 @@ const topFields = ['apiVersion', ...objectKinds.map((kind) => kinds[kind].sectio
 const topUnsupported = {
   files: 'files (rendered files)',
   config: 'config (configuration values)',
-  sites: 'sites',
   secrets: 'secrets',
 };
 
@@ -87,6 +90,7 @@ export function parseDesiredFile(
   checkContainers(file, tree, errors, existing);
   checkHostPorts(file, tree, errors, existing);
   checkWindows(file, tree, errors, existing);
+  checkSites(file, tree, errors, existing);
   return errors.count > 0 ? { errors: errors.sorted() } : { ok: file };
 }
 
@@ -164,8 +168,7 @@ function portsByService(
 interface Reference {
   readonly service: string;
   readonly port: string | undefined;
-  /** Keys and indexes from the root of the file. */
-  readonly where: readonly (string | number)[];
+  readonly where: Where;
 }
 
 function checkReferences(
@@ -223,13 +226,6 @@ function checkReference(
   }
 }
 
-function pathOf(where: Reference['where']): string {
-  return where
-    .map((part) => (typeof part === 'number' ? `[${part}]` : `.${part}`))
-    .join('')
-    .slice(1);
-}
-
 function* referencesIn(service: ServiceSpec): Generator<Reference> {
   const base = ['services', service.name] as const;
   for (const [i, { service: target, port }] of (service.dependsOn ?? []).entries()) {
@@ -284,12 +280,7 @@ function checkCircles(
 }
 
 function namesIn(tree: FileNode, section: string): Set<string> {
-  const found =
-    tree.kind === 'map' ? tree.entries.find((entry) => entry.key === section) : undefined;
-  if (found?.value.kind !== 'map') return new Set();
-  return new Set(
-    found.value.entries.map((entry) => entry.key).filter((key) => labelPattern.test(key)),
-  );
+  return new Set(keysIn(tree, section).filter((key) => labelPattern.test(key)));
 }
 
 /** Services against the storage they follow; what is there already is checked with the whole when it is applied. */
@@ -394,28 +385,4 @@ function checkWindows(
     const where = ['services', name, field] as const;
     errors.add(locate(tree, where), pathOf(where), `${pathOf(where)}: ${noZoneWords(zone)}`);
   }
-}
-
-/** The deepest place that exists on the way. */
-function locate(
-  tree: FileNode,
-  where: readonly (string | number)[],
-): { line: number; column: number } {
-  let node: FileNode = tree;
-  let place: { line: number; column: number } = tree;
-  for (const part of where) {
-    if (node.kind === 'list' && typeof part === 'number') {
-      const item: FileNode | undefined = node.items[part];
-      if (item === undefined) return place;
-      node = place = item;
-    } else if (node.kind === 'map') {
-      const entry: MapEntry | undefined = node.entries.find((candidate) => candidate.key === part);
-      if (entry === undefined) return place;
-      place = entry.at;
-      node = entry.value;
-    } else {
-      return place;
-    }
-  }
-  return place;
 }

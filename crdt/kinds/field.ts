@@ -128,6 +128,8 @@ export interface Kind<
   readonly otherNames?: Readonly<Record<string, string>>;
   /** Of the first release that knew the kind. Absent: all know it. */
   readonly level?: number;
+  /** A name as people type it, in the form in which it is kept; `fault` completes 'its name …'. Absent: names are labels. */
+  readName?(text: string): { readonly name: string } | { readonly fault: string };
   /** Fields of a file that do not go together. */
   check?(said: Partial<Said>, file: FieldReader): void;
   /** The same where edits met in one object: `leaves.refuse` makes it unusable. */

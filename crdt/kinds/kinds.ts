@@ -2,6 +2,7 @@
 import type { AnyKind, Kind } from './field.ts';
 import { roleKind } from './role.ts';
 import { serviceKind } from './service.ts';
+import { siteKind } from './site.ts';
 import { storageKind } from './storage.ts';
 
 /** Under the name that the leaf /kind of their objects holds. */
@@ -9,6 +10,7 @@ export const kinds = {
   role: roleKind,
   service: serviceKind,
   storage: storageKind,
+  site: siteKind,
 } as const;
 
 type Kinds = typeof kinds;

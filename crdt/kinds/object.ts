@@ -7,8 +7,8 @@ import { LeafSet, Reading } from '../document/leaf-reading.ts';
 import type { LeafValue } from '../document/leaves.ts';
 import { needsOf } from '../levels.ts';
 import type { Problem } from '../document/problem.ts';
-import type { Named } from './field.ts';
-import { nameOf } from './forms.ts';
+import type { AnyKind, Form, Named } from './field.ts';
+import { isText, nameOf, oneLeaf } from './forms.ts';
 import {
   findParts,
   fitsParts,
@@ -27,14 +27,15 @@ export const commandSource = 'command';
 /** One object of a file, null when a field that it needs is missing or unusable. Names were checked for uniqueness by the parser. */
 export function readObject<K extends ObjectKind>(
   of: K,
-  name: string,
+  typed: string,
   entry: MapEntry,
   errors: FileErrors,
 ): SaidOf<K> | null {
   const kind = tableOf(of);
-  const path = `${kind.section}.${name}`;
-  const fault = labelFault(name);
-  if (fault !== null) errors.add(entry.at, path, `${of} name ${fault}`);
+  const path = `${kind.section}.${typed}`;
+  const read = readName(kind, typed);
+  if ('fault' in read) errors.add(entry.at, path, `${of} name ${read.fault}`);
+  const name = 'name' in read ? read.name : typed;
   const needed = Object.entries(kind.fields).filter(([, { isRequired }]) => isRequired === true);
   // `web:` alone is a role with nothing special.
   if (needed.length === 0 && isNull(entry.value)) return { name } as SaidOf<K>;
@@ -47,7 +48,7 @@ export function readObject<K extends ObjectKind>(
   if (fields === null) return null;
   const file = new FieldReader(fields, path, errors);
   const said = readParts(kind.fields, file, entry);
-  kind.check?.(said, file);
+  kind.check?.({ name, ...said }, file);
   return needed.every(([key]) => said[key] !== undefined) ? ({ name, ...said } as SaidOf<K>) : null;
 }
 
@@ -65,7 +66,24 @@ export function objectToLeaves<K extends ObjectKind>(
   return leaves.map;
 }
 
-const objectName = nameOf('thing');
+function readName(kind: AnyKind, text: string): ReturnType<NonNullable<AnyKind['readName']>> {
+  if (kind.readName !== undefined) return kind.readName(text);
+  const fault = labelFault(text);
+  return fault === null ? { name: text } : { fault };
+}
+
+const label = nameOf('thing');
+
+/** Documents and plans have each name in the one form in which it is kept. */
+function nameForm(kind: AnyKind): Pick<Form<string>, 'find' | 'fits'> {
+  if (kind.readName === undefined) return label;
+  const fault = (text: string): string | null => {
+    const read = readName(kind, text);
+    return 'fault' in read ? read.fault : read.name === text ? null : `must be ${read.name}`;
+  };
+  const { type, schema } = label;
+  return oneLeaf<string>({ type, schema, read: () => undefined, isGood: isText, fault });
+}
 
 /**
  * Two edits that are each valid may meet in one object. What can be read sensibly is; the rest is a problem, and the object is left
@@ -80,7 +98,7 @@ export function objectFromLeaves<K extends ObjectKind>(
   const reading = new Reading(leaves);
   const object: Named = {
     id,
-    name: objectName.find(reading, '/name') ?? reading.missing('/name'),
+    name: nameForm(kind).find(reading, '/name') ?? reading.missing('/name'),
     source: reading.text('/source') ?? '',
     ...findParts(kind.fields, reading, ''),
     ...needsOf(of, leaves),
@@ -100,7 +118,7 @@ export function isObject(of: ObjectKind, value: unknown): boolean {
   return (
     typeof id === 'string' &&
     typeof source === 'string' &&
-    objectName.fits(name) &&
+    nameForm(tableOf(of)).fits(name) &&
     fitsParts(tableOf(of).fields, value)
   );
 }

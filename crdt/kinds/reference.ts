@@ -112,13 +112,13 @@ export function composeReference(): {
 export function fileSchema(): Schema {
   const names = { pattern: labelPattern.source };
   const sections = objectKinds.map((kind) => {
-    const { section, about, fields } = tableOf(kind);
+    const { section, about, fields, ...table } = tableOf(kind);
     return [
       section,
       {
         description: about,
         type: ['object', 'null'],
-        propertyNames: names,
+        ...(table.readName === undefined ? { propertyNames: names } : {}),
         additionalProperties: objectSchema({ fields }),
       },
     ] as const;

@@ -39,6 +39,7 @@ import { healthForm } from './health.ts';
 import type { HealthSpec } from './health.ts';
 import { leaseForm } from './lease.ts';
 import type { LeaseSpec } from './lease.ts';
+import { networksForm } from './lists.ts';
 import { placementDefault, placementForm } from './placement.ts';
 import type { PlacementSpec } from './placement.ts';
 import { portsForm, publishForm } from './ports.ts';
@@ -427,6 +428,15 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       about: 'Set by `trellis job run`.',
       form: whole({ min: 0, max: secondsMax }),
       level: 5,
+      change: 'nothing',
+    },
+    allow: {
+      title: 'who is let in',
+      about:
+        'Networks that may use its fixed ports, besides the hosts of the cluster. Absent: as `expose` of each port says.',
+      example: '[192.0.2.0/24]',
+      form: networksForm,
+      level: 6,
       change: 'nothing',
     },
     onIsolation: {

@@ -105,6 +105,7 @@ const objectNames = {
   host: 'host',
   role: 'role',
   storage: 'storage',
+  site: 'site',
   image: 'image',
   setting: ['voters', 'frozen', 'autoApply', 'needs', 'window'],
 } as const satisfies Readonly<Record<string, Completer>>;

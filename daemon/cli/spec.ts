@@ -13,6 +13,7 @@ export type Completer =
   | 'edit'
   | 'display'
   | 'invite'
+  | 'cert'
   | 'conflict'
   | 'image'
   | 'volume'
@@ -117,6 +118,7 @@ export type Section =
   | 'hosts'
   | 'desired state'
   | 'services'
+  | 'sites'
   | 'leases'
   | 'looking'
   | 'tools';
@@ -125,6 +127,7 @@ export const sections: readonly Section[] = [
   'hosts',
   'desired state',
   'services',
+  'sites',
   'leases',
   'looking',
   'tools',

@@ -252,7 +252,7 @@ function envCommands(): Command[] {
     {
       words: ['env', 'set'],
       section: 'leases',
-      summary: 'set voters, freeze, automatic planning, level or maintenance window',
+      summary: 'change a setting: voters, freeze, planning, level, window, certificates',
       about:
         '`voters auto`: 1, 3 or 5 of the hosts, chosen by themselves. `voters pair`: both of two hosts; a holder goes on ' +
         'without the other, nobody takes over by itself. `voters witness H`: two hosts and H, which only votes. ' +
@@ -262,12 +262,26 @@ function envCommands(): Command[] {
         '`level N`: allows the fields that came with a new release. Every host must have it, also those that are off; ' +
         'afterwards none can go back to the release before. ' +
         '`window TIMES`: steps that cost an outage wait for these times, as `Sat,Sun 22:00-06:00 Europe/Berlin`; several ' +
-        'have `;` between, and `window off` ends it.',
+        'have `;` between, and `window off` ends it. ' +
+        '`acme.email ADDRESS`, `acme.directory letsencrypt|staging|URL`, `acme.profile NAME`: where and how certificates are ordered. ' +
+        '`acme.dnsHook PROGRAM`: sets DNS records, for wildcards. `lb.trust NETWORKS`: proxies in front of the balancers whose word ' +
+        'on the address of a visitor counts. `off` takes each of these away.',
       positionals: [
         {
           name: 'KEY',
           param: 'key',
-          complete: ['voters', 'frozen', 'auto-apply', 'level', 'window'],
+          complete: [
+            'voters',
+            'frozen',
+            'auto-apply',
+            'level',
+            'window',
+            'acme.email',
+            'acme.directory',
+            'acme.profile',
+            'acme.dnsHook',
+            'lb.trust',
+          ],
         },
         {
           name: 'VALUE',
@@ -283,6 +297,7 @@ function envCommands(): Command[] {
         'trellis env set voters auto',
         'trellis env set frozen on',
         'trellis env set level 2',
+        'trellis env set acme.email admin@example.com',
         "trellis env set window 'Sun 02:00-05:00 Europe/Berlin'",
       ],
       call: 'env/set',

@@ -7,6 +7,8 @@
 import { adviceCommands } from './table-advice.ts';
 import { clusterCommands } from './table-cluster.ts';
 import { desiredCommands } from './table-desired.ts';
+import { filesCommands } from './table-files.ts';
+import { firewallCommands } from './table-firewall.ts';
 import { hostCommands } from './table-hosts.ts';
 import { jobCommands } from './table-jobs.ts';
 import { leaseCommands } from './table-leases.ts';
@@ -24,6 +26,8 @@ export const commands: readonly Command[] = [
   ...adviceCommands,
   ...serviceCommands,
   ...jobCommands,
+  ...filesCommands,
+  ...firewallCommands,
   ...storageCommands,
   ...leaseCommands,
   ...lookCommands,

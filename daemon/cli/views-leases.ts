@@ -75,6 +75,7 @@ export const leaseViews: Views = {
       ['hosts', `${data.live} of ${data.hosts} alive`],
       ['voters wanted', typeof wanted === 'string' ? wanted : wanted.join(', ')],
       ['window', data.window ?? ''],
+      ...Object.entries(data.settings ?? {}),
       ['planning', data.autoApply === 'off' ? 'by hand' : 'automatic where it is safe'],
       [
         'level',

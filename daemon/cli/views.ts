@@ -3,6 +3,8 @@ import type { View } from './view.ts';
 import { adviceViews } from './views-advice.ts';
 import { clusterViews } from './views-cluster.ts';
 import { desiredViews } from './views-desired.ts';
+import { filesViews } from './views-files.ts';
+import { firewallViews } from './views-firewall.ts';
 import { historyViews } from './views-history.ts';
 import { hostViews } from './views-hosts.ts';
 import { jobViews } from './views-jobs.ts';
@@ -23,6 +25,8 @@ export const views = {
   ...historyViews,
   ...serviceViews,
   ...jobViews,
+  ...filesViews,
+  ...firewallViews,
   ...storageViews,
   ...leaseViews,
   ...lookViews,

@@ -64,6 +64,11 @@ export function makeHostTools(options: {
     freeBytes: (directory) => (existsSync(directory) ? freeBytes(directory) : null),
     dataDisks: async () => (await options.life()?.workload.disks.look()) ?? [],
     load: () => workload().load,
+    plugin: (name) => {
+      const running = workload().plugin(name);
+      if (running !== null) return running;
+      throw new ClusterError('PLUGIN_FAILED', { plugin: name, reason: 'it is not running' });
+    },
     guardSocket: () => join(options.runDir, 'guard', 'guard.sock'),
   };
 }

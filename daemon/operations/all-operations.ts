@@ -12,6 +12,8 @@ import { doctorOperations } from './doctor/doctor.ts';
 import { envOperations } from './environments/env.ts';
 import { eventsOperations } from './overview/events.ts';
 import { fileOperations } from './desired/file.ts';
+import { filesOperations } from './files/files.ts';
+import { firewallOperations } from './firewall/firewall.ts';
 import { findingsOperations } from './overview/findings.ts';
 import { historyOperations } from './history/history.ts';
 import { hostPartOperations } from './hosts/host-parts.ts';
@@ -93,5 +95,7 @@ export function allOperations(deps: OperationsDeps): readonly Operation[] {
     ...lockOperations(deps.tools),
     ...envOperations,
     ...alertOperations,
+    ...filesOperations(deps.tools),
+    ...firewallOperations(deps.tools),
   ];
 }

@@ -25,6 +25,8 @@ import type {
 } from './history/history-answers.ts';
 import type { DoctorAnswer } from './doctor/doctor-answers.ts';
 import type { EditAnswer, PlanAnswer } from './edit-answers.ts';
+import type { FilesAnswers } from './files/files-answers.ts';
+import type { FirewallAnswers } from './firewall/firewall-answers.ts';
 import type { AdviceAnswer } from './planning/advice-answers.ts';
 import type {
   HostDetails,
@@ -97,7 +99,7 @@ import type {
 } from './wire.ts';
 
 /** By group and command. */
-export interface Answers {
+export interface Answers extends FilesAnswers, FirewallAnswers {
   'alert/ack': AlertAckAnswer;
   'alert/ls': readonly AlertRow[];
   'audit/ls': readonly AuditRow[] | readonly StrangerRow[];

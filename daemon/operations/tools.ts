@@ -1,6 +1,7 @@
 /** Tools of this very process that some operations use besides the node; `daemon/main.ts` makes them. */
 import type { HostId, NodeId, ObjectId } from '../../crdt/ids.ts';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
+import type { RunningPlugin } from '../../plugins/api.ts';
 import type { HostFault } from '../alerts/host-fault.ts';
 import type { DataDisk } from '../load/data-disks.ts';
 import type { LoadHistory } from '../load/load-history.ts';
@@ -54,6 +55,8 @@ export interface HostTools {
   dataDisks(): Promise<readonly DataDisk[]>;
   /** Of this host in the last hour. Fails with DAEMON_STARTING. */
   load(): LoadHistory;
+  /** A plugin of this host, for its own operations. Fails with DAEMON_STARTING, PLUGIN_FAILED. */
+  plugin(name: string): RunningPlugin;
   /** Of this host's guard: root may speak with it there. */
   guardSocket(): string;
 }

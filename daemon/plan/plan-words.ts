@@ -5,12 +5,13 @@ import type { Interruption } from './interruptions.ts';
 
 /**
  * '2 instances are made anew, 1 moves, 1 is new; db stands still for at least 2 s, nothing else does'. `displaced`: services that have no
- * place any more, also where their host was gone before.
+ * place any more, also where their host was gone before. `objects`: those that change without a step of an instance.
  */
 export function summaryOf(
   steps: readonly PlanStep[],
   interrupts: readonly Interruption[],
   displaced: readonly string[] = [],
+  objects: readonly { readonly name: string }[] = [],
 ): string {
   const parts = [
     ...counted(
@@ -35,6 +36,9 @@ export function summaryOf(
         remove: ['is removed', 'are removed'],
       },
     ),
+    ...(objects.length === 0
+      ? []
+      : [`${listed(objects.map(({ name }) => name))} ${verb(objects, 'changes', 'change')}`]),
   ];
   if (parts.length === 0) return 'nothing changes';
   return `${parts.join(', ')}; ${stillWords(interrupts, displaced)}`;

@@ -31,6 +31,8 @@ export interface PlanningOptions {
   isBehind(): boolean;
   /** Topic 'docker' of all hosts. */
   facts(): readonly FactEntry[];
+  /** Any other topic. Absent: nobody says anything. */
+  factsOf?(topic: string): readonly FactEntry[];
   /** Hosts that have files of these storages, by what `members` of the environment say. */
   filesOf(storage: readonly Storage[], members: readonly HostView[]): readonly StorageFiles[];
   /** File that remembers which hosts have data of which instances. Absent: there is none. */

@@ -21,8 +21,10 @@ import type { Departing } from './departures.ts';
 import { eligibilityOf } from './eligibility.ts';
 import { Failover } from './failover.ts';
 import { slotKey } from './failover-input.ts';
+import { renderFirewall } from './firewall/render-firewall.ts';
 import { placesInWindow } from './held-moves.ts';
 import { HostReports } from './host-reports.ts';
+import type { HostSurroundings } from './host-surroundings.ts';
 import { decidedInputs } from './inputs.ts';
 import { KeptData } from './kept-data.ts';
 import { LeasePart } from './lease-part.ts';
@@ -33,6 +35,7 @@ import { emptyView, renderView } from './render.ts';
 import { jobsEndedElsewhere } from './reported.ts';
 import { Rolling } from './rolling.ts';
 import type { Turned } from './rolling.ts';
+import { renderBalancer } from './sites/render-balancer.ts';
 import { isOfOneHost } from './storage-files.ts';
 
 export class Planning {
@@ -297,6 +300,7 @@ export class Planning {
     const host = this.#options.hosts().find((one) => one.id === self);
     if (committed === null || host === undefined) return null;
     const departing = this.departing(nowMs);
+    const live = this.hosts.live(this.#placesOf(committed));
     const view = renderView({
       clusterId,
       env,
@@ -307,7 +311,7 @@ export class Planning {
       level: this.#options.level,
       inputs: committed.inputs,
       addresses: this.#options.envView().addresses,
-      live: this.hosts.live(this.#placesOf(committed)),
+      live,
       held: this.#options.leases.held(),
       holders: this.#options.leases.holders(),
       heldBackBy: this.hosts.heldBackBy(committed),
@@ -318,6 +322,16 @@ export class Planning {
       reach: (other) => this.#options.reach(other),
       sha256: (bytes) => crypto.sha256(bytes),
     });
-    return this.leases.withReadyLeases(view);
+    return this.#withWaysIn({ self, view: this.leases.withReadyLeases(view), committed, live });
+  }
+
+  #withWaysIn(own: Pick<HostSurroundings, 'self' | 'view' | 'committed' | 'live'>): DesiredView {
+    const around: HostSurroundings = {
+      ...own,
+      document: this.#options.envView(),
+      hosts: this.#options.hosts(),
+      facts: (topic) => this.#options.factsOf?.(topic) ?? [],
+    };
+    return { ...own.view, ...renderBalancer(around), ...renderFirewall(around) };
   }
 }

@@ -28,6 +28,8 @@ const views: Readonly<Record<string, ComponentType>> = {
   '': Overview,
   changes: Changes,
   activity: lazy(async () => (await import('./views/activity.tsx')).default),
+  files: lazy(async () => (await import('./views/files.tsx')).default),
+  firewall: lazy(async () => (await import('./views/firewall.tsx')).default),
   hosts: Hosts,
   leases: Leases,
   map: lazy(async () => (await import('./views/map.tsx')).default),

@@ -339,6 +339,9 @@ function toolsOf({ node, roster }: PageHost, logins: Logins, load: LoadHistory):
     freeBytes: () => 40 * 2 ** 30,
     dataDisks: async () => [],
     load: () => load,
+    plugin: () => {
+      throw new Error('plugins are not simulated');
+    },
     guardSocket: () => '',
   };
 }

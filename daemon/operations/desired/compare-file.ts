@@ -136,8 +136,9 @@ export async function parse(
   node: NodeApi,
   { text, fileName }: { text: string; fileName: string },
 ): Promise<DesiredFile> {
-  const { services, storage } = node.envView();
-  const reading = { text, fileName, existing: { services, storage }, ownPorts: ownPortsOf(node) };
+  const { services, storage, images, siteSettings } = node.envView();
+  const existing = { services, storage, images, siteSettings };
+  const reading = { text, fileName, existing, ownPorts: ownPortsOf(node) };
   const read = await readDesiredFile(reading, context.signal);
   if ('ok' in read) return keepVersions(read.ok, services);
   throw 'tooLarge' in read

@@ -17,7 +17,7 @@ export interface Reading {
   readonly text: string;
   readonly fileName: string;
   /** Services and storage of the environment, which the file may refer to. */
-  readonly existing: Pick<ExistingServices, 'services' | 'storage'>;
+  readonly existing: Pick<ExistingServices, 'services' | 'storage' | 'images' | 'siteSettings'>;
   readonly ownPorts: readonly OwnPorts[];
 }
 

@@ -21,6 +21,8 @@ export interface EnvDetails extends EnvRow {
   readonly autoApply: string;
   /** When steps that cost an outage may be taken, as `Sun 02:00-05:00 Europe/Berlin`. Absent: at any time. */
   readonly window?: string;
+  /** Further settings by their keys, as `env set` takes them. Absent: none is set. */
+  readonly settings?: Readonly<Record<string, string>>;
   /** Level that a host must have to change anything in the environment. */
   readonly level: number;
   /** Highest level that all hosts have: `env set level` may raise it that far. */

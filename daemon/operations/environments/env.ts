@@ -6,6 +6,7 @@ import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { siteSettingKeys } from '../../../crdt/sites/site-settings.ts';
 import { formatWindows, noZoneWords, parseWindows, zonesOf } from '../../../crdt/window-text.ts';
 import { ClusterError } from '../../errors.ts';
 import { leaseLimits, majorityOf } from '../../lease/model.ts';
@@ -27,12 +28,13 @@ import type { LostMajority } from './lost-majority.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan, isPlanStale } from '../planning/planning.ts';
 import { quorumOf, votersOf } from './quorum.ts';
+import { shownSiteSettings, siteSettingPut } from './site-setting.ts';
 import { chooseVoters, twoHostChoices } from './voters.ts';
 
 /** One name, or several with commas. */
 const hostsParam = z.string().min(1).max(500);
-const keys = ['voters', 'frozen', 'auto-apply', 'level', 'window'] as const;
-const valueWordsMax = 16;
+const keys = ['voters', 'frozen', 'auto-apply', 'level', 'window', ...siteSettingKeys] as const;
+const valueWordsMax = 200;
 
 export const envOperations: readonly Operation[] = [
   define({
@@ -58,7 +60,7 @@ export const envOperations: readonly Operation[] = [
   define({
     group: 'env',
     command: 'set',
-    summary: 'set voters, freeze, automatic planning, level or maintenance window',
+    summary: 'change a setting of the environment',
     access: 'operator',
     isMutation: true,
     timeLimitMs: 3_700_000,
@@ -121,11 +123,13 @@ export function envDetails(world: LeaseWorld): EnvDetails {
   const planner = holderOf(world, `planner/${node.env}`);
   const names = quorum.voters.map(({ host }) => host);
   const lost = lostMajority(world, null);
+  const settings = shownSiteSettings(view.siteSettings);
   return {
     ...envRow(world, node.env),
     votersWanted: view.voters === null ? 'auto' : view.voters.map((id) => hostName(world, id)),
     autoApply: view.autoApply,
     ...(view.window === undefined ? {} : { window: view.window }),
+    ...(Object.keys(settings).length === 0 ? {} : { settings }),
     level: view.needs ?? firstLevel,
     levelMax: levelOfAll(node),
     quorum,
@@ -159,8 +163,8 @@ async function set(context: OperationContext, given: SetGiven): Promise<EditAnsw
   // Voters change by their own votes.
   const without = lost === null ? null : `no majority of the voters answers${whenGone(lost)}`;
   if (without !== null && given.wait && !given.dryRun) throw refused(node.env, without);
-  // A freeze and a window are no part of a plan, and must not commit edits that nobody has applied.
-  const noPlan = (key === 'frozen' || key === 'window') && isPlanStale(node);
+  // These are no part of a plan, and must not commit edits that nobody has applied.
+  const noPlan = ['frozen', 'window', ...siteSettingKeys].includes(key) && isPlanStale(node);
   const answer = await editAndPlan(context, { ...given, noPlan }, { message, puts: [put] });
   const notes = [
     ...(without === null ? [] : [`the voters stay as they are: ${without}`]),
@@ -208,6 +212,12 @@ function putOf(
       };
     case 'window':
       return { put: put('window', windowOf(value.join(' '))), warnings: [] };
+    case 'acme.email':
+    case 'acme.directory':
+    case 'acme.profile':
+    case 'acme.dnsHook':
+    case 'lb.trust':
+      return { put: siteSettingPut(key, value), warnings: [] };
   }
 }
 

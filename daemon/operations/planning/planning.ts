@@ -5,6 +5,7 @@
 import { newPowers } from '../../../crdt/containers/host-power.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
+import { listedIn, objectKinds } from '../../../crdt/kinds/kinds.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Placement, Plan, PlanInputs, PlanStep } from '../../../crdt/plan.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
@@ -20,6 +21,7 @@ import { replacedAtOnce } from '../../plan/changes.ts';
 import { pinWarnings } from '../../plan/lease-warnings.ts';
 import { plan as makePlan } from '../../plan/plan.ts';
 import { diffPlans } from '../../plan/plan-diff.ts';
+import { objectWarnings, plannedObjects } from '../../plan/planned-objects.ts';
 import { plannedServices } from '../../plan/planned-services.ts';
 import { summaryOf } from '../../plan/plan-words.ts';
 import { sharedMemoryWarnings } from '../../plan/shared-memory.ts';
@@ -92,6 +94,7 @@ export function propose(
     ...unfitWarnings(inputs, former),
     ...sharedMemoryWarnings(inputs, former),
     ...unserved.map(({ warning }) => warning),
+    ...objectWarnings(inputs, former),
   ];
   const members = new Set(inputs.hosts.map((host) => host.id));
   // An instance that does not serve keeps no service from standing still.
@@ -101,8 +104,9 @@ export function propose(
       !unserved.some((one) => one.service === service && one.slots.includes(slot)),
   );
   const interrupts = interruptions(judge.verdicts(running), { inputs, plan });
+  const objects = plannedObjects(former, inputs);
   const summary =
-    summaryOf(steps, interrupts, displaced(before?.plan ?? null, plan)) + held.summary;
+    summaryOf(steps, interrupts, displaced(before?.plan ?? null, plan), objects) + held.summary;
   const id = inputHash.slice(0, planIdChars);
   const powers = newPowers(inputs.services, before?.inputs.services ?? []);
   const more = powers.length === 0 ? {} : { powers };
@@ -113,7 +117,8 @@ export function propose(
       : !isSameSituation(before.inputs, inputs) ||
         !isSamePlaces(before.plan.placements, plan.placements);
   const { window, isFrozen } = view;
-  const lines = plannedServices(steps, { before, after: { inputs, plan }, window, isFrozen });
+  const own = plannedServices(steps, { before, after: { inputs, plan }, window, isFrozen });
+  const lines = { ...own, services: [...own.services, ...objects] };
   const quiet = isNews && steps.length === 0 ? { isQuiet: true as const } : {};
   return { inputs, plan, answer: { ...said, ...lines, ...quiet, interrupts, summary }, isNews };
 }
@@ -158,8 +163,8 @@ function outcomeOf(
   return { plan, steps: completeSteps(differences, { before, after, judge, holderOf }), judge };
 }
 
-function isWorthPlanning({ services, storage = [] }: PlanInputs): boolean {
-  return services.length > 0 || storage.length > 0;
+function isWorthPlanning(inputs: PlanInputs): boolean {
+  return objectKinds.some((kind) => kind !== 'role' && listedIn(inputs, kind).length > 0);
 }
 
 /** Liveness is left out, as failover follows it without a plan; so is what the last plan itself contributed. */
@@ -168,9 +173,9 @@ function isSameSituation(a: PlanInputs, b: PlanInputs): boolean {
 }
 
 function situationOf(inputs: PlanInputs): readonly unknown[] {
-  const { roles, services, hosts, numbers, images = [], storage = [] } = inputs;
+  const { hosts, numbers, images = [] } = inputs;
   const lasting = hosts.map((host) => ({ ...host, isAlive: undefined }));
-  return [roles, services, lasting, numbers, images, storage];
+  return [...objectKinds.map((kind) => listedIn(inputs, kind)), lasting, numbers, images];
 }
 
 function isSamePlaces(a: readonly Placement[], b: readonly Placement[]): boolean {
@@ -216,9 +221,14 @@ export function stepsWaiting(node: NodeApi): number {
     known.committed?.pointerHash === committed?.pointerHash &&
     isSameSituation(known.inputs, inputs);
   const isCommitted = committed !== null && isSameSituation(committed.inputs, inputs);
-  const steps = isKnown ? known.steps : isCommitted ? 0 : outcomeOf(node, inputs).steps.length;
+  const steps = isKnown ? known.steps : isCommitted ? 0 : stepCount(node, inputs);
   waiting.set(node, { view, committed, hosts, inputs, steps });
   return steps;
+}
+
+function stepCount(node: NodeApi, inputs: PlanInputs): number {
+  const objects = plannedObjects(node.committedPlan()?.inputs ?? null, inputs);
+  return outcomeOf(node, inputs).steps.length + objects.length;
 }
 
 /** Fails as NodeApi.commitPlan does. */

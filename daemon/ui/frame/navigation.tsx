@@ -2,6 +2,7 @@
 import activity from 'icon:activity';
 import boxes from 'icon:boxes';
 import ellipsis from 'icon:ellipsis';
+import fileText from 'icon:file-text';
 import hardDrive from 'icon:hard-drive';
 import keyRound from 'icon:key-round';
 import layoutDashboard from 'icon:layout-dashboard';
@@ -9,6 +10,7 @@ import listChecks from 'icon:list-checks';
 import map from 'icon:map';
 import plus from 'icon:plus';
 import server from 'icon:server';
+import shield from 'icon:shield';
 import { cluster, openFindings, store } from '../data/store.ts';
 import { Icon } from '../parts/icon.tsx';
 import { at, route } from '../route.ts';
@@ -27,6 +29,8 @@ const sections: readonly Section[] = [
   { path: ['services'], word: 'Services', shapes: boxes },
   { path: ['hosts'], word: 'Hosts', shapes: server },
   { path: ['storage'], word: 'Storage', shapes: hardDrive, isSeldom: true },
+  { path: ['files'], word: 'Files', shapes: fileText, isSeldom: true },
+  { path: ['firewall'], word: 'Firewall', shapes: shield, isSeldom: true },
   { path: ['leases'], word: 'Leases', shapes: keyRound, isSeldom: true },
   { path: ['changes'], word: 'Changes', shapes: listChecks, count: () => openChanges() },
   { path: ['map'], word: 'Map', shapes: map, isSeldom: true },

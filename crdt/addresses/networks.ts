@@ -1,0 +1,32 @@
+/** Networks as people write them in lists of who may come in: '10.0.0.0/8', '2001:db8::/32', or a single address. Pure. */
+import { groupsOf, written } from './host-address.ts';
+
+export const networkWords = 'a network such as 10.0.0.0/8 or 2001:db8::/32, or one address';
+
+/** In the one way in which it is stored: with its length, and without bits of a host. Null: it is none. */
+export function readNetwork(text: string): string | null {
+  const [, address = '', length] =
+    /^\[?([\d.]+|[\da-f:]+)\]?(?:\/(\d{1,3}))?$/.exec(text.trim().toLowerCase()) ?? [];
+  const isV6 = address.includes(':');
+  const parts = isV6 ? groupsOf(address) : octetsOf(address);
+  if (parts === null) return null;
+  const partBits = isV6 ? 16 : 8;
+  const bits = length === undefined ? parts.length * partBits : Number(length);
+  if (bits > parts.length * partBits) return null;
+  const masked = parts.map((part, index) => {
+    const dropped = Math.min(partBits, Math.max(0, (index + 1) * partBits - bits));
+    return (part >> dropped) << dropped;
+  });
+  return `${isV6 ? written(masked) : masked.join('.')}/${bits}`;
+}
+
+export function isNetwork(value: unknown): value is string {
+  return typeof value === 'string' && readNetwork(value) === value;
+}
+
+/** A leading zero means octal to some programs and nothing to others, so it is refused. */
+export function octetsOf(text: string): readonly number[] | null {
+  const parts = text.split('.');
+  const isGood = parts.every((part) => /^(0|[1-9]\d{0,2})$/.test(part) && Number(part) <= 255);
+  return parts.length === 4 && isGood ? parts.map(Number) : null;
+}

@@ -1,0 +1,40 @@
+/** Places in a file by their keys, for faults that are found after it was read. */
+import type { FileNode, MapEntry } from './file-tree.ts';
+
+/** Keys and indexes from the root of the file. */
+export type Where = readonly (string | number)[];
+
+export function pathOf(where: Where): string {
+  return where
+    .map((part) => (typeof part === 'number' ? `[${part}]` : `.${part}`))
+    .join('')
+    .slice(1);
+}
+
+/** Names in a section as they are written, also of objects that have errors. */
+export function keysIn(tree: FileNode, section: string): readonly string[] {
+  const found =
+    tree.kind === 'map' ? tree.entries.find((entry) => entry.key === section) : undefined;
+  return found?.value.kind === 'map' ? found.value.entries.map((entry) => entry.key) : [];
+}
+
+/** The deepest place that exists on the way. */
+export function locate(tree: FileNode, where: Where): { line: number; column: number } {
+  let node: FileNode = tree;
+  let place: { line: number; column: number } = tree;
+  for (const part of where) {
+    if (node.kind === 'list' && typeof part === 'number') {
+      const item: FileNode | undefined = node.items[part];
+      if (item === undefined) return place;
+      node = place = item;
+    } else if (node.kind === 'map') {
+      const entry: MapEntry | undefined = node.entries.find((candidate) => candidate.key === part);
+      if (entry === undefined) return place;
+      place = entry.at;
+      node = entry.value;
+    } else {
+      return place;
+    }
+  }
+  return place;
+}

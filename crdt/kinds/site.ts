@@ -1,0 +1,170 @@
+/** Sites: a domain or a port of the balancers, and the service that answers there. */
+import { flagOf, labelPattern, scalarText, valueOf, wrong } from '../file/field-reader.ts';
+import type { FieldReader } from '../file/field-reader.ts';
+import { join } from '../file/file-tree.ts';
+import { includeFault } from '../sites/include-lines.ts';
+import {
+  isAddressName,
+  isWildcard,
+  placeOfSite,
+  readDomain,
+  readSiteName,
+} from '../sites/site-name.ts';
+import type { Site } from '../sites/site.ts';
+import type { Form, Kind, Named, SaidObject } from './field.ts';
+import { isText, mark, nameOf, oneLeaf, time } from './forms.ts';
+import { listForm, networksForm } from './lists.ts';
+
+export interface SiteSpec extends SaidObject, Omit<Site, keyof Named | 'isSticky'> {
+  readonly isSticky?: boolean;
+}
+
+export const sitesLevel = 6;
+const aliasesMax = 20;
+
+const port: Form<string> = {
+  ...nameOf('port'),
+  type: 'name of a port, or its number inside the container',
+  schema: { type: ['string', 'integer'] },
+};
+
+const tls: Form<string> = {
+  ...nameOf('certificate'),
+  type: 'acme, off, or the name of an uploaded certificate',
+  schema: { type: ['string', 'boolean'] },
+  read: (node, path, errors) => {
+    const word = String(valueOf(node)).trim().toLowerCase();
+    const isOn = flagOf(valueOf(node));
+    if (isOn === false || word === 'none') return 'off';
+    if (isOn === true || word === 'letsencrypt' || word === 'auto') return 'acme';
+    return node.kind === 'scalar' && labelPattern.test(word)
+      ? word
+      : wrong(node, path, errors, 'must be acme, off, or a name from `trellis cert ls`');
+  },
+};
+
+const include: Form<string> = oneLeaf({
+  type: 'a text of lines, or a list of lines',
+  schema: { type: ['string', 'array'], items: { type: 'string' } },
+  read: (node, path, errors) => {
+    const nodes = node.kind === 'list' ? node.items : [node];
+    const lines = nodes.map((one) => scalarText(one, path, errors));
+    if (lines.includes(undefined)) return undefined;
+    const fault = includeFault(lines.join('\n'));
+    return fault === null ? lines.join('\n') : wrong(node, path, errors, fault);
+  },
+  isGood: isText,
+  fault: includeFault,
+});
+
+export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
+  section: 'sites',
+  about:
+    "Domains and ports at which balancers lead visitors to a service. A name is `DOMAIN`, `DOMAIN/path`, `'*.DOMAIN'`, or `':PORT'` for plain TCP.",
+  countMax: 1_000,
+  level: sitesLevel,
+  readName: readSiteName,
+  otherNames: {
+    alias: 'aliases',
+    backend: 'service',
+    cert: 'tls',
+    certificate: 'tls',
+    domains: 'aliases',
+    https: 'tls',
+    role: 'lb',
+    ssl: 'tls',
+    upstream: 'service',
+  },
+  fields: {
+    service: {
+      title: 'service',
+      about: 'The service that answers.',
+      example: 'site',
+      form: nameOf('service'),
+      isRequired: true,
+      change: 'nothing',
+    },
+    port: {
+      title: 'port',
+      about: 'The port of the service. Absent: its only TCP port, else the one called `http`.',
+      example: 'http',
+      form: port,
+      change: 'nothing',
+    },
+    lb: {
+      title: 'balancers',
+      about:
+        'The role whose hosts carry the site. Absent: `lb` if a host has that role, else the role of the service.',
+      example: 'edge',
+      form: nameOf('role'),
+      change: 'nothing',
+    },
+    tls: {
+      title: 'certificate',
+      about:
+        'Where its certificate comes from. `acme`: it is ordered and renewed. `off`: plain HTTP. Or a name given to `trellis cert put`. Absent: as its domain has it, else `acme`.',
+      example: "'off'",
+      form: tls,
+      change: 'nothing',
+    },
+    aliases: {
+      title: 'aliases',
+      about: 'Further domains, which are redirected to this one.',
+      example: '[www.example.com]',
+      form: listForm({ words: 'a domain', countMax: aliasesMax, read: readAlias }),
+      change: 'nothing',
+    },
+    allow: {
+      title: 'who is let in',
+      about:
+        'Networks that are let in. Others get 403, and at a TCP port no connection. Absent: everybody is let in.',
+      example: '[10.0.0.0/8]',
+      form: networksForm,
+      change: 'nothing',
+    },
+    isSticky: {
+      title: 'whether visitors stay with one host',
+      inFile: 'sticky',
+      about:
+        'Sends a visitor to the same host again, by a cookie; at a TCP port by the address. Among the instances of one host chance still decides.',
+      example: 'true',
+      form: mark,
+      change: 'nothing',
+    },
+    timeoutMs: {
+      title: 'timeout',
+      inFile: 'timeout',
+      about:
+        'How long the service may be silent in a request. Absent: 60s. Websockets and TCP connections may be silent for a day, or for this if it is longer.',
+      example: '5m',
+      form: time({ minMs: 1_000, maxMs: 7 * 86_400_000 }),
+      change: 'nothing',
+    },
+    include: {
+      title: 'lines for haproxy',
+      about: 'Lines for the backend of the site in haproxy.',
+      example: "'http-response set-header X-Frame-Options DENY'",
+      form: include,
+      change: 'nothing',
+      isFreeText: true,
+    },
+  },
+  check: checkTogether,
+};
+
+function readAlias(text: string): string | null {
+  const domain = readDomain(text.replace(/^https?:\/\//i, '').replace(/\/$/, ''));
+  return domain === null || isWildcard(domain) || isAddressName(domain) ? null : domain;
+}
+
+function checkTogether(said: Partial<SiteSpec>, { fields, path, errors }: FieldReader): void {
+  const report = (field: string, words: string): void => {
+    const at = fields.get(field)?.at;
+    if (at !== undefined) errors.add(at, join(path, field), `${path}.${field} ${words}`);
+  };
+  const place = placeOfSite(said.name ?? '');
+  if (place.kind === 'tcp' && said.tls !== 'off')
+    report('tls', 'is for domains: a TCP site passes on what it gets');
+  if (place.kind === 'tcp' || place.path !== '' || isWildcard(place.domain))
+    report('aliases', 'is for a site that is one whole domain');
+}

@@ -1,0 +1,125 @@
+/** Sites that are each valid, and do not go together with each other or with the rest of their environment. Pure. */
+import { isServiceNumber } from '../addresses/numbers.ts';
+import type { Problem } from '../document/problem.ts';
+import type { EnvView, ImageEntry } from '../model.ts';
+import type { Service } from '../objects.ts';
+import { domainKey, portOfSite } from './resolve.ts';
+import { isWildcard, placeOfSite } from './site-name.ts';
+import type { Site, SiteSettings } from './site.ts';
+
+export interface SiteFault {
+  readonly site: string;
+  /** Of the file; null: the name. */
+  readonly field: string | null;
+  readonly words: string;
+}
+
+type Said = Omit<Site, 'id' | 'source' | 'isSticky'>;
+
+export interface SiteSurroundings {
+  /** Undefined: there is none of that name. Null: there is one that cannot be read, which is told elsewhere. */
+  service(
+    name: string,
+  ): Pick<Service, 'name' | 'image' | 'ports' | 'networkMode' | 'internal'> | null | undefined;
+  /** Undefined: nobody knows yet which ports it declares. */
+  image(reference: string): Pick<ImageEntry, 'ports'> | undefined;
+  readonly settings: SiteSettings;
+}
+
+/** Ports that no TCP site can have, and whose they are. */
+const reserved: Readonly<Record<number, string>> = {
+  22: 'the login to the hosts (ssh)',
+  7440: 'Trellis itself',
+  7441: 'Trellis itself',
+  8443: 'Trellis itself',
+};
+
+export function siteFaults(sites: readonly Said[], around: SiteSurroundings): readonly SiteFault[] {
+  const byDomain = Map.groupBy(sites, ({ name }) => domainKey(name));
+  const hasDomains = sites.some(({ name }) => placeOfSite(name).kind === 'http');
+  const aliased = new Map<string, string>();
+  return sites.flatMap((site) => {
+    const kin = byDomain.get(domainKey(site.name)) ?? [];
+    const found: readonly (readonly [string | null, string | null])[] = [
+      serviceFault(site, around),
+      [null, portFault(site, hasDomains)],
+      ['tls', tlsFault(site, kin, around.settings)],
+      ['tls', disagreement(site, kin, 'tls')],
+      ['lb', disagreement(site, kin, 'lb')],
+      ...(site.aliases ?? []).map((alias) => {
+        const other = byDomain.get(alias)?.[0]?.name ?? aliased.get(alias);
+        aliased.set(alias, site.name);
+        return [
+          'aliases',
+          other === undefined ? null : `${alias} belongs to site ${other}`,
+        ] as const;
+      }),
+    ];
+    return found.flatMap(([field, words]) =>
+      words === null ? [] : [{ site: site.name, field, words }],
+    );
+  });
+}
+
+/** The same where edits have met in one document. */
+export function siteProblems(
+  view: Pick<EnvView, 'sites' | 'services' | 'images' | 'siteSettings'>,
+): readonly Problem[] {
+  const faults = siteFaults([...view.sites.values()], {
+    service: (name) => view.services.get(name),
+    image: (reference) => view.images.get(reference),
+    settings: view.siteSettings ?? {},
+  });
+  return faults.map(({ site, words }) => ({
+    kind: 'combined',
+    object: view.sites.get(site)?.id ?? null,
+    detail: `site ${site}: ${words}`,
+  }));
+}
+
+function serviceFault(site: Said, around: SiteSurroundings): readonly [string, string | null] {
+  const service = around.service(site.service);
+  if (service === null) return ['service', null];
+  if (service === undefined) return ['service', `there is no service named ${site.service}`];
+  const image = around.image(service.image);
+  const port = portOfSite(site, service, image);
+  // The image may yet turn out to declare the port: the plan warns if it does not.
+  const isOpen = image?.ports === undefined && service.ports.length === 0;
+  const field = site.port === undefined ? 'service' : 'port';
+  return [field, typeof port === 'string' && !isOpen ? port : null];
+}
+
+function portFault({ name }: Said, hasDomains: boolean): string | null {
+  const place = placeOfSite(name);
+  if (place.kind !== 'tcp') return null;
+  const { port } = place;
+  const owner = isServiceNumber(port)
+    ? 'the numbers of services, 20000 to 29999'
+    : hasDomains && (port === 80 || port === 443)
+      ? 'the sites that have a domain'
+      : reserved[port];
+  return owner === undefined ? null : `port ${port} belongs to ${owner}; choose another one`;
+}
+
+function tlsFault(site: Said, kin: readonly Said[], settings: SiteSettings): string | null {
+  const { tls = 'acme' } = site;
+  if (tls === 'off' || placeOfSite(site.name).kind === 'tcp') return null;
+  if (tls !== 'acme')
+    return Object.hasOwn(settings.certificates ?? {}, tls)
+      ? null
+      : `there is no certificate named ${tls}; upload it with \`trellis cert put ${tls} CHAIN KEY\`, or write acme or off`;
+  const isOrdered = kin.every((one) => (one.tls ?? 'acme') === 'acme');
+  const wild = [site.name, ...(site.aliases ?? [])].find(isWildcard);
+  return isOrdered && wild !== undefined && settings.acmeDnsHook === undefined
+    ? `a certificate for ${wild} is proved by a DNS record: name the program that sets it with \`trellis env set acme.dnsHook PROGRAM\`, or upload one with \`trellis cert put\``
+    : null;
+}
+
+/** A visitor's connection leads to one balancer and gets one certificate, before any path is known. */
+function disagreement(site: Said, kin: readonly Said[], field: 'tls' | 'lb'): string | null {
+  const says = (one: Said): boolean =>
+    one[field] !== undefined && !(field === 'tls' && one.tls === 'off');
+  const first = kin.find(says);
+  if (first === undefined || !says(site) || first[field] === site[field]) return null;
+  return `site ${first.name} says ${field}: ${first[field]}, and one domain has only one`;
+}

@@ -1,0 +1,4 @@
+/** Commands about files. */
+import type { Command } from './spec.ts';
+
+export const filesCommands: readonly Command[] = [];

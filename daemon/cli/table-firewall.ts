@@ -1,0 +1,4 @@
+/** Commands about firewall. */
+import type { Command } from './spec.ts';
+
+export const firewallCommands: readonly Command[] = [];

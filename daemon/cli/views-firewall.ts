@@ -1,0 +1,4 @@
+/** Views of firewall. */
+import type { Views } from './view.ts';
+
+export const firewallViews: Views = {};

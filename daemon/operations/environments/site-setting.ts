@@ -1,0 +1,29 @@
+/** `trellis env set acme.… | lb.…`: settings of an environment about its sites. */
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import {
+  settingPointer,
+  siteSettingKeys,
+  siteSettings,
+} from '../../../crdt/sites/site-settings.ts';
+import type { SiteSettingKey } from '../../../crdt/sites/site-settings.ts';
+import type { SiteSettings } from '../../../crdt/sites/site.ts';
+import { ClusterError } from '../../errors.ts';
+
+/** 'off' takes a setting away. Throws INVALID. */
+export function siteSettingPut(key: SiteSettingKey, words: readonly string[]): LeafPut {
+  const isOff = ['off', 'none'].includes(words.join(' '));
+  const value = isOff ? null : siteSettings[key].read(words);
+  if (value !== null || isOff) return { object: 'settings', pointer: settingPointer(key), value };
+  const reason = `${key} must be ${siteSettings[key].words}, or off; not ${JSON.stringify(words.join(' '))}`;
+  throw new ClusterError('INVALID', { reason });
+}
+
+/** By key, as `env set` takes them. */
+export function shownSiteSettings(settings: SiteSettings = {}): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    siteSettingKeys.flatMap((key) => {
+      const value = settings[siteSettings[key].field] as string | readonly string[] | undefined;
+      return value === undefined ? [] : [[key, [value].flat().join(',')]];
+    }),
+  );
+}

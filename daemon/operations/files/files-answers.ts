@@ -1,0 +1,2 @@
+/** Shapes of the answers about files. */
+export interface FilesAnswers {}

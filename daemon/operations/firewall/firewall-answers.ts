@@ -1,0 +1,2 @@
+/** Shapes of the answers about firewall. */
+export interface FirewallAnswers {}

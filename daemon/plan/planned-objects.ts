@@ -1,0 +1,20 @@
+/** Objects that a plan changes without a step of any instance, and what it warns of for them. Pure. */
+import type { PlanInputs } from '../../crdt/plan.ts';
+import { fileWarnings, plannedFiles } from './files/planned-files.ts';
+import type { PlannedService } from './planned-services.ts';
+import { plannedSites } from './sites/planned-sites.ts';
+import { siteWarnings } from './sites/site-warnings.ts';
+
+/** `before` null: nothing was ever committed. */
+export function plannedObjects(
+  before: PlanInputs | null,
+  after: PlanInputs,
+): readonly PlannedService[] {
+  return [...plannedFiles(before, after), ...plannedSites(before, after)];
+}
+
+/** Of what is so after the plan, and was not before it. */
+export function objectWarnings(after: PlanInputs, before: PlanInputs | null): readonly string[] {
+  const known = new Set(before === null ? [] : siteWarnings(before));
+  return [...fileWarnings(after), ...siteWarnings(after).filter((one) => !known.has(one))];
+}

@@ -1,0 +1,80 @@
+/** Sites in a plan as people read it: one line for each that comes, goes or changes. Pure. */
+import { compareText } from '../../../crdt/codec.ts';
+import { fieldWords } from '../../../crdt/kinds/object.ts';
+import { listed } from '../../../crdt/listed.ts';
+import type { PlanInputs } from '../../../crdt/plan.ts';
+import { resolveSites } from '../../../crdt/sites/resolve.ts';
+import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
+import type { PlannedService } from '../planned-services.ts';
+import { changedFields } from '../version-words.ts';
+import { balancersOf } from './balancers.ts';
+
+export function plannedSites(
+  before: PlanInputs | null,
+  after: PlanInputs,
+): readonly PlannedService[] {
+  const was = carried(before);
+  const is = carried(after);
+  return [...new Set([...was.keys(), ...is.keys()])].toSorted(compareText).flatMap((name) => {
+    const line = lineOf(was.get(name), is.get(name));
+    return line === null ? [] : [{ name: `site ${name}`, ...line }];
+  });
+}
+
+interface Carried extends ResolvedSite {
+  /** Names of its balancers. */
+  readonly hosts: readonly string[];
+}
+
+function carried(inputs: PlanInputs | null): ReadonlyMap<string, Carried> {
+  if (inputs === null) return new Map();
+  return new Map(
+    resolveSites(inputs).map((one) => {
+      const hosts = balancersOf(one, inputs.hosts).map(({ name }) => name);
+      return [one.site.name, { ...one, hosts }];
+    }),
+  );
+}
+
+function lineOf(
+  was: Carried | undefined,
+  is: Carried | undefined,
+): Omit<PlannedService, 'name'> | null {
+  if (is === undefined) return { what: 'is removed', how: 'its service goes on' };
+  if (was === undefined)
+    return { what: `${targetOf(is)}, through ${hostWords(is.hosts)}`, how: tlsWords(is) };
+  const fields = changedFields(was.site, is.site).filter(
+    (field) => !['id', 'source', 'service', 'port', 'lb'].includes(field),
+  );
+  const isMoved = was.hosts.join() !== is.hosts.join();
+  const news = [
+    ...(targetOf(was) === targetOf(is) ? [] : [targetOf(is)]),
+    ...(fields.length === 0 ? [] : [fieldWords('site', fields)]),
+    ...(isMoved ? [`balancers ${hostWords(was.hosts)} → ${hostWords(is.hosts)}`] : []),
+  ];
+  if (news.length === 0) return null;
+  const left = was.hosts.filter((host) => !is.hosts.includes(host));
+  const how = [
+    ...(was.tls === is.tls ? [] : [tlsWords(is)]),
+    left.length === 0
+      ? 'without a stop'
+      : `visitors whom DNS still sends to ${listed(left)} get no answer`,
+  ];
+  return { what: news.join(', '), how: how.join('; ') };
+}
+
+function targetOf({ site, port }: ResolvedSite): string {
+  return port === null ? 'leads nowhere' : `leads to ${site.service}:${port.container}`;
+}
+
+function hostWords(names: readonly string[]): string {
+  return names.length === 0 ? 'no host' : listed(names);
+}
+
+function tlsWords({ place, tls }: ResolvedSite): string {
+  if (place.kind === 'tcp') return 'plain TCP';
+  if (tls === 'off') return 'plain HTTP';
+  return tls === 'acme'
+    ? 'HTTPS once its certificate is ordered, which accepts the terms of the authority'
+    : `HTTPS with certificate ${tls}`;
+}

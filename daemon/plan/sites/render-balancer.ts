@@ -1,0 +1,126 @@
+/** The sites that one host carries, with every host that may run their services. Pure. */
+import { compareText } from '../../../crdt/codec.ts';
+import { readLeads } from '../../../crdt/facts/leads-fact.ts';
+import type { HostId } from '../../../crdt/ids.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import type { Service, ServicePort } from '../../../crdt/objects.ts';
+import type { PlanInputs } from '../../../crdt/plan.ts';
+import { isSameValue } from '../../../crdt/same-value.ts';
+import { includedLines } from '../../../crdt/sites/include-lines.ts';
+import { resolveSites } from '../../../crdt/sites/resolve.ts';
+import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
+import { siteTimeoutMsDefault } from '../../../crdt/sites/site.ts';
+import type { DesiredView, RoutePort } from '../../../plugins/api.ts';
+import type { Candidate, DesiredPool, DesiredSite } from '../../../plugins/balancer-api.ts';
+import { isEligible } from '../eligibility.ts';
+import type { HostSurroundings } from '../host-surroundings.ts';
+import type { LiveInstance } from '../render-input.ts';
+import { siteNames } from './site-names.ts';
+
+/** Paths that stand in a configuration as they are. A service with another one is checked by connecting. */
+const plainPath = /^\/[\w./~?=&%:,+-]{0,200}$/;
+
+export function renderBalancer(
+  around: HostSurroundings,
+): Pick<DesiredView, 'balancer' | 'siteNames' | 'balanced'> {
+  const { inputs, pointerHash } = around.committed;
+  const { trust = [], adopted: paths = {} } = around.document.siteSettings ?? {};
+  const adopted = paths[around.self] ?? null;
+  const all = resolveSites(inputs);
+  if (all.length === 0 && adopted === null) return {};
+  const roles = inputs.hosts.find(({ id }) => id === around.self)?.roles ?? [];
+  const own = all.filter(({ role }) => roles.includes(role));
+  const everywhere = {
+    siteNames: siteNames(all, around),
+    balanced: [...new Set(all.flatMap((one) => poolKey(one) ?? []))],
+  };
+  if (own.length === 0 && adopted === null) return everywhere;
+  const pools = poolsOf(own, around);
+  const keys = new Set(pools.map(({ key }) => key));
+  const sites = own.map((one) => desiredSite(one, keys));
+  return { ...everywhere, balancer: { sites, pools, trust, adopted, plan: pointerHash } };
+}
+
+export function poolKey({ site, port }: ResolvedSite): string | null {
+  return port === null ? null : `${site.service}/${port.name}`;
+}
+
+export function desiredSite(one: ResolvedSite, pools: ReadonlySet<string>): DesiredSite {
+  const { site, tls } = one;
+  const pool = poolKey(one);
+  return {
+    name: site.name,
+    pool: pool !== null && pools.has(pool) ? pool : null,
+    tls,
+    aliases: site.aliases ?? [],
+    allow: site.allow ?? null,
+    isSticky: site.isSticky === true,
+    timeoutMs: site.timeoutMs ?? siteTimeoutMsDefault,
+    include: includedLines(site.include ?? ''),
+  };
+}
+
+function poolsOf(sites: readonly ResolvedSite[], around: HostSurroundings): readonly DesiredPool[] {
+  const routes = new Map(around.view.routes.map((route) => [route.service, route]));
+  const live = Map.groupBy(around.live, ({ service }) => service);
+  const said = new Map(around.facts('names').map(({ owner, value }) => [owner, readLeads(value)]));
+  const pools = new Map<string, DesiredPool>();
+  for (const one of sites) {
+    const { service, port } = one;
+    const key = poolKey(one);
+    if (key === null || service === null || port === null || pools.has(key)) continue;
+    const route = routes.get(service.name)?.ports.find(({ name }) => name === port.name);
+    if (route === undefined) continue;
+    const instances = live.get(service.name) ?? [];
+    const isExclusive = route.isExclusive === true;
+    const candidates = hostsOf(service, instances, around).flatMap((host): Candidate[] => {
+      const address = host.id === around.self ? around.view.advertise : host.address;
+      if (address === null || address === '') return [];
+      const serving = servingOn({ id: host.id, address }, route, { instances, self: around.self });
+      const leads = said.get(host.node)?.[key] ?? '';
+      return [{ host: host.id, name: host.name, address, serving, leads }];
+    });
+    const check = isExclusive ? null : checkOf(service, port, around.committed.inputs);
+    pools.set(key, { key, number: route.number, isExclusive, check, candidates });
+  }
+  return [...pools.values()].toSorted((a, b) => compareText(a.key, b.key));
+}
+
+/** Also hosts that may not run it any more, for as long as they still do. */
+function hostsOf(
+  service: Service,
+  instances: readonly LiveInstance[],
+  { committed, hosts }: HostSurroundings,
+): readonly HostView[] {
+  const ids = new Set([
+    ...committed.inputs.hosts.filter((host) => isEligible(service, host)).map(({ id }) => id),
+    ...instances.filter(({ isDead }) => !isDead).map(({ host }) => host),
+  ]);
+  return hosts
+    .filter(({ id, liveness }) => ids.has(id) && liveness !== 'left')
+    .toSorted((a, b) => compareText(a.name, b.name) || compareText(a.id, b.id));
+}
+
+/** Visitors go where callers inside the cluster go, see `render-routes.ts`. */
+function servingOn(
+  host: { readonly id: HostId; readonly address: string },
+  route: RoutePort,
+  { instances, self }: { readonly instances: readonly LiveInstance[]; readonly self: HostId },
+): number {
+  if (host.id === self) return route.local.length;
+  if (!route.remote.includes(host.address)) return 0;
+  const isServing = (one: LiveInstance): boolean =>
+    one.host === host.id && one.isHealthy && one.isLeaving !== true;
+  return Math.max(1, instances.filter(isServing).length);
+}
+
+/** While two versions run that are checked in different ways, the check of one would fail on all instances of the other. */
+function checkOf(service: Service, port: ServicePort, inputs: PlanInputs): DesiredPool['check'] {
+  const { kind, port: name, path = '/', timeoutMs = 0 } = service.health ?? {};
+  if (kind !== 'http' || name !== port.name || !plainPath.test(path)) return null;
+  const change = inputs.changes?.find((one) => one.service === service.id);
+  const isMixed = change !== undefined && (change.isDone !== true || change.isBack === true);
+  return isMixed && !isSameValue(change.former.health?.path, service.health?.path)
+    ? null
+    : { path, timeoutMs };
+}

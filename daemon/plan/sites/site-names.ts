@@ -1,0 +1,43 @@
+/** Inside the cluster a site's domain leads to the nearest balancer: many routers do not turn requests for their own address round. Pure. */
+import { hash32 } from '../../../crdt/hash32.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import { domainsOf } from '../../../crdt/sites/resolve.ts';
+import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
+import { isAddressName, isWildcard } from '../../../crdt/sites/site-name.ts';
+import type { SiteName } from '../../../plugins/balancer-api.ts';
+import type { HostSurroundings } from '../host-surroundings.ts';
+
+export function siteNames(
+  sites: readonly ResolvedSite[],
+  around: HostSurroundings,
+): readonly SiteName[] {
+  const hasProxy = around.document.siteSettings?.trust !== undefined;
+  const addresses = new Map<string, string | null>();
+  return sites.flatMap((one) => {
+    const { place, tls, role } = one;
+    // Of a domain with paths alone the rest may be served elsewhere, and a proxy in front may be what speaks HTTPS.
+    if (place.kind === 'tcp' || place.path !== '' || (tls === 'off' && hasProxy)) return [];
+    const address = addresses.get(role) ?? nearest(role, around);
+    addresses.set(role, address);
+    const names = domainsOf(one).filter((name) => !isWildcard(name) && !isAddressName(name));
+    return address === null ? [] : names.map((name) => ({ name, address }));
+  });
+}
+
+/** This host, else one that lives and has most of its metadata in common with it. */
+function nearest(role: string, { self, committed, hosts, view }: HostSurroundings): string | null {
+  const carriers = committed.inputs.hosts.filter(({ roles }) => roles.includes(role));
+  const ids = new Set(carriers.map(({ id }) => id));
+  if (ids.has(self)) return view.advertise === '' ? null : view.advertise;
+  const own = Object.entries(hosts.find(({ id }) => id === self)?.meta ?? {});
+  const shared = ({ meta }: HostView): number =>
+    own.filter(([key, value]) => meta[key] === value).length;
+  const isGone = ({ liveness }: HostView): number => Number(liveness === 'dead');
+  const [first] = hosts
+    .filter(({ id, address, liveness }) => ids.has(id) && address !== null && liveness !== 'left')
+    .toSorted(
+      (a, b) =>
+        isGone(a) - isGone(b) || shared(b) - shared(a) || hash32(self + a.id) - hash32(self + b.id),
+    );
+  return first?.address ?? null;
+}

@@ -1,0 +1,61 @@
+/** Sites that will not work as somebody expects, by the hosts and services of a plan. Pure. */
+import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
+import { listenedFor, resolveSites } from '../../../crdt/sites/resolve.ts';
+import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
+import { isEligible } from '../eligibility.ts';
+import { balancersOf } from './balancers.ts';
+
+export function siteWarnings(inputs: PlanInputs): readonly string[] {
+  const own = resolveSites(inputs).flatMap((one) => {
+    const { site, fault, role } = one;
+    if (balancersOf(one, inputs.hosts).length === 0)
+      return [`site ${site.name} is served nowhere, because no host has role ${role}`];
+    if (fault !== null) return [`site ${site.name} leads nowhere: ${fault}`];
+    return isStickyInVain(one, inputs.hosts)
+      ? [
+          `site ${site.name} is sticky by host, and a host runs several instances of ${site.service}: give it \`count: { perHost: 1 }\``,
+        ]
+      : [];
+  });
+  return [...own, ...portClashes(inputs)];
+}
+
+function isStickyInVain({ site, service }: ResolvedSite, hosts: readonly PlanHost[]): boolean {
+  if (site.isSticky !== true || service === null) return false;
+  const { perHost, perRole } = service.count;
+  if (perHost !== undefined) return perHost.max > 1;
+  return (perRole?.max ?? 1) > Math.max(1, hosts.filter((one) => isEligible(service, one)).length);
+}
+
+/** A service with a fixed port on a balancer gets the visitors of that port before the balancer sees them. */
+export function portClashes(inputs: PlanInputs): readonly string[] {
+  const wanted = new Map<string, { readonly port: number; readonly one: ResolvedSite }>();
+  for (const one of resolveSites(inputs).toReversed())
+    for (const port of listenedFor(one)) wanted.set(`${port} ${one.role}`, { port, one });
+  return [...wanted.values()].flatMap(({ port, one }) => {
+    const balancers = balancersOf(one, inputs.hosts);
+    return inputs.services.flatMap((service) => {
+      const host = hostTakenBy(service, port, balancers);
+      if (host === undefined) return [];
+      const way = `take the fixed port ${port} from the service, which a site does not need`;
+      return [
+        `site ${one.site.name} needs port ${port} on ${host.name}, where service ${service.name} has it; ${way}`,
+      ];
+    });
+  });
+}
+
+function hostTakenBy(
+  service: Service,
+  port: number,
+  balancers: readonly PlanHost[],
+): PlanHost | undefined {
+  const fixed = service.ports.find(({ host, protocol }) => host === port && protocol === 'tcp');
+  if (fixed === undefined) return undefined;
+  const reach = service.publish?.[fixed.name];
+  // At one address alone the port is taken from the balancer on purpose.
+  if (isHostAddress(reach)) return undefined;
+  return balancers.find((host) => reach === 'cluster' || isEligible(service, host));
+}

@@ -1,0 +1,4 @@
+/** The view of files. */
+export default function Files() {
+  return null;
+}

@@ -1,0 +1,4 @@
+/** The view of firewall. */
+export default function Firewall() {
+  return null;
+}
