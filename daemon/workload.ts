@@ -2,6 +2,9 @@
  * The work of this host: its plugins, the loop that drives them, and the desired slice they get. Lives while the host is a
  * member; ends without touching anything that runs.
  */
+import { join } from 'node:path';
+import { balancerTopic } from '../crdt/facts/balancer-fact.ts';
+import { balancerPlugin } from '../plugins/balancer/plugin.ts';
 import type { DockerPlugin, RunningDocker } from '../plugins/docker/plugin.ts';
 import { dockerPlugin } from '../plugins/docker/plugin.ts';
 import { filesPlugin } from '../plugins/files/plugin.ts';
@@ -20,6 +23,7 @@ import type {
 } from '../plugins/api.ts';
 import type { HostId } from '../crdt/ids.ts';
 import type { InstancesFact } from '../crdt/facts/instances-fact.ts';
+import { Certificates } from './certificates/certificates.ts';
 import { BlobCollection } from './member/blob-collection.ts';
 import { BlobCopies } from './member/blob-copies.ts';
 import { filesPorts } from './member/files-ports.ts';
@@ -87,10 +91,11 @@ export class Workload {
   readonly #sight: FirstSight;
   readonly load: LoadHistory;
   readonly disks: DataDisks;
+  readonly certificates: Certificates;
   /** Places of this host's storage at the last outcome, as text. */
   #grounds: string | undefined = undefined;
   /** Desired view at the last look, as text. `ways`: to services, wherever they run. */
-  #viewKeys = { own: '', ways: '' };
+  #viewKeys = { own: '', ways: '', sites: '' };
   /** Members that this host was, and of which nothing is left. */
   readonly #formerHosts = new Set<HostId>();
 
@@ -120,6 +125,7 @@ export class Workload {
       isGuardKnown: () => leases.link.status() !== null && leases.workload.isSettled,
       onSight: () => this.#reconciler?.request(),
     });
+    this.certificates = this.#makeCertificates();
     const { clusterId, self, env } = member.node;
     this.#host = new PluginHost({
       self: { clusterId, hostId: self.host, env },
@@ -146,6 +152,20 @@ export class Workload {
     });
   }
 
+  #makeCertificates(): Certificates {
+    const { member, store, clock, log, leases } = this.#options;
+    return new Certificates({
+      node: member.node,
+      streams: member.network,
+      withLease: (...given) => leases.holds.withLease(...given),
+      dir: store.pluginDir('certificates'),
+      clock,
+      log,
+      hasHeardAll: () => this.#sight.isOver(),
+      onHeld: () => this.#reconciler?.request(balancerTopic),
+    });
+  }
+
   async start(): Promise<void> {
     const { member, leases, clock, random, log, config, store, runDir, hostsFile } = this.#options;
     const started = await this.#host.start([
@@ -167,6 +187,15 @@ export class Workload {
         config: undefined,
       },
       { plugin: namesPlugin, config: { hostsFile } },
+      {
+        plugin: balancerPlugin({
+          runDir: join(runDir, 'lb'),
+          certificate: (id) => this.certificates.store.held.get(id)?.pem ?? null,
+          stamp: () => this.certificates.store.stamp,
+          thumbprint: () => this.certificates.store.account?.thumbprint ?? null,
+        }),
+        config: undefined,
+      },
       { plugin: filesPlugin(filesPorts(member, () => this.runtime)), config: undefined },
       { plugin: firewallPlugin(firewallPorts(member, () => this.runtime)), config: undefined },
     ]);
@@ -196,6 +225,7 @@ export class Workload {
     this.#copies.start();
     this.#collection.start();
     this.load.start();
+    this.certificates.start();
   }
 
   #meet({ name, running }: Started): void {
@@ -276,13 +306,15 @@ export class Workload {
     this.#lookTimer = this.#options.clock.setTimer(lookDelayMs, () => {
       this.#lookTimer = null;
       const { member } = this.#options;
-      const { routes = null, ...rest } = member.node.desiredView(member.ownFact.advertise()) ?? {};
+      const { routes = null, balancer, siteNames, ...rest } = member.node.desiredView(member.ownFact.advertise()) ?? {};
       const own = `${member.node.committedPlan()?.pointerHash ?? ''} ${JSON.stringify(rest)}`;
-      const ways = JSON.stringify(routes);
+      const ways = JSON.stringify([routes, siteNames]);
+      const sites = JSON.stringify(balancer ?? null);
       // Each container that starts anywhere changes where services are reached, which is nothing to storage.
       if (own !== this.#viewKeys.own) this.#reconciler?.request();
       else if (ways !== this.#viewKeys.ways) this.#reconciler?.requestOthers(storageName);
-      this.#viewKeys = { own, ways };
+      else if (sites !== this.#viewKeys.sites) this.#reconciler?.request(balancerTopic);
+      this.#viewKeys = { own, ways, sites };
     });
   }
 
@@ -296,6 +328,7 @@ export class Workload {
   async purge(): Promise<readonly string[]> {
     await this.#storage?.prepareToLeave();
     await this.#rest();
+    this.certificates.store.purge();
     // The caller's own signal does not count here: the host is no member any more, and there is no way back.
     return this.#host.purge(AbortSignal.timeout(purgeMsMax));
   }
@@ -307,6 +340,7 @@ export class Workload {
     this.#collection.stop();
     this.#sight.stop();
     this.load.stop();
+    this.certificates.stop();
     await this.#reconciler?.stop();
     this.#reconciler = null;
   }
@@ -355,7 +389,7 @@ export class Workload {
 
   faults(): readonly HostFault[] {
     const failures = this.#reconciler?.failures() ?? [];
-    return hostFaults({ failures, disabled: this.#host.disabled });
+    return [...hostFaults({ failures, disabled: this.#host.disabled }), ...this.certificates.faults()];
   }
 
   /** Fails with PLUGIN_FAILED. */

@@ -218,6 +218,8 @@ export interface ContainerRuntime {
   imagePlatform(reference: string): Promise<string | null>;
   /** Ports that a local image declares, as '8123/tcp'; none where the engine does not have it. */
   imagePorts(reference: string): Promise<readonly string[]>;
+  /** Null: the engine does not have it. */
+  imageHints(reference: string): Promise<ImageHints | null>;
   /** Does a local image bring a health check? Null: the engine does not have it. */
   imageHealth(reference: string): Promise<boolean | null>;
   /** When this host got what the cluster holds under a name, by its wall clock; null: nobody knows. */
@@ -241,6 +243,14 @@ export interface ContainerRuntime {
     faults?: readonly EngineFault[];
     reason?: string;
   }>;
+}
+
+/** An image's own word on how it is run. */
+export interface ImageHints {
+  /** As '8123/tcp'. */
+  readonly ports: readonly string[];
+  readonly volumes: readonly string[];
+  readonly labels: Readonly<Record<string, string>>;
 }
 
 export interface EngineFault {

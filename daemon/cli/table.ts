@@ -15,6 +15,7 @@ import { leaseCommands } from './table-leases.ts';
 import { lookCommands } from './table-look.ts';
 import { operatorCommands } from './table-operators.ts';
 import { serviceCommands } from './table-services.ts';
+import { siteCommands } from './table-sites.ts';
 import { storageCommands } from './table-storage.ts';
 import type { Command } from './spec.ts';
 
@@ -26,6 +27,7 @@ export const commands: readonly Command[] = [
   ...adviceCommands,
   ...serviceCommands,
   ...jobCommands,
+  ...siteCommands,
   ...filesCommands,
   ...firewallCommands,
   ...storageCommands,

@@ -14,6 +14,7 @@ import { lookViews } from './views-look.ts';
 import { mapViews } from './views-map.ts';
 import { operatorViews } from './views-operators.ts';
 import { serviceViews } from './views-services.ts';
+import { siteViews } from './views-sites.ts';
 import { storageViews } from './views-storage.ts';
 
 export const views = {
@@ -25,6 +26,7 @@ export const views = {
   ...historyViews,
   ...serviceViews,
   ...jobViews,
+  ...siteViews,
   ...filesViews,
   ...firewallViews,
   ...storageViews,

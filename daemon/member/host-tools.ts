@@ -69,6 +69,7 @@ export function makeHostTools(options: {
       if (running !== null) return running;
       throw new ClusterError('PLUGIN_FAILED', { plugin: name, reason: 'it is not running' });
     },
+    certificates: () => workload().certificates,
     guardSocket: () => join(options.runDir, 'guard', 'guard.sock'),
   };
 }

@@ -18,6 +18,7 @@ import { BlobTransfer } from '../net/blob-transfer.ts';
 import type { Bus, RemoteCaller } from '../operations/bus.ts';
 import type { ClusterAccess, Control, LeaveRequest } from '../operations/cluster/lifecycle.ts';
 import { createRemoteCaller, serveRemoteCalls } from '../operations/remote.ts';
+import { siteTroubles } from '../operations/sites/site-troubles.ts';
 import type { Paths } from '../paths.ts';
 import { noLeases } from '../plan/planning-leases.ts';
 import type { PlanningLeases } from '../plan/planning-leases.ts';
@@ -239,6 +240,7 @@ export class MemberLife {
     return [
       ...diskFaults(free, defaultConfig.diskFloorBytes, this.workload.disks.current()),
       ...this.workload.faults(),
+      ...siteTroubles(this.member.node, this.#options.settings.clock.wallMs()),
     ];
   }
 }

@@ -104,7 +104,7 @@ class Libp2pNetwork implements PeerNetwork {
     this.#rpc = new Rpc({
       bulk: this.#bulk,
       callProtocol: this.#protocol('rpc'),
-      streamProtocols: { calls: this.#protocol('stream'), copies: this.#protocol('copy') },
+      streamProtocols: { calls: this.#protocol('stream'), copies: this.#protocol('copy'), keys: this.#protocol('keys') },
       pacer,
       frameBytesMax: options.config.frameBytesMax,
       log: options.log,
@@ -314,6 +314,9 @@ class Libp2pNetwork implements PeerNetwork {
     );
     await this.#handle(libp2p, 'copy', many, (node, stream) =>
       this.#rpc.serveStream(node, stream, 'copies'),
+    );
+    await this.#handle(libp2p, 'keys', few, (node, stream) =>
+      this.#rpc.serveStream(node, stream, 'keys'),
     );
     await this.#handle(libp2p, 'blob', many, (node, stream) => this.blobs.answer(node, stream));
   }

@@ -70,8 +70,8 @@ export interface PeerNetwork extends Network {
   readonly blobs: BlobPeers;
 }
 
-/** `calls` (the default): logs and exec of other hosts. `copies`: of storage; paced like blobs. */
-export type StreamPurpose = 'calls' | 'copies';
+/** `calls` (the default): logs and exec of other hosts. `copies`: of storage; paced like blobs. `keys`: of the certificates of sites. */
+export type StreamPurpose = 'calls' | 'copies' | 'keys';
 
 export interface CallOptions {
   readonly signal?: AbortSignal;

@@ -42,6 +42,7 @@ import { psOperations } from './services/ps.ts';
 import { rollbackOperations } from './services/rollback.ts';
 import { roleOperations } from './hosts/role.ts';
 import { serviceOperations } from './services/service.ts';
+import { siteOperations } from './sites/site.ts';
 import { statusOperations } from './overview/status.ts';
 import { storageOperations } from './storage/storage.ts';
 import type { HostTools } from './tools.ts';
@@ -95,6 +96,7 @@ export function allOperations(deps: OperationsDeps): readonly Operation[] {
     ...lockOperations(deps.tools),
     ...envOperations,
     ...alertOperations,
+    ...siteOperations(deps.tools),
     ...filesOperations(deps.tools),
     ...firewallOperations(deps.tools),
   ];

@@ -27,6 +27,7 @@ import type { DoctorAnswer } from './doctor/doctor-answers.ts';
 import type { EditAnswer, PlanAnswer } from './edit-answers.ts';
 import type { FilesAnswers } from './files/files-answers.ts';
 import type { FirewallAnswers } from './firewall/firewall-answers.ts';
+import type { SiteAnswers } from './sites/site-answers.ts';
 import type { AdviceAnswer } from './planning/advice-answers.ts';
 import type {
   HostDetails,
@@ -99,7 +100,7 @@ import type {
 } from './wire.ts';
 
 /** By group and command. */
-export interface Answers extends FilesAnswers, FirewallAnswers {
+export interface Answers extends FilesAnswers, FirewallAnswers, SiteAnswers {
   'alert/ack': AlertAckAnswer;
   'alert/ls': readonly AlertRow[];
   'audit/ls': readonly AuditRow[] | readonly StrangerRow[];

@@ -3,6 +3,7 @@ import type { HostId, NodeId, ObjectId } from '../../crdt/ids.ts';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import type { RunningPlugin } from '../../plugins/api.ts';
 import type { HostFault } from '../alerts/host-fault.ts';
+import type { Certificates } from '../certificates/certificates.ts';
 import type { DataDisk } from '../load/data-disks.ts';
 import type { LoadHistory } from '../load/load-history.ts';
 import type { EditSession } from '../node-api.ts';
@@ -57,6 +58,8 @@ export interface HostTools {
   load(): LoadHistory;
   /** A plugin of this host, for its own operations. Fails with DAEMON_STARTING, PLUGIN_FAILED. */
   plugin(name: string): RunningPlugin;
+  /** Of this host's sites. Fails with DAEMON_STARTING. */
+  certificates(): Pick<Certificates, 'upload' | 'renew'>;
   /** Of this host's guard: root may speak with it there. */
   guardSocket(): string;
 }

@@ -38,7 +38,7 @@ export interface Certificate {
 }
 
 /** Loaded only when a certificate is made: that is rare, and start-up time is a budget. */
-async function loadX509(): Promise<typeof import('@peculiar/x509')> {
+export async function loadX509(): Promise<typeof import('@peculiar/x509')> {
   await import('reflect-metadata');
   const x509 = await import('@peculiar/x509');
   x509.cryptoProvider.set(webcrypto);

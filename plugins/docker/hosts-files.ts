@@ -106,7 +106,7 @@ export class HostsFiles {
 
 /** Without `networkNames` nobody knows what plain names mean to the container, and it gets none. */
 export function hostsText(
-  view: Pick<DesiredView, 'routes' | 'virtualAddress'>,
+  view: Pick<DesiredView, 'routes' | 'virtualAddress' | 'siteNames'>,
   self: Pick<OwnHosts, 'hostname' | 'address'> &
     Partial<OwnHosts> &
     Pick<DesiredInstance, 'networkNames'>,
@@ -119,12 +119,16 @@ export function hostsText(
     ...(self.more ?? []).map(([address, name]) => `${address}\t${name}`),
   ];
   const { hostname, networkNames } = self;
+  const taken = new Set([hostname, ...(self.more ?? []).map(([, name]) => name), ...Object.keys(networkNames ?? {})]);
   const lines = [
     ...own,
     ...view.routes.map((route) => `${view.virtualAddress}\t${route.name}`).toSorted(),
     ...(networkNames === undefined
       ? []
       : plainNames(view.routes, { hostname, lines: own }, networkNames)),
+    ...(view.siteNames ?? [])
+      .filter(({ name }) => name.includes('.') && !taken.has(name))
+      .map(({ name, address }) => `${address}\t${name}`),
   ];
   return `${lines.join('\n')}\n`;
 }

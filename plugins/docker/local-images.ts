@@ -8,6 +8,7 @@ import type { ImageInspectInfo } from 'dockerode';
 import type { Hash } from '../../crdt/ids.ts';
 import { isHealthCheck } from '../../crdt/containers/image-health.ts';
 import { imageNameFault } from '../../crdt/containers/image-name.ts';
+import type { ImageHints } from '../api.ts';
 import { readImagePorts } from '../../crdt/containers/image-ports.ts';
 import type { PluginContext } from '../api.ts';
 import type { DockerConfig } from './config.ts';
@@ -71,6 +72,18 @@ export class LocalImages {
   async ports(reference: string): Promise<readonly string[]> {
     const image = await this.inspect(reference);
     return readImagePorts(Object.keys(image?.Config?.ExposedPorts ?? {}));
+  }
+
+  /** See ContainerRuntime.imageHints. */
+  async hints(reference: string): Promise<ImageHints | null> {
+    const image = await this.inspect(reference);
+    if (image === null) return null;
+    const { ExposedPorts, Volumes, Labels } = image.Config ?? {};
+    return {
+      ports: readImagePorts(Object.keys(ExposedPorts ?? {})),
+      volumes: Object.keys(Volumes ?? {}),
+      labels: Labels ?? {},
+    };
   }
 
   /** See ContainerRuntime.imageHealth. */

@@ -446,6 +446,7 @@ function runtimeOf({
     atRegistry: (reference) => askRegistry(engine, context.log, reference),
     imagePlatform: (reference) => images.local.platform(reference),
     imagePorts: (reference) => images.local.ports(reference),
+    imageHints: (reference) => images.local.hints(reference),
     imageHealth: (reference) => images.local.hasHealthCheck(reference),
     imageSinceMs: (held) => images.local.sinceMs(held),
     compareImage: (reference, held) =>

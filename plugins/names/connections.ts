@@ -6,7 +6,7 @@
  * their connection is over. Who has only begun to connect goes on, and reaches the new target with its next try.
  */
 import { readdir, readFile, readlink } from 'node:fs/promises';
-import { runTool } from './tools.ts';
+import { runTool } from '../shared/tools.ts';
 
 interface Client {
   readonly address: string;

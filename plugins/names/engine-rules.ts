@@ -1,7 +1,7 @@
 /** Rules that the container engine made for itself. What is ours is put right at once; those only the engine can bring back. */
 import type { ItemFailure } from '../api.ts';
 import type { Tables } from './iptables.ts';
-import { runTool } from './tools.ts';
+import { runTool } from '../shared/tools.ts';
 
 /** Into a chain of the engine, but not into the one that it keeps for operators. */
 const jump = / -j DOCKER(?!-USER)/;

@@ -11,9 +11,9 @@ import { isHere } from '../shared/addresses.ts';
 import { addressOf, isOnLoopback, openKey } from './fixed-rules.ts';
 import { besideEachOther, HeldPorts, type PortPlace } from './held-ports.ts';
 import { contains } from './host-network.ts';
-import { ownerOf, type PortOwner } from './port-owner.ts';
+import { ownerOf, type PortOwner } from '../shared/port-owner.ts';
 import type { Bridge, OpenPort } from './rule-inputs.ts';
-import { runTool } from './tools.ts';
+import { runTool } from '../shared/tools.ts';
 import { itemOf } from './usable-routes.ts';
 
 export interface Situation {

@@ -1,6 +1,6 @@
 /** Reads this host's interfaces and sockets for the names plugin, and makes the few changes there that it needs. */
 import { readdir, readFile, writeFile } from 'node:fs/promises';
-import { mustRunTool, runTool } from './tools.ts';
+import { mustRunTool, runTool } from '../shared/tools.ts';
 import { isIpv4 } from './usable-routes.ts';
 
 export interface Interface {

@@ -12,14 +12,18 @@ export const namesMax = 5_000;
 
 /** The block with its markers and line breaks; '' when there are no names. */
 export function renderHostsBlock(
-  view: Pick<DesiredView, 'hostId' | 'virtualAddress' | 'routes'>,
+  view: Pick<DesiredView, 'hostId' | 'virtualAddress' | 'routes' | 'siteNames'>,
 ): string {
   const names = [...new Set(view.routes.map((route) => route.name))]
     .filter(isHostName)
     .toSorted()
     .slice(0, namesMax);
-  if (names.length === 0) return '';
-  const lines = names.map((name) => `${view.virtualAddress} ${name}`);
+  const sites = (view.siteNames ?? []).filter(({ name }) => isHostName(name)).slice(0, namesMax);
+  const lines = [
+    ...names.map((name) => `${view.virtualAddress} ${name}`),
+    ...sites.map(({ name, address }) => `${address} ${name}${siteMark}`),
+  ];
+  if (lines.length === 0) return '';
   return [beginOf(view.hostId), ...lines, endOf(view.hostId), ''].join('\n');
 }
 
@@ -65,6 +69,8 @@ function findBlock(
   return { before: text.slice(0, start), after: text.slice(end), hasBreak };
 }
 
+/** Tells such a line from those of others, should the end of the block be lost. */
+const siteMark = ' # site of trellis';
 const breakMark = ' (with the line break before)';
 
 function marked(block: string, hostId: HostId): string {
@@ -72,6 +78,7 @@ function marked(block: string, hostId: HostId): string {
 }
 
 function isOurLine(line: string): boolean {
+  if (line.endsWith(siteMark)) return true;
   const [address = '', name = '', ...rest] = line.split(' ');
   return rest.length === 0 && address.startsWith('169.254.') && name.endsWith('.internal');
 }

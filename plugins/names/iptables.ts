@@ -8,7 +8,7 @@
 import { createHash } from 'node:crypto';
 import { PluginError } from '../api.ts';
 import { restoreText, type Chains, type Jump, type RuleSet } from './rules.ts';
-import { mustRunTool } from './tools.ts';
+import { mustRunTool } from '../shared/tools.ts';
 
 /** Remembered over daemon restarts. */
 export interface AppliedRules {

@@ -32,6 +32,7 @@ import {
 import { removeVirtualAddress, setHairpin, type Interface } from './host-network.ts';
 import { renderHostsBlock, replaceHostsBlock } from './hosts-block.ts';
 import { purgeRules, readTables } from './iptables.ts';
+import { leadsOf } from './leads.ts';
 import { byAddress } from './own-address-rules.ts';
 import { keepOwnAddresses } from './own-addresses.ts';
 import { chainsOf } from './rules.ts';
@@ -103,6 +104,7 @@ class Names implements RunningNames {
   #report: NamesReport | null = null;
   /** Container addresses to which the rules lead that are in force; null: they are those of an earlier daemon. */
   #ledTo: ReadonlySet<string> | null = null;
+  #leads: ReturnType<typeof leadsOf> = {};
 
   constructor(parts: {
     context: PluginContext;
@@ -160,6 +162,7 @@ class Names implements RunningNames {
       null,
     );
     if (kept !== null) this.#ledTo = new Set(localAddresses(routes));
+    if (kept !== null) this.#leads = leadsOf(view);
     run.changes.push(...(kept?.changes ?? []));
     run.failures.push(...(kept?.failures ?? []));
     await run.step('hairpin', () => keepHairpin(run, routes, interfaces, signal), undefined);
@@ -188,6 +191,7 @@ class Names implements RunningNames {
     this.#context.publish({
       virtualAddress: view.virtualAddress,
       ports: routes.length,
+      ...this.#leads,
       taken: [...taken].filter((key) => isWanted(key, routes)).toSorted(),
       faults: run.failures
         .slice(0, faultsMax)

@@ -3,7 +3,7 @@
  * routes to lo and not as addresses on it: programs that open a socket for every address of the host see none of them.
  */
 import { readFile } from 'node:fs/promises';
-import { mustRunTool } from './tools.ts';
+import { mustRunTool } from '../shared/tools.ts';
 import { isLinkLocal } from './usable-routes.ts';
 
 /** For `ip -batch`. `source`: an address on lo, from which programs of the host come. */

@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises';
 import { hasEngineJump } from './engine-rules.ts';
 import type { Chains } from './rules.ts';
-import { runTool } from './tools.ts';
+import { runTool } from '../shared/tools.ts';
 
 const lookEveryMs = 3_000;
 /** Without its rules a host is cut off: on a busy one, where each look takes its time, that must not last. */

@@ -342,6 +342,7 @@ function toolsOf({ node, roster }: PageHost, logins: Logins, load: LoadHistory):
     plugin: () => {
       throw new Error('plugins are not simulated');
     },
+    certificates: () => ({ upload: () => {}, renew: notSimulated }),
     guardSocket: () => '',
   };
 }

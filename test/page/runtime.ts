@@ -55,6 +55,7 @@ export function pageRuntime(engine: PageEngine, wallMs: () => number): Container
     atRegistry: async () => null,
     imagePlatform: async () => null,
     imagePorts: async () => [],
+    imageHints: async () => null,
     imageHealth: async () => null,
     imageSinceMs: async () => null,
     compareImage: async () => 'same',

@@ -2,7 +2,7 @@
 // Prints one line for each request: `new|kept|slow ok|again|failed <sent at> <answered at> <took ms> <answer>`. `again`: answered after
 // the kernel had to send the first packet once more. `took` is time in which this process could run, so that a machine that stands
 // still makes no request late; `stood <until> <ms>` tells of such times. Plain JavaScript, because it is started very often.
-// Argument: JSON of { url, newEveryMs, keptEveryMs, isSlowAsked, patienceMs, durationMaxMs, nameServer? }.
+// Argument: JSON of { url, domain?, newEveryMs, keptEveryMs, isSlowAsked, patienceMs, durationMaxMs, nameServer? }.
 import { spawnSync } from 'node:child_process';
 import { Resolver } from 'node:dns';
 import { readFileSync } from 'node:fs';
@@ -10,6 +10,7 @@ import { Agent, get } from 'node:http';
 
 const settings = JSON.parse(process.argv[2]);
 const { newEveryMs, keptEveryMs, isSlowAsked, patienceMs, durationMaxMs, nameServer } = settings;
+const headers = settings.domain === undefined ? {} : { host: settings.domain };
 const tickMs = 50;
 const stoppedMsMin = 200;
 const pauseMs = 100;
@@ -87,7 +88,7 @@ function ask(kind, path, options) {
     const fail = (error) => finish('failed', error.code ?? error.name);
     open.add(one);
     const lookup = nameServer === undefined ? {} : { lookup: lookUp, autoSelectFamily: true };
-    const request = get(new URL(path, settings.url), { ...options, ...lookup }, (response) => {
+    const request = get(new URL(path, settings.url), { ...options, ...lookup, headers }, (response) => {
       let body = '';
       response.on('data', (chunk) => {
         one.heardMs = runMs();

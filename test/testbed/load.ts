@@ -10,6 +10,8 @@ import { inContainer } from './request-loop.ts';
 export interface LoadOptions {
   /** With the port; answers begin with a version and the name of the container that has it. */
   readonly url: string;
+  /** Named in each request instead of the host of `url`. */
+  readonly domain?: string;
   /** Between two new connections of a host. Default 20: 50 a second. */
   readonly newEveryMs?: number;
   /** Between two requests on the connection that is kept. Default 100. */
@@ -110,6 +112,7 @@ export class Load {
 export function loadCommand(options: LoadOptions): string[] {
   const settings = {
     url: options.url,
+    domain: options.domain,
     newEveryMs: options.newEveryMs ?? 20,
     keptEveryMs: options.keptEveryMs ?? 100,
     isSlowAsked: options.isSlowAsked ?? true,

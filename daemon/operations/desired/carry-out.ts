@@ -33,6 +33,8 @@ import {
 import { changesOf, foreignFields, namesOf } from './file-changes.ts';
 import { changesIn } from '../services/change-progress.ts';
 import { waitForServices } from '../services/waiting.ts';
+import { refuseSiteFaults } from '../sites/site-refusals.ts';
+import { waitForSites } from '../sites/waiting.ts';
 import { changeIsMade, nothingIsChanged, warningMark } from '../wire.ts';
 import type { FileParams } from './compare-file.ts';
 import { notesOn, newsFor, namesIn, storageIn, beginningsOf, withFirst } from './file-plan.ts';
@@ -68,6 +70,7 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
   const expected = [...result.edit.puts, ...(await expectedImages(context, images, file.services))];
   const atOnce = given.now ? namesIn(file) : [];
   const proposal = proposeAfter(node, withFirst(node, expected, first), { atOnce });
+  await refuseSiteFaults(context, proposal.inputs, given.fileName);
   await breathe();
   const bound = await partWarnings(context, proposal.inputs, {
     names: namesIn(file),
@@ -155,10 +158,12 @@ async function untilItRuns(
   const seen = await spread(context, planned, given);
   const leftMs = given.timeoutMs - (context.clock.monotonicMs() - startedMs);
   const services = file.services.map(({ name }) => name);
+  const sites = (file.sites ?? []).map(({ name }) => name);
   const { watchMs = watchMsDefault } = given;
   await Promise.all([
     waitForServices(context, { services, timeoutMs: Math.max(1, leftMs), watchMs }),
     waitForCopies(context, services),
+    waitForSites(context, sites, Math.max(1, leftMs)),
   ]);
   const taken = await portWarnings(context, services);
   const plan = await withData(nodeOf(context), planned.plan, file);

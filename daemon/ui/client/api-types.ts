@@ -100,7 +100,27 @@ export interface ErrorLine {
   readonly error: Fault;
 }
 
-export interface AlertAckAnswer {
+export interface CertificateRow {
+  /** The domain of an ordered one, the name of an uploaded one. */
+  readonly name: string;
+  readonly kind: 'acme' | 'uploaded';
+  /** `waiting`: there is none yet. `failing`: there is none, or it is not renewed, because orders are refused. */
+  readonly state: 'valid' | 'waiting' | 'failing' | 'expired' | 'missing';
+  /** In the words of the authority, where it has spoken; null: all is well. */
+  readonly reason: string | null;
+  readonly names: readonly string[];
+  readonly sites: readonly string[];
+  readonly issuer: string | null;
+  /** ISO 8601; null: there is none. */
+  readonly from: string | null;
+  readonly until: string | null;
+  /** Of the next order or look; null: none is to come. */
+  readonly next: string | null;
+  /** Names of the hosts that have it. */
+  readonly hosts: readonly string[];
+}
+
+export interface CertificatePutAnswer {
   /** Null: nothing had to change. */
   readonly hash: string | null;
   readonly changed: number;
@@ -113,8 +133,7 @@ export interface AlertAckAnswer {
   readonly planned?: PlanAnswer | null;
   /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
   readonly dryRun?: true;
-  /** Ids of the alerts. */
-  readonly acknowledged: readonly string[];
+  readonly certificate: CertificateRow;
 }
 
 /** The notes are those of the file that the plan was asked for. */
@@ -248,6 +267,218 @@ export interface Interruption {
   /** Time from the start of the program until it was well, as its hosts saw it last. The time in which the old one ends is not known and comes on top. Null: no host has told. */
   readonly forMs: number | null;
   readonly why: string;
+}
+
+/** Every edit answers this. */
+export interface EditAnswer {
+  /** Null: nothing had to change. */
+  readonly hash: string | null;
+  readonly changed: number;
+  /** With `wait`: names of live members that have it. */
+  readonly seenBy?: readonly string[];
+  /** With `dryRun`: what it would do, one line each. */
+  readonly plan?: readonly string[];
+  readonly warnings?: readonly string[];
+  /** Plan that comes of the edit, with `dryRun` the one that would; null: nothing was planned. */
+  readonly planned?: PlanAnswer | null;
+  /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
+  readonly dryRun?: true;
+}
+
+/** Of the one host that is asked. */
+export interface BalancerLook {
+  readonly host: string;
+  readonly isInstalled: boolean;
+  /** Of the ports that were asked about. */
+  readonly taken: readonly {
+    readonly port: number;
+    readonly by: string;
+  }[];
+  readonly counts: readonly {
+    readonly site: string;
+    /** At a TCP port: connections. */
+    readonly requests: number;
+    /** Answers from 500 on. */
+    readonly errors: number;
+    readonly open: number;
+  }[];
+}
+
+export interface BalancerRow {
+  readonly host: string;
+  readonly address: string | null;
+  /** `unheard`: its daemon does not answer, and its haproxy may well go on. */
+  readonly state: 'running' | 'installing' | 'coming' | 'failed' | 'unheard';
+  readonly reason: string | null;
+  /** Of haproxy. */
+  readonly version: string | null;
+  readonly sites: readonly string[];
+  readonly ports: readonly number[];
+  /** Path of the administrator's configuration that it carries too. */
+  readonly adopted: string | null;
+  /** Ports that others have, sites that are left out, and hosts that fail its checks. */
+  readonly troubles: readonly string[];
+}
+
+export interface BalancerTrial {
+  /** False: the host has no haproxy to ask. */
+  readonly isTried: boolean;
+  /** `site` null: it is about the administrator's file. */
+  readonly refusals: readonly {
+    readonly site: string | null;
+    readonly reason: string;
+  }[];
+  /** Lines that are put into our copy of the administrator's file. */
+  readonly insertions: readonly {
+    readonly section: string;
+    readonly lines: readonly string[];
+  }[];
+}
+
+export interface SiteAddAnswer {
+  /** Null: nothing had to change. */
+  readonly hash: string | null;
+  readonly changed: number;
+  /** With `wait`: names of live members that have it. */
+  readonly seenBy?: readonly string[];
+  /** With `dryRun`: what it would do, one line each. */
+  readonly plan?: readonly string[];
+  readonly warnings?: readonly string[];
+  /** Plan that comes of the edit, with `dryRun` the one that would; null: nothing was planned. */
+  readonly planned?: PlanAnswer | null;
+  /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
+  readonly dryRun?: true;
+  /** One line for what the site is. */
+  readonly headline: string;
+  /** The plan as people read it. */
+  readonly steps: readonly {
+    readonly who: string;
+    readonly what: string;
+    readonly why: string;
+  }[];
+  readonly names: readonly NameInDns[];
+  /** As a file would say it. */
+  readonly text: string;
+  /** Null: it was a dry run. */
+  readonly site: SiteRow | null;
+}
+
+export interface NameInDns {
+  readonly name: string;
+  /** As the name servers of the asked host say; null: none answers. */
+  readonly leadsTo: readonly string[] | null;
+  /** True: each of those is an address of a balancer. */
+  readonly isRight: boolean;
+  /** One for each balancer and kind of address. */
+  readonly records: readonly DnsRecordRow[];
+}
+
+export interface DnsRecordRow {
+  readonly type: 'A' | 'AAAA';
+  readonly value: string;
+  readonly host: string;
+  /** The internet does not reach this address: a public record needs that of the router or cloud in front of the host. */
+  readonly isPrivate: boolean;
+}
+
+export interface SiteRow {
+  readonly name: string;
+  readonly service: string;
+  /** Inside the container; null: the site leads nowhere. */
+  readonly port: number | null;
+  /** Names of the hosts that carry it. */
+  readonly balancers: readonly string[];
+  /** `partly`: some of its balancers do not serve it. `coming`: none has taken it up yet. */
+  readonly state: 'serving' | 'partly' | 'coming' | 'down';
+  /** Why it is not `serving`; null: it is. */
+  readonly reason: string | null;
+  /** Null: nothing has to be done. */
+  readonly todo: string | null;
+  /** 'acme', 'off', or the name of an uploaded certificate. */
+  readonly tls: string;
+  /** Of its own domain; null: it has no HTTPS. */
+  readonly certificate: CertificateRow | null;
+  /** Where visitors find it now; null: it is a TCP port or a wildcard. */
+  readonly url: string | null;
+}
+
+export interface SiteDetails {
+  readonly name: string;
+  readonly service: string;
+  /** Inside the container; null: the site leads nowhere. */
+  readonly port: number | null;
+  /** Names of the hosts that carry it. */
+  readonly balancers: readonly string[];
+  /** `partly`: some of its balancers do not serve it. `coming`: none has taken it up yet. */
+  readonly state: 'serving' | 'partly' | 'coming' | 'down';
+  /** Why it is not `serving`; null: it is. */
+  readonly reason: string | null;
+  /** Null: nothing has to be done. */
+  readonly todo: string | null;
+  /** 'acme', 'off', or the name of an uploaded certificate. */
+  readonly tls: string;
+  /** Of its own domain; null: it has no HTTPS. */
+  readonly certificate: CertificateRow | null;
+  /** Where visitors find it now; null: it is a TCP port or a wildcard. */
+  readonly url: string | null;
+  /** The file that it belongs to, or 'command'. */
+  readonly source: string;
+  readonly aliases: readonly string[];
+  /** Null: everybody. */
+  readonly allow: readonly string[] | null;
+  readonly sticky: boolean;
+  readonly timeoutMs: number;
+  readonly hosts: readonly SiteOnHost[];
+  /** Hosts that have an instance and fail a balancer's check. */
+  readonly failing: readonly {
+    readonly host: string;
+    readonly answer: string;
+  }[];
+  /** Of its domain and aliases. */
+  readonly certificates: readonly CertificateRow[];
+  readonly names: readonly NameInDns[];
+  /** Balancers whose requests are not counted in. */
+  readonly unheard: readonly UnheardHost[];
+}
+
+export interface SiteOnHost {
+  readonly host: string;
+  readonly state: 'serving' | 'coming' | 'down';
+  readonly reason: string | null;
+  readonly todo: string | null;
+  /** Since its balancer was started; null: it was not asked, or did not answer. */
+  readonly count: RequestCount | null;
+}
+
+export interface RequestCount {
+  /** At a TCP port: connections. */
+  readonly requests: number;
+  /** Answers from 500 on. */
+  readonly errors: number;
+  readonly open: number;
+}
+
+export interface UnheardHost {
+  readonly host: string;
+  /** Follows the name in a sentence. */
+  readonly reason: string;
+}
+
+export interface AlertAckAnswer {
+  /** Null: nothing had to change. */
+  readonly hash: string | null;
+  readonly changed: number;
+  /** With `wait`: names of live members that have it. */
+  readonly seenBy?: readonly string[];
+  /** With `dryRun`: what it would do, one line each. */
+  readonly plan?: readonly string[];
+  readonly warnings?: readonly string[];
+  /** Plan that comes of the edit, with `dryRun` the one that would; null: nothing was planned. */
+  readonly planned?: PlanAnswer | null;
+  /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
+  readonly dryRun?: true;
+  /** Ids of the alerts. */
+  readonly acknowledged: readonly string[];
 }
 
 export interface AlertRow {
@@ -503,12 +734,6 @@ export interface MomentRow {
   readonly exitCode?: number | null;
 }
 
-export interface UnheardHost {
-  readonly host: string;
-  /** Follows the name in a sentence. */
-  readonly reason: string;
-}
-
 export interface StatusAnswer {
   /** Nothing differs. */
   readonly ok: boolean;
@@ -642,22 +867,6 @@ export interface ConflictRow {
 /** A value of one leaf. Lists are atomic: two concurrent lists are a conflict, never a merge. */
 export type LeafValue = null | boolean | number | string | readonly unknown[];
 
-/** Every edit answers this. */
-export interface EditAnswer {
-  /** Null: nothing had to change. */
-  readonly hash: string | null;
-  readonly changed: number;
-  /** With `wait`: names of live members that have it. */
-  readonly seenBy?: readonly string[];
-  /** With `dryRun`: what it would do, one line each. */
-  readonly plan?: readonly string[];
-  readonly warnings?: readonly string[];
-  /** Plan that comes of the edit, with `dryRun` the one that would; null: nothing was planned. */
-  readonly planned?: PlanAnswer | null;
-  /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
-  readonly dryRun?: true;
-}
-
 /** Of `display add`. */
 export interface DisplayAnswer {
   readonly name: string;
@@ -778,6 +987,8 @@ export interface EnvDetails {
   readonly autoApply: string;
   /** When steps that cost an outage may be taken, as `Sun 02:00-05:00 Europe/Berlin`. Absent: at any time. */
   readonly window?: string;
+  /** Further settings by their keys, as `env set` takes them. Absent: none is set. */
+  readonly settings?: Readonly<Record<string, string>>;
   /** Level that a host must have to change anything in the environment. */
   readonly level: number;
   /** Highest level that all hosts have: `env set level` may raise it that far. */
@@ -2249,6 +2460,58 @@ export interface Operations {
     readonly answer: readonly SeenHead[];
     readonly message: never;
   };
+  /** list certificates: until when they hold, who has them, and why one is missing */
+  'cert/ls': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+    };
+    readonly answer: readonly CertificateRow[];
+    readonly message: never;
+  };
+  /** upload a certificate with its key, or replace one */
+  'cert/put': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      readonly name: string;
+      readonly chain: string;
+      readonly key?: string | undefined;
+      /** give up waiting after this long; default 120s */
+      readonly timeoutMs?: number | undefined;
+    };
+    readonly answer: CertificatePutAnswer;
+    readonly message: never;
+  };
+  /** order the certificate of a domain now */
+  'cert/renew': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      readonly name: string;
+      /** give up waiting after this long; default 120s */
+      readonly timeoutMs?: number | undefined;
+    };
+    readonly answer: CertificateRow;
+    readonly message: never;
+  };
+  /** remove an uploaded certificate that no site uses */
+  'cert/rm': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      /** return only when all live members have it */
+      readonly wait?: boolean | undefined;
+      /** give up waiting after this long; default 120s */
+      readonly timeoutMs?: number | undefined;
+      /** say what would happen and touch nothing */
+      readonly dryRun?: boolean | undefined;
+      readonly seenPlan?: string | undefined;
+      readonly name: string;
+    };
+    readonly answer: EditAnswer;
+    readonly message: never;
+  };
   /** check what this host needs to work */
   'cluster/doctor': {
     readonly params: {
@@ -2519,7 +2782,7 @@ export interface Operations {
     readonly answer: readonly EnvRow[];
     readonly message: never;
   };
-  /** set voters, freeze, automatic planning, level or maintenance window */
+  /** change a setting of the environment */
   'env/set': {
     readonly params: {
       /** environment; default: that of this host */
@@ -2531,7 +2794,17 @@ export interface Operations {
       /** say what would happen and touch nothing */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      readonly key: 'voters' | 'frozen' | 'auto-apply' | 'level' | 'window';
+      readonly key:
+        | 'voters'
+        | 'frozen'
+        | 'auto-apply'
+        | 'level'
+        | 'window'
+        | 'acme.email'
+        | 'acme.directory'
+        | 'acme.profile'
+        | 'acme.dnsHook'
+        | 'lb.trust';
       readonly value: string | readonly string[];
     };
     readonly answer: EditAnswer;
@@ -3006,6 +3279,75 @@ export interface Operations {
       readonly timeoutMs?: number | undefined;
     };
     readonly answer: RunRow;
+    readonly message: never;
+  };
+  /** let a host's balancer carry the administrator's own configuration of haproxy too */
+  'lb/adopt': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      readonly wait?: boolean | undefined;
+      /** give up waiting after this long; default 120s */
+      readonly timeoutMs?: number | undefined;
+      /** say what would happen and touch nothing */
+      readonly dryRun?: boolean | undefined;
+      readonly seenPlan?: string | undefined;
+      /** which host; default: this one */
+      readonly host?: string | undefined;
+      readonly file?: string | undefined;
+      /** end it */
+      readonly off?: boolean | undefined;
+    };
+    readonly answer: EditAnswer;
+    readonly message: never;
+  };
+  /** the configuration of haproxy on a host */
+  'lb/config': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      /** which host; default: this one */
+      readonly host?: string | undefined;
+    };
+    readonly answer: {
+      readonly host: string;
+      readonly path: string;
+      readonly text: string;
+    };
+    readonly message: never;
+  };
+  /** this host's haproxy: whether it is installed, who has these ports, and the requests of a site */
+  'lb/look': {
+    readonly params: {
+      readonly ports?: readonly number[] | undefined;
+      readonly site?: string | undefined;
+    };
+    readonly answer: BalancerLook;
+    readonly message: never;
+  };
+  /** the balancers, what each carries, and what is wrong there */
+  'lb/show': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      /** only this one */
+      readonly host?: string | undefined;
+    };
+    readonly answer: readonly BalancerRow[];
+    readonly message: never;
+  };
+  /** ask this host's haproxy about lines of sites, or about an administrator's file */
+  'lb/try': {
+    readonly params: {
+      readonly sites?:
+        | readonly {
+            readonly name: string;
+            readonly include: string;
+          }[]
+        | undefined;
+      readonly adopted?: string | undefined;
+    };
+    readonly answer: BalancerTrial;
     readonly message: never;
   };
   /** take a lease from a host that you declare dead */
@@ -3806,6 +4148,88 @@ export interface Operations {
       readonly watchMs?: number | undefined;
     };
     readonly answer: ApplyAnswer;
+    readonly message: never;
+  };
+  /** add a site, with its service if an image is given; or change one */
+  'site/add': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      readonly site?: string | undefined;
+      /** DOMAIN, DOMAIN/path, '*.DOMAIN', or :PORT for plain TCP */
+      readonly domain?: string | undefined;
+      /** the service that answers, or the name of the new one */
+      readonly service?: string | undefined;
+      /** make a new service of this image */
+      readonly image?: string | undefined;
+      /** on which the program listens; default: its only one */
+      readonly port?: string | number | undefined;
+      /** hosts that run the new service */
+      readonly role?: string | undefined;
+      /** path at which the new service is checked */
+      readonly health?: string | undefined;
+      /** instances of the new service; default: one on each host */
+      readonly count?: number | undefined;
+      /** variable of the new service; may be repeated */
+      readonly environment?: Readonly<Record<string, string>> | undefined;
+      /** hosts that carry the site; default: role lb, else those of the service */
+      readonly lb?: string | undefined;
+      /** acme (default), off, or an uploaded certificate */
+      readonly tls?: string | undefined;
+      /** redirected to the site; may be repeated; none: no longer any */
+      readonly aliases?: readonly string[] | undefined;
+      /** let only these in; may be repeated; none: no longer a list */
+      readonly allow?: readonly string[] | undefined;
+      /** send a visitor to the same host again */
+      readonly sticky?: boolean | undefined;
+      /** how long the service may be silent; default 60s */
+      readonly requestTimeoutMs?: number | undefined;
+      /** say what would happen and touch nothing */
+      readonly dryRun?: boolean | undefined;
+      /** refuse unless it is the plan that --dry-run has shown */
+      readonly seenPlan?: string | undefined;
+      /** return before the site answers */
+      readonly noWait?: boolean | undefined;
+      /** give up waiting after this long; default 120s */
+      readonly timeoutMs?: number | undefined;
+    };
+    readonly answer: SiteAddAnswer;
+    readonly message: never;
+  };
+  /** list sites with their balancers and certificates */
+  'site/ls': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+    };
+    readonly answer: readonly SiteRow[];
+    readonly message: never;
+  };
+  /** remove a site; its service goes on */
+  'site/rm': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      /** return only when all live members have it */
+      readonly wait?: boolean | undefined;
+      /** give up waiting after this long; default 120s */
+      readonly timeoutMs?: number | undefined;
+      /** say what would happen and touch nothing */
+      readonly dryRun?: boolean | undefined;
+      readonly seenPlan?: string | undefined;
+      readonly site: string;
+    };
+    readonly answer: EditAnswer;
+    readonly message: never;
+  };
+  /** one site: balancers, requests, checks, certificates and DNS records */
+  'site/show': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      readonly site: string;
+    };
+    readonly answer: SiteDetails;
     readonly message: never;
   };
   /** say on which host a storage begins, with what that has under its path now */

@@ -1,7 +1,7 @@
 /** Runs the host's network tools, bounded in time and output. What users wrote is never part of a script. */
 import { PluginError } from '../api.ts';
-import { launch } from '../shared/launcher.ts';
-import { installCommand } from '../shared/packages.ts';
+import { launch } from './launcher.ts';
+import { installCommand } from './packages.ts';
 
 export interface ToolResult {
   readonly stdout: string;

@@ -1,0 +1,231 @@
+/**
+ * One order at an authority that speaks ACME (RFC 8555), by the single steps of `acme-client`, and its word on when to renew (RFC 9773).
+ * Loaded only where an order runs. The library has one HTTP client for the whole process, so one conversation at a time.
+ */
+import { KeyObject, webcrypto } from 'node:crypto';
+import { Agent } from 'node:https';
+import { setTimeout as pause } from 'node:timers/promises';
+import { getCACertificates } from 'node:tls';
+import acme from 'acme-client';
+import { isAddressName } from '../../crdt/sites/site-name.ts';
+import { reasonOf } from '../errors.ts';
+import { loadX509 } from '../trust/certificates.ts';
+import { runHook, untilSeen } from './dns-hook.ts';
+import { Refusal } from './refusal.ts';
+
+export interface Order {
+  readonly directory: string;
+  readonly accountKey: string;
+  readonly email: string | null;
+  readonly profile: string | null;
+  readonly domain: string;
+  /** Null: the proof is over HTTP, which the balancers answer by themselves. */
+  readonly dnsHook: string | null;
+  /** The certificate before, from the same authority: naming it exempts the order from limits. */
+  readonly replaces: string | null;
+  readonly signal: AbortSignal;
+  /** Of a record that could not be removed afterwards. */
+  onLeftOver(reason: string): void;
+}
+
+const requestMsMax = 30_000;
+const answerBytesMax = 1 << 20;
+const pollMsMin = 200;
+const pollMsMax = 5_000;
+const wordsMax = 400;
+
+let agent: Agent | null = null;
+let tail: Promise<unknown> = Promise.resolve();
+
+/** Chain and key. Rejects with a `Refusal`, and with the signal. */
+export function orderCertificate(order: Order): Promise<string> {
+  return converse(order.signal, async () => {
+    const { directory: directoryUrl, accountKey, email } = order;
+    const client = new acme.Client({ directoryUrl, accountKey });
+    const contact = email === null ? {} : { contact: [`mailto:${email}`] };
+    await client.createAccount({ termsOfServiceAgreed: true, ...contact });
+    const placed = await place(client, order);
+    for (const authorization of await client.getAuthorizations(placed))
+      if (authorization.status !== 'valid') await prove(client, placed, authorization, order);
+    const { keyPem, request } = await signingRequest(order.domain);
+    await client.finalizeOrder(await until(client, placed, 'ready', order.signal), request);
+    const done = await until(client, placed, 'valid', order.signal);
+    return `${await client.getCertificate(done)}\n${keyPem}`;
+  });
+}
+
+async function place(client: acme.Client, order: Order): Promise<acme.Order> {
+  const isAddress = isAddressName(order.domain);
+  const identifiers = [{ type: isAddress ? 'ip' : 'dns', value: order.domain }];
+  const { renewalInfo, meta } = await directoryOf(order.directory);
+  const shortLived = isAddress && meta?.profiles?.['shortlived'] !== undefined ? 'shortlived' : null;
+  const profile = shortLived ?? order.profile;
+  const plain = { identifiers, ...(profile === null ? {} : { profile }) };
+  const replaces = renewalInfo === undefined || order.replaces === null ? null : await renewalId(order.replaces);
+  if (replaces === null) return await client.createOrder(plain);
+  try {
+    return await client.createOrder({ ...plain, replaces } as typeof plain);
+  } catch (error) {
+    // The certificate was replaced already, or was ordered by an account whose key is lost.
+    if (!(error instanceof Refusal) || error.notBeforeMs !== null) throw error;
+    return await client.createOrder(plain);
+  }
+}
+
+async function prove(
+  client: acme.Client,
+  placed: acme.Order,
+  { challenges, identifier }: acme.Authorization,
+  { dnsHook, signal, ...order }: Order,
+): Promise<void> {
+  const type = dnsHook === null ? 'http-01' : 'dns-01';
+  const challenge = challenges.find((one) => one.type === type);
+  if (challenge === undefined) throw new Refusal(`the authority offers no proof by ${type}`);
+  // Of the name that was ordered, and never of one that an authority makes up.
+  const name = `_acme-challenge.${order.domain.replace(/^\*\./, '')}`;
+  const record = { name, value: await client.getChallengeKeyAuthorization(challenge) };
+  if (!order.domain.endsWith(identifier.value)) throw new Refusal('the authority asks for another name');
+  try {
+    if (dnsHook !== null) {
+      await runHook(dnsHook, 'present', record, signal);
+      await untilSeen(record, signal);
+    }
+    await client.completeChallenge(challenge);
+    await until(client, placed, 'ready', signal);
+  } finally {
+    if (dnsHook !== null)
+      await runHook(dnsHook, 'cleanup', record).catch((error) => order.onLeftOver(reasonOf(error)));
+  }
+}
+
+/** The signal is the limit. */
+async function until(
+  client: acme.Client,
+  placed: acme.Order,
+  status: 'ready' | 'valid',
+  signal: AbortSignal,
+): Promise<acme.Order> {
+  for (let waitMs = pollMsMin; ; waitMs = Math.min(pollMsMax, waitMs * 1.5)) {
+    const now = await client.getOrder(placed);
+    if (now.status === status) return now;
+    if (now.status === 'invalid') {
+      const challenges = (await client.getAuthorizations(now)).flatMap((one) => one.challenges);
+      const problem = challenges.find(({ error }) => error !== undefined)?.error ?? now.error;
+      throw new Refusal(`the authority says: ${detailOf(problem) || 'the order is invalid'}`);
+    }
+    await pause(waitMs, undefined, { signal });
+  }
+}
+
+async function signingRequest(domain: string): Promise<{ keyPem: string; request: string }> {
+  const x509 = await loadX509();
+  const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
+  const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
+  const names = [{ type: isAddressName(domain) ? ('ip' as const) : ('dns' as const), value: domain }];
+  const request = await x509.Pkcs10CertificateRequestGenerator.create({
+    keys,
+    signingAlgorithm: algorithm,
+    extensions: [new x509.SubjectAlternativeNameExtension(names, false)],
+  });
+  const keyPem = KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' }).toString();
+  return { keyPem, request: request.toString('pem') };
+}
+
+/** Null: the authority suggests none. */
+export function renewalWindow(
+  directory: string,
+  pem: string,
+  signal: AbortSignal,
+): Promise<{ readonly startMs: number; readonly endMs: number } | null> {
+  return converse(signal, async () => {
+    const { renewalInfo } = await directoryOf(directory);
+    const id = await renewalId(pem);
+    if (renewalInfo === undefined || id === null) return null;
+    const { data } = await acme.axios.get<{ suggestedWindow?: { start?: string; end?: string } }>(
+      `${renewalInfo.replace(/\/$/, '')}/${id}`,
+    );
+    const { start = '', end = '' } = data.suggestedWindow ?? {};
+    const [startMs, endMs] = [Date.parse(start), Date.parse(end)];
+    return startMs <= endMs ? { startMs, endMs } : null;
+  });
+}
+
+interface Directory {
+  readonly renewalInfo?: string;
+  readonly meta?: { readonly profiles?: Readonly<Record<string, string>> };
+}
+
+async function directoryOf(url: string): Promise<Directory> {
+  return (await acme.axios.get<Directory | null>(url)).data ?? {};
+}
+
+/** Null: the certificate does not say which key has signed it. */
+async function renewalId(pem: string): Promise<string | null> {
+  const x509 = await loadX509();
+  const leaf = new x509.X509Certificate(pem.slice(0, pem.indexOf('-----END CERTIFICATE-----') + 25));
+  const keyId = leaf.getExtension(x509.AuthorityKeyIdentifierExtension)?.keyId;
+  if (keyId === undefined) return null;
+  // As DER has it, where a high first bit would make it negative.
+  const serial = /^[89a-f]/i.test(leaf.serialNumber) ? `00${leaf.serialNumber}` : leaf.serialNumber;
+  return [keyId, serial].map((hex) => Buffer.from(hex, 'hex').toString('base64url')).join('.');
+}
+
+function converse<T>(signal: AbortSignal, talk: () => Promise<T>): Promise<T> {
+  const done = tail.then(async () => {
+    setUpClient();
+    acme.axios.defaults.signal = signal;
+    try {
+      return await talk();
+    } catch (error) {
+      signal.throwIfAborted();
+      throw error instanceof Refusal ? error : new Refusal(reasonOf(error).slice(0, wordsMax));
+    }
+  });
+  tail = done.catch(() => null);
+  return done;
+}
+
+/** By itself the library would repeat a refused request five times, each after all of its Retry-After, and then forget that time. */
+function setUpClient(): void {
+  if (agent !== null) return;
+  // A private authority is trusted as the host trusts it.
+  agent = new Agent({ ca: [...getCACertificates('default'), ...getCACertificates('system')] });
+  const { defaults, interceptors } = acme.axios;
+  Object.assign(defaults, { httpsAgent: agent, timeout: requestMsMax, maxContentLength: answerBytesMax });
+  Object.assign((defaults as { acmeSettings?: object }).acmeSettings ?? {}, { retryMaxAttempts: 0 });
+  interceptors.response.use(
+    (answer) => {
+      const isRepeated = String((answer.data as Problem | null)?.type).endsWith(':badNonce');
+      if (answer.status >= 400 && !isRepeated) throw refusalOf(answer);
+      return answer;
+    },
+    (error: { response?: Answer; config?: { url?: string } }) => {
+      if (error.response !== undefined) throw refusalOf(error.response);
+      const host = URL.parse(error.config?.url ?? '')?.host ?? 'the authority';
+      throw new Refusal(`${host} does not answer: ${reasonOf(error)}`);
+    },
+  );
+}
+
+interface Problem {
+  readonly type?: unknown;
+  readonly detail?: unknown;
+}
+
+interface Answer {
+  readonly status: number;
+  readonly data: unknown;
+  readonly headers: Readonly<Record<string, unknown>>;
+}
+
+function refusalOf({ status, data, headers }: Answer): Refusal {
+  const after = typeof headers['retry-after'] === 'string' ? headers['retry-after'] : '';
+  const namedMs = /^\d+$/.test(after) ? Date.now() + Number(after) * 1_000 : Date.parse(after);
+  const words = `the authority says: ${detailOf(data) || `status ${status}`}`;
+  return new Refusal(words, Number.isNaN(namedMs) ? (status === 429 ? 0 : null) : namedMs);
+}
+
+function detailOf(problem: unknown): string {
+  const { detail } = (problem ?? {}) as Problem;
+  return typeof detail === 'string' ? detail.replaceAll(/[\s\p{Cc}]+/gu, ' ').slice(0, wordsMax) : '';
+}

@@ -1,0 +1,215 @@
+/**
+ * The certificates of this host's sites: held, copied from other hosts, ordered when it is this host's turn, and told to the others
+ * without their keys. See `daemon/docs/certificates.md`.
+ */
+import { certificatesTopic } from '../../crdt/facts/certificates-fact.ts';
+import type { CertificatesFact } from '../../crdt/facts/certificates-fact.ts';
+import { certificateId } from '../../crdt/sites/certificate-id.ts';
+import type { HostFault } from '../alerts/host-fault.ts';
+import { reasonOf } from '../errors.ts';
+import type { WithLease } from '../exclusive/hold.ts';
+import type { NodeApi } from '../node-api.ts';
+import type { Clock, Log, Timer } from '../ports.ts';
+import { Copies } from './copies.ts';
+import { serveKeys } from './exchange.ts';
+import type { KeyStreams } from './exchange.ts';
+import { Orders } from './orders.ts';
+import type { SiteCertificate } from './pem.ts';
+import { standingsOf } from './standing.ts';
+import { CertificateStore, claimOf } from './store.ts';
+import { certificateTroubles } from './troubles.ts';
+
+export interface CertificatesOptions {
+  readonly node: NodeApi;
+  readonly streams: KeyStreams;
+  readonly withLease: WithLease;
+  readonly dir: string;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** False: the daemon has just started, and has not heard what the others hold. */
+  hasHeardAll(): boolean;
+  /** The balancer has something new to take. */
+  onHeld(): void;
+}
+
+/** After a change of anything in the cluster; else after `idleMs`. */
+const soonMs = 200;
+const idleMs = 2_000;
+const mendMs = 30_000;
+/** A file that somebody has damaged is told of for so long, although it was written anew at once. */
+const toldMs = 600_000;
+
+export class Certificates {
+  readonly store: CertificateStore;
+  readonly #options: CertificatesOptions;
+  readonly #copies: Copies;
+  readonly #orders: Orders;
+  readonly #ending = new AbortController();
+  #timer: Timer | null = null;
+  #dueMs = Number.POSITIVE_INFINITY;
+  #stopListening = (): void => {};
+  #isCopying = false;
+  /** Orders are made one after the other. */
+  #ordering: Promise<unknown> | null = null;
+  #stamp: string;
+  #hasSpoken = false;
+  #mendedMs = 0;
+  /** By path, when it was written anew. */
+  readonly #mended = new Map<string, number>();
+  #troubles: readonly HostFault[] = [];
+
+  constructor(options: CertificatesOptions) {
+    const { node, streams, log } = options;
+    this.#options = options;
+    const store = (this.store = new CertificateStore(options.dir));
+    const self = node.self.host;
+    const copies = (this.#copies = new Copies({ node, self, streams, store, log }));
+    this.#orders = new Orders({ ...options, self, store, copies, onChange: () => this.#tell() });
+    this.#stamp = store.stamp;
+  }
+
+  start(): void {
+    const { node, streams } = this.#options;
+    serveKeys(streams, node, this.store);
+    this.#hasSpoken = node.fact(certificatesTopic, node.self.node) !== null;
+    this.#stopListening = node.onChange(() => this.#lookIn(soonMs));
+    this.#tell();
+    this.#lookIn(soonMs);
+  }
+
+  stop(): void {
+    this.#ending.abort(new Error('the daemon is stopping'));
+    this.#stopListening();
+    this.#timer?.cancel();
+  }
+
+  /** Before the document names it. Fails with DISK_FULL. */
+  upload(name: string, certificate: SiteCertificate): void {
+    const id = certificateId(name, '');
+    this.store.put({ ...certificate, id, origin: '' });
+    this.#copies.noteUpload(id, this.#options.clock.wallMs());
+    this.#tell();
+  }
+
+  /** Orders now, after an order that is under way. Fails with CONFLICT, which has the reason. */
+  async renew(id: string): Promise<void> {
+    const work = (this.#ordering ?? Promise.resolve()).then(() =>
+      this.#orders.renew(id, this.#ending.signal),
+    );
+    this.#follow(work);
+    await work;
+  }
+
+  faults(): readonly HostFault[] {
+    return this.#troubles;
+  }
+
+  #lookIn(delayMs: number): void {
+    const { clock } = this.#options;
+    if (this.#ending.signal.aborted || clock.monotonicMs() + delayMs >= this.#dueMs) return;
+    this.#timer?.cancel();
+    this.#dueMs = clock.monotonicMs() + delayMs;
+    this.#timer = clock.setTimer(delayMs, () => {
+      this.#dueMs = Number.POSITIVE_INFINITY;
+      void this.#look().catch((error: unknown) => this.#failed(error));
+    });
+  }
+
+  /** Copies go on while an order waits for its authority. */
+  async #look(): Promise<void> {
+    const { node, clock } = this.#options;
+    const { sites, siteSettings } = node.envView();
+    const isConcerned = sites.size > 0 || siteSettings !== undefined || this.#hasSpoken;
+    if (!isConcerned || node.exclusion() !== null) return;
+    this.#lookIn(idleMs);
+    if (this.#isCopying || !this.#options.hasHeardAll()) return;
+    this.#isCopying = true;
+    try {
+      await this.#copies.fetch(standingsOf(node));
+      if (this.#ending.signal.aborted) return;
+      this.#tell();
+      const standings = standingsOf(node);
+      this.#copies.dropSpare(standings, clock.wallMs());
+      this.#tell();
+      this.#troubles = [...this.#fileTroubles(standings), ...this.#orderTroubles(standings)];
+    } finally {
+      this.#isCopying = false;
+    }
+    if (this.#ordering === null) this.#follow(this.#orders.run(this.#ending.signal));
+  }
+
+  #follow(work: Promise<void>): void {
+    const followed = work
+      .catch((error: unknown) => this.#failed(error))
+      .finally(() => {
+        if (this.#ordering === followed) this.#ordering = null;
+      });
+    this.#ordering = followed;
+  }
+
+  #failed(error: unknown): void {
+    if (!this.#ending.signal.aborted)
+      this.#options.log.warn('certificates.failed', { reason: reasonOf(error) });
+  }
+
+  #orderTroubles(standings: ReturnType<typeof standingsOf>): readonly HostFault[] {
+    const { node, clock } = this.#options;
+    const alive = new Set(node.hosts().flatMap(({ id, liveness }) => (liveness === 'alive' ? id : [])));
+    return certificateTroubles(standings.values(), {
+      self: node.self.host,
+      nowMs: clock.wallMs(),
+      settings: node.envView().siteSettings ?? {},
+      isAlive: (host) => alive.has(host),
+    });
+  }
+
+  #fileTroubles(standings: ReturnType<typeof standingsOf>): readonly HostFault[] {
+    const { store } = this;
+    const nowMs = this.#options.clock.monotonicMs();
+    if (nowMs - this.#mendedMs >= mendMs) {
+      this.#mendedMs = nowMs;
+      for (const path of store.mend()) this.#mended.set(path, nowMs);
+    }
+    for (const [path, atMs] of this.#mended) if (nowMs - atMs > toldMs) this.#mended.delete(path);
+    const needed = new Set(store.damaged.size === 0 ? [] : [...standings.keys()].map((id) => store.pathOf(id)));
+    return [
+      ...[...this.#mended.keys()].map((path) => ({
+        subject: path,
+        text: `${path} was changed or removed, and is written anew; its site went on`,
+        todo: 'find out who did that',
+      })),
+      ...[...store.damaged]
+        .filter(([path]) => needed.has(path))
+        .map(([path, fault]) => ({
+          subject: path,
+          text: `${path} cannot be used: ${fault}`,
+          todo: 'it is copied from another balancer, or ordered anew; one that was uploaded takes `trellis cert put` again',
+        })),
+    ];
+  }
+
+  /** A host that never had to do with certificates says nothing. */
+  #tell(): void {
+    const { store } = this;
+    if (this.#ending.signal.aborted) return;
+    const { tries } = this.#orders;
+    this.#hasSpoken ||= store.held.size > 0 || store.account !== null || tries.length > 0;
+    if (!this.#hasSpoken) return;
+    const held = [...store.held.values()].map(claimOf).map((claim) => {
+      const renewMs = this.#orders.suggestedMs(claim.print);
+      return renewMs === null ? claim : { ...claim, renewMs };
+    });
+    const { account } = store;
+    const fact: CertificatesFact = {
+      v: 1,
+      stamp: store.stamp,
+      account: account === null ? null : { thumbprint: account.thumbprint, sinceMs: account.sinceMs },
+      held,
+      tries,
+    };
+    this.#options.node.publishFact(certificatesTopic, fact);
+    if (store.stamp === this.#stamp) return;
+    this.#stamp = store.stamp;
+    this.#options.onHeld();
+  }
+}

@@ -1,0 +1,125 @@
+/** Keeps this host's certificates in step with those of the others: it copies what it needs, and gives up what it need not have. */
+import type { HostId } from '../../crdt/ids.ts';
+import type { HostView } from '../../crdt/model.ts';
+import { isOrdered } from '../../crdt/sites/certificate-id.ts';
+import { reasonOf } from '../errors.ts';
+import type { Log } from '../ports.ts';
+import { isBetterAccount } from './account.ts';
+import { accountId, askedMax, fetchKeys } from './exchange.ts';
+import type { KeyStreams } from './exchange.ts';
+import { isBetter, needsOf, reportsOf } from './standing.ts';
+import type { NodeOfSites, Report, Standing } from './standing.ts';
+import { accountFromText, claimOf, fromText, printOf } from './store.ts';
+import type { CertificateStore } from './store.ts';
+
+interface Parts {
+  readonly node: NodeOfSites;
+  readonly self: HostId;
+  readonly streams: KeyStreams;
+  readonly store: CertificateStore;
+  readonly log: Log;
+}
+
+/** `cert put` keeps a certificate first and names it in the document then. */
+const uploadMsMax = 10_000;
+/** A removal may be undone for so long. */
+const unnamedMsMax = 3_600_000;
+
+export class Copies {
+  readonly #parts: Parts;
+  /** Since when uploaded ones are in no document. */
+  readonly #unnamedSinceMs = new Map<string, number>();
+  readonly #uploadedMs = new Map<string, number>();
+  #round = 0;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** Never rejects: a host that does not answer is asked again, or another one is. */
+  async fetch(standings: ReadonlyMap<string, Standing>): Promise<void> {
+    const { store, self } = this.#parts;
+    const asked = new Map<HostView, string[]>();
+    const ask = (hosts: readonly HostView[], id: string): void => {
+      const others = hosts.filter((host) => host.id !== self);
+      const host = others[this.#round % others.length];
+      if (host !== undefined) asked.set(host, [...(asked.get(host) ?? []), id]);
+    };
+    const own = [...standings.values()].filter(({ need }) => need?.hosts.includes(self) === true);
+    if (own.some(({ id }) => isOrdered(id))) ask(this.#betterAccounts().map(({ host }) => host), accountId);
+    for (const { id, best, holders } of own)
+      if (best !== null && best.print !== printOf(store.held.get(id)?.fingerprint ?? '')) ask(holders, id);
+    this.#round++;
+    await Promise.all([...asked].map(([host, ids]) => this.take(host, ids.slice(0, askedMax))));
+  }
+
+  /** Keeps those that are better than the own ones. Never rejects. */
+  async take(host: HostView, ids: readonly string[]): Promise<void> {
+    const { node, store, streams, log } = this.#parts;
+    try {
+      for (const text of await fetchKeys(streams, host.node, ids)) {
+        const account = ids.includes(accountId) ? accountFromText(text) : null;
+        if (account !== null && isBetterAccount(account, store.account)) store.putAccount(account);
+        const read = fromText(text);
+        if ('fault' in read || !ids.includes(read.id)) continue;
+        const held = store.held.get(read.id);
+        const settings = node.envView().siteSettings ?? {};
+        if (isBetter(claimOf(read), held === undefined ? null : claimOf(held), settings)) store.put(read);
+      }
+    } catch (error) {
+      log.info('certificates.not-copied', { host: host.name, reason: reasonOf(error) });
+    }
+  }
+
+  /** A host that is no balancer could make an account up: its word counts only where no balancer has one. */
+  #betterAccounts(): readonly Report[] {
+    const { node, store } = this.#parts;
+    const all = reportsOf(node).filter(({ host, fact }) => host.liveness !== 'dead' && fact.account !== null);
+    const ordering = this.#orderingHosts();
+    const ofBalancers = all.filter(({ host }) => ordering.has(host.id));
+    return (ofBalancers.length > 0 ? ofBalancers : all).filter(({ fact }) =>
+      isBetterAccount(fact.account!, store.account),
+    );
+  }
+
+  #orderingHosts(): ReadonlySet<HostId> {
+    const needs = [...needsOf(this.#parts.node.committedPlan()?.inputs).values()];
+    return new Set(needs.flatMap(({ id, hosts }) => (isOrdered(id) ? hosts : [])));
+  }
+
+  /** Keys lie only on the balancers that use them, once those have them. One of a site that was removed stays while it is valid. */
+  dropSpare(standings: ReadonlyMap<string, Standing>, nowMs: number): void {
+    const { store, self, node } = this.#parts;
+    for (const held of store.held.values()) {
+      const standing = standings.get(held.id);
+      if (standing !== undefined) this.#unnamedSinceMs.delete(held.id);
+      const { need = null, holders = [], best = null } = standing ?? {};
+      const hosts = need?.hosts ?? [];
+      const isThere = (id: HostId): boolean => holders.some((host) => host.id === id);
+      const isPassedOn = hosts.length > 0 && !hosts.includes(self) && hosts.every(isThere);
+      const isOver = isOrdered(held.id)
+        ? need === null && held.untilMs < nowMs
+        : standing === undefined && this.#isUnnamedFor(held.id, nowMs) > unnamedMsMax;
+      const isNewer = isBetter(claimOf(held), best, node.envView().siteSettings ?? {}) && !isOrdered(held.id);
+      if ((isPassedOn && !isNewer && !this.#isFresh(held.id, nowMs)) || isOver) store.drop(held.id);
+    }
+    const ordering = this.#orderingHosts();
+    const hasAccount = ({ host, fact }: Report): boolean => ordering.has(host.id) && fact.account !== null;
+    if (store.account !== null && !ordering.has(self) && reportsOf(node).some(hasAccount))
+      store.putAccount(null);
+  }
+
+  #isUnnamedFor(id: string, nowMs: number): number {
+    if (!this.#unnamedSinceMs.has(id)) this.#unnamedSinceMs.set(id, nowMs);
+    return nowMs - this.#unnamedSinceMs.get(id)!;
+  }
+
+  /** One that was just uploaded is kept although the document still names the one before. */
+  noteUpload(id: string, nowMs: number): void {
+    this.#uploadedMs.set(id, nowMs);
+  }
+
+  #isFresh(id: string, nowMs: number): boolean {
+    return nowMs - (this.#uploadedMs.get(id) ?? 0) < uploadMsMax;
+  }
+}

@@ -1,0 +1,71 @@
+/**
+ * Keys on their way between two hosts, over the members' authenticated connection. A host gives one only to a host that, by its own plan,
+ * carries a site which needs it.
+ */
+import type { NodeId } from '../../crdt/ids.ts';
+import { isOrdered } from '../../crdt/sites/certificate-id.ts';
+import type { PeerNetwork } from '../net/peer-network.ts';
+import { needsOf } from './standing.ts';
+import type { NodeOfSites } from './standing.ts';
+import { accountText, textOf } from './store.ts';
+import type { CertificateStore } from './store.ts';
+
+export type KeyStreams = Pick<PeerNetwork, 'openStream' | 'onStream'>;
+
+/** Asked for like a certificate. */
+export const accountId = 'account';
+export const askedMax = 200;
+const exchangeMsMax = 15_000;
+
+export function serveKeys(streams: KeyStreams, node: NodeOfSites, store: CertificateStore): void {
+  streams.onStream(async (from, stream) => {
+    const timer = setTimeout(() => stream.abort('it takes too long'), exchangeMsMax);
+    try {
+      const asked = await stream.messages[Symbol.asyncIterator]().next();
+      const ids = asked.done === true ? [] : Buffer.from(asked.value).toString().split('\n', askedMax);
+      for (const id of ids) {
+        const text = mayHave(node, from, id) ? textIn(store, id) : null;
+        if (text !== null) await stream.send(Buffer.from(text));
+      }
+    } finally {
+      clearTimeout(timer);
+    }
+  }, 'keys');
+}
+
+function mayHave(node: NodeOfSites, asker: NodeId, id: string): boolean {
+  const host = node.hosts().find((one) => one.node === asker && one.liveness !== 'left');
+  if (host?.env !== node.env) return false;
+  const needs = needsOf(node.committedPlan()?.inputs);
+  const meant = id === accountId ? [...needs.values()].filter((one) => isOrdered(one.id)) : [needs.get(id)];
+  return meant.some((need) => need?.hosts.includes(host.id) === true);
+}
+
+function textIn({ account, held }: CertificateStore, id: string): string | null {
+  if (id === accountId) return account === null ? null : accountText(account);
+  const certificate = held.get(id);
+  return certificate === undefined ? null : textOf(certificate);
+}
+
+/** The texts of those that the host has and gives. */
+export async function fetchKeys(
+  streams: KeyStreams,
+  from: NodeId,
+  ids: readonly string[],
+): Promise<readonly string[]> {
+  const signal = AbortSignal.timeout(exchangeMsMax);
+  const stream = await streams.openStream(from, { signal, purpose: 'keys' });
+  const abort = (): void => stream.abort('it takes too long');
+  signal.addEventListener('abort', abort);
+  try {
+    await stream.send(Buffer.from(ids.join('\n')));
+    const texts: string[] = [];
+    for await (const message of stream.messages) {
+      if (texts.push(Buffer.from(message).toString()) >= ids.length) break;
+    }
+    return texts;
+  } finally {
+    signal.removeEventListener('abort', abort);
+    stream.abort('it is done');
+  }
+}

@@ -1,0 +1,77 @@
+/**
+ * Looks where a name leads before the authority does, which counts failed proofs. A balancer shows itself by answering a challenge of
+ * our own. Asking from inside may fail behind a router, so silence is no obstacle; another answer is one.
+ */
+import { randomBytes } from 'node:crypto';
+import { Resolver } from 'node:dns/promises';
+import { get } from 'node:http';
+import { isAddressName } from '../../crdt/sites/site-name.ts';
+
+export interface Look {
+  /** Why a proof would fail, as a whole clause; null: nothing is known against it. */
+  readonly obstacle: string | null;
+  /** Something that did not answer from here; null: all did. */
+  readonly doubt: string | null;
+}
+
+const askMsMax = 3_000;
+const addressesMax = 20;
+const answerCharsMax = 200;
+
+/** Asks the name servers and not the hosts file, where the name leads to a balancer anyway. Null: none answers. */
+export async function addressesOf(domain: string): Promise<readonly string[] | null> {
+  if (isAddressName(domain)) return [domain];
+  const resolver = new Resolver({ timeout: askMsMax / 2, tries: 1 });
+  const found = await Promise.all(
+    [resolver.resolve6(domain), resolver.resolve4(domain)].map((asked) =>
+      asked.catch((error: NodeJS.ErrnoException) =>
+        error.code === 'ENOTFOUND' || error.code === 'ENODATA' ? [] : null,
+      ),
+    ),
+  );
+  const addresses = found.flatMap((some) => some ?? []).slice(0, addressesMax);
+  return addresses.length === 0 && found.includes(null) ? null : addresses;
+}
+
+/** `hasProxy`: something stands in front of the balancers, and may redirect to them. Never rejects. */
+export async function lookAt(
+  domain: string,
+  { thumbprint, hasProxy }: { readonly thumbprint: string; readonly hasProxy: boolean },
+): Promise<Look> {
+  const addresses = await addressesOf(domain);
+  if (addresses === null) return { obstacle: null, doubt: 'no name server answers here' };
+  if (addresses.length === 0) return { obstacle: `${domain} leads nowhere yet`, doubt: null };
+  const token = `trellis-${randomBytes(8).toString('hex')}`;
+  const answers = await Promise.all(addresses.map((address) => ask(address, domain, token)));
+  const isOther = (answer: Answer | null): boolean =>
+    answer !== null &&
+    answer.text.trim() !== `${token}.${thumbprint}` &&
+    !(hasProxy && answer.status >= 300 && answer.status < 400);
+  const wrong = addresses.filter((_, at) => isOther(answers[at] ?? null));
+  const silent = addresses.filter((_, at) => answers[at] === null);
+  return {
+    obstacle: wrong.length === 0 ? null : `${domain} leads to ${wrong.join(', ')}, where something else answers than a balancer of it`,
+    doubt: silent.length === 0 ? null : `${silent.join(', ')} does not answer on port 80 from here`,
+  };
+}
+
+interface Answer {
+  readonly status: number;
+  readonly text: string;
+}
+
+/** Null: there is none. */
+function ask(address: string, domain: string, token: string): Promise<Answer | null> {
+  return new Promise((resolve) => {
+    const path = `/.well-known/acme-challenge/${token}`;
+    const signal = AbortSignal.timeout(askMsMax);
+    get({ host: address, path, headers: { host: domain }, agent: false, signal }, (response) => {
+      let text = '';
+      response.setEncoding('utf8').on('data', (part: string) => {
+        text += part;
+        if (text.length > answerCharsMax) response.destroy();
+      });
+      response.on('close', () => resolve({ status: response.statusCode ?? 0, text }));
+    }).on('error', () => resolve(null));
+  });
+}

@@ -1,0 +1,314 @@
+/**
+ * Orders and renews the certificates of this host's sites. The first balancer that lives does it, under a lease, so that two sides of a
+ * partition do not both order; the others copy. Without a majority nobody orders, and the certificates in force have weeks left.
+ */
+import { balancerTopic, readBalancerFact } from '../../crdt/facts/balancer-fact.ts';
+import { triesMax } from '../../crdt/facts/certificates-fact.ts';
+import type { Try } from '../../crdt/facts/certificates-fact.ts';
+import type { HostId } from '../../crdt/ids.ts';
+import type { HostView } from '../../crdt/model.ts';
+import { certificateName, isOrdered } from '../../crdt/sites/certificate-id.ts';
+import { isAddressName, isWildcard } from '../../crdt/sites/site-name.ts';
+import { letsEncrypt } from '../../crdt/sites/site-settings.ts';
+import type { SiteSettings } from '../../crdt/sites/site.ts';
+import { ClusterError, reasonOf } from '../errors.ts';
+import type { Hold, WithLease } from '../exclusive/hold.ts';
+import { jobLeaseOf } from '../exclusive/jobs.ts';
+import type { NodeApi } from '../node-api.ts';
+import type { Clock, Log } from '../ports.ts';
+import { newAccount } from './account.ts';
+import type { Copies } from './copies.ts';
+import { lookAt } from './look.ts';
+import type { Look } from './look.ts';
+import { readCertificate, covers } from './pem.ts';
+import { Refusal } from './refusal.ts';
+import { lookAgainMs, momentIn, orderDueMs, retryAfterMs, windowAgainMs } from './schedule.ts';
+import { isAsWanted, originOf, reportsOf, standingsOf, termsOf } from './standing.ts';
+import type { NodeOfSites, Standing } from './standing.ts';
+import { claimOf, printOf } from './store.ts';
+import type { CertificateStore } from './store.ts';
+import { dateWords } from './troubles.ts';
+
+interface Parts {
+  readonly node: NodeOfSites & Pick<NodeApi, 'fact' | 'emit'>;
+  readonly self: HostId;
+  readonly store: CertificateStore;
+  readonly copies: Pick<Copies, 'take'>;
+  readonly withLease: WithLease;
+  readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
+  readonly log: Log;
+  /** The store or a try has changed. */
+  readonly onChange: () => void;
+}
+
+/** A balancer waits so long for each one before it. */
+const rankStepMs = 60_000;
+/** Balancers that have not taken up a site after so long are not waited for. */
+const readyMsMax = 15_000;
+const blockedAgainMs = 10_000;
+const orderMsMax = 600_000;
+const looksAtOnceMax = 16;
+/** A time further ahead is a mistake of the authority, or of a clock. */
+const patienceMsMax = 14 * 86_400_000;
+
+export class Orders {
+  readonly #parts: Parts;
+  /** By id. */
+  readonly #tries: Map<string, Try>;
+  readonly #dueSinceMs = new Map<string, number>();
+  /** By `print`: the moment in the authority's window, and when to ask for that again. */
+  readonly #windows = new Map<string, { readonly renewMs: number | null; readonly askMs: number }>();
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    this.#tries = new Map(parts.store.readTries().map((one) => [one.id, one]));
+  }
+
+  get tries(): readonly Try[] {
+    return [...this.#tries.values()].toSorted((a, b) => b.atMs - a.atMs).slice(0, triesMax);
+  }
+
+  suggestedMs(print: string): number | null {
+    return this.#windows.get(print)?.renewMs ?? null;
+  }
+
+  /** One round: all that is due, in turn. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { node, self } = this.#parts;
+    const own = [...standingsOf(node).values()].filter(
+      ({ id, need }) => isOrdered(id) && need?.hosts.includes(self) === true,
+    );
+    this.#forgetBut(own);
+    const due = own.filter((one) => this.#isTurn(one)).slice(0, looksAtOnceMax);
+    const looks = await Promise.all(due.map((one) => this.#look(one)));
+    for (const [at, standing] of due.entries()) {
+      const look = looks[at]!;
+      // A renewal is put to the authority in any case: its word is the one that people need.
+      if (look.obstacle === null || standing.best !== null) await this.#order(standing, look, signal);
+      else this.#note(standing, { state: 'waiting', reason: look.obstacle });
+    }
+    await this.#askWindow(own, signal);
+  }
+
+  /** At an operator's wish, whatever is due. Rejects with the reason. */
+  async renew(id: string, signal: AbortSignal): Promise<void> {
+    const standing = standingsOf(this.#parts.node).get(id)!;
+    const { last } = standing;
+    if (last?.state === 'limited' && last.nextMs > this.#parts.clock.wallMs())
+      throw new ClusterError('CONFLICT', { reason: last.reason, todo: `wait until ${dateWords(last.nextMs)}` });
+    this.#haveAccount();
+    const failed = await this.#order(standing, await this.#look(standing), signal);
+    if (failed === null) return;
+    const todo = `look at \`trellis site show ${standing.need?.sites[0] ?? ''}\``;
+    throw new ClusterError('CONFLICT', { reason: `no certificate was issued: ${failed}`, todo });
+  }
+
+  get #settings(): SiteSettings {
+    return this.#parts.node.envView().siteSettings ?? {};
+  }
+
+  #forgetBut(own: readonly Standing[]): void {
+    const ids = new Set(own.map(({ id }) => id));
+    const prints = new Set(own.map(({ best }) => best?.print));
+    const nowMs = this.#parts.clock.wallMs();
+    const before = this.#tries.size;
+    for (const { id, state, nextMs, after } of this.#tries.values()) {
+      // A site that is removed and added again must not get round the authority's time.
+      const isBinding = state === 'limited' && nextMs > nowMs;
+      const isOver = !ids.has(id) || (own.find((one) => one.id === id)?.best?.print ?? '') !== after;
+      if (isOver && !isBinding) this.#tries.delete(id);
+    }
+    for (const id of this.#dueSinceMs.keys()) if (!ids.has(id)) this.#dueSinceMs.delete(id);
+    for (const print of this.#windows.keys()) if (!prints.has(print)) this.#windows.delete(print);
+    if (this.#tries.size < before) this.#keepTries();
+  }
+
+  #isTurn(standing: Standing): boolean {
+    const { clock, self } = this.#parts;
+    const nowMs = clock.wallMs();
+    const ownMs = this.#tries.get(standing.id)?.terms === termsOf(this.#settings) ? this.#ownNextMs(standing) : 0;
+    if (nowMs < Math.max(orderDueMs(standing, this.#settings), ownMs)) {
+      this.#dueSinceMs.delete(standing.id);
+      return false;
+    }
+    const sinceMs = this.#dueSinceMs.get(standing.id) ?? clock.monotonicMs();
+    this.#dueSinceMs.set(standing.id, sinceMs);
+    const balancers = this.#balancersOf(standing);
+    const waitedMs = clock.monotonicMs() - sinceMs - balancers.findIndex(({ id }) => id === self) * rankStepMs;
+    if (waitedMs < 0) return false;
+    if (!this.#haveAccount(waitedMs < readyMsMax)) return false;
+    const isInstalling = balancers.some((host) => this.#balancerFact(host)?.state === 'installing');
+    return balancers.every((host) => this.#isReady(host)) || (waitedMs >= readyMsMax && !isInstalling);
+  }
+
+  /** A fact has room for the newest tries only. */
+  #ownNextMs({ id }: Standing): number {
+    const own = this.#tries.get(id);
+    return own?.origin === originOf(this.#settings) ? own.nextMs : 0;
+  }
+
+  /** `isPatient`: one that another host has is waited for. */
+  #haveAccount(isPatient = false): boolean {
+    const { node, store, clock, onChange } = this.#parts;
+    if (store.account !== null) return true;
+    const isElsewhere = reportsOf(node).some(({ host, fact }) => host.liveness !== 'dead' && fact.account !== null);
+    if (isElsewhere && isPatient) return false;
+    store.putAccount(newAccount(clock.wallMs()));
+    onChange();
+    return true;
+  }
+
+  #balancersOf({ need }: Standing): readonly HostView[] {
+    const hosts = this.#parts.node.hosts().filter(({ liveness }) => liveness === 'alive' || liveness === 'suspect');
+    return (need?.hosts ?? []).flatMap((id) => hosts.find((host) => host.id === id) ?? []);
+  }
+
+  #balancerFact(host: HostView): ReturnType<typeof readBalancerFact> {
+    return readBalancerFact(this.#parts.node.fact(balancerTopic, host.node)?.value);
+  }
+
+  /** Does the host answer the challenges of our account, for all sites of the plan? */
+  #isReady(host: HostView): boolean {
+    const { node, store } = this.#parts;
+    const balancer = this.#balancerFact(host);
+    const { stamp, account } = reportsOf(node).find((one) => one.host.id === host.id)?.fact ?? {};
+    return (
+      balancer?.plan === node.committedPlan()?.pointerHash &&
+      balancer?.certificates === stamp &&
+      account?.thumbprint === store.account?.thumbprint
+    );
+  }
+
+  /** After a failed proof over HTTP the hook gets its turn: the name may be one that only insiders reach. */
+  #hookFor({ id, last }: Standing): string | null {
+    const domain = certificateName(id);
+    const isByDns = isWildcard(domain) || (!isAddressName(domain) && (last?.failures ?? 0) % 2 === 1);
+    return isByDns ? (this.#settings.acmeDnsHook ?? null) : null;
+  }
+
+  #look(standing: Standing): Promise<Look> {
+    const domain = certificateName(standing.id);
+    if (this.#hookFor(standing) !== null) return Promise.resolve({ obstacle: null, doubt: null });
+    if (isWildcard(domain))
+      return Promise.resolve({ obstacle: 'a wildcard needs `trellis env set acme.dnsHook`', doubt: null });
+    const thumbprint = this.#parts.store.account?.thumbprint ?? '';
+    return lookAt(domain, { thumbprint, hasProxy: this.#settings.trust !== undefined });
+  }
+
+  /** Returns why it came to nothing; null: there is a new certificate. */
+  async #order(standing: Standing, look: Look, signal: AbortSignal): Promise<string | null> {
+    const { node, withLease } = this.#parts;
+    const options = { title: 'job certificates', signal, waitMs: readyMsMax };
+    let isBegun = false;
+    try {
+      await withLease(jobLeaseOf(node.env, 'certificates'), options, (hold) => {
+        isBegun = true;
+        return this.#underLease(standing, hold);
+      });
+      return null;
+    } catch (error) {
+      signal.throwIfAborted();
+      if (this.#hasNewer(standing)) return null;
+      const seen = look.obstacle ?? look.doubt;
+      const reason = `${reasonOf(error)}${seen === null || !isBegun ? '' : ` (${seen})`}`;
+      const notBeforeMs = error instanceof Refusal ? error.notBeforeMs : null;
+      const state = isBegun ? (notBeforeMs === null ? 'failed' : 'limited') : 'blocked';
+      this.#note(standing, { state, reason }, notBeforeMs ?? 0);
+      return reason;
+    }
+  }
+
+  #hasNewer({ id, best }: Standing): boolean {
+    const held = this.#parts.store.held.get(id);
+    if (held === undefined || !isAsWanted(claimOf(held), this.#settings)) return false;
+    return best === null || (printOf(held.fingerprint) !== best.print && held.fromMs >= best.fromMs);
+  }
+
+  async #underLease(standing: Standing, hold: Hold): Promise<void> {
+    const { node, store, copies, self, log, onChange } = this.#parts;
+    const { id } = standing;
+    // The holder before may have ordered it a moment ago, and its fact is still on its way.
+    const others = this.#balancersOf(standing).filter((host) => host.id !== self);
+    await Promise.all(others.map((host) => copies.take(host, [id])));
+    if (this.#hasNewer(standing)) return onChange();
+    const settings = this.#settings;
+    const [domain, origin, held] = [certificateName(id), originOf(settings), store.held.get(id)];
+    const { orderCertificate } = await import('./authority.ts');
+    const text = await orderCertificate({
+      directory: settings.acmeDirectory ?? letsEncrypt,
+      accountKey: store.account?.pem ?? '',
+      email: settings.acmeEmail ?? null,
+      profile: settings.acmeProfile ?? null,
+      domain,
+      dnsHook: this.#hookFor(standing),
+      replaces: held?.origin === origin ? held.pem : null,
+      signal: AbortSignal.any([hold.signal, AbortSignal.timeout(orderMsMax)]),
+      onLeftOver: (reason) => log.warn('certificates.record-left', { domain, reason }),
+    });
+    const read = readCertificate(text);
+    if ('fault' in read || !covers(read.names, domain))
+      throw new Refusal(`the authority's certificate is of no use: ${'fault' in read ? read.fault : 'it is for another name'}`);
+    store.put({ ...read, id, origin });
+    this.#tries.delete(id);
+    this.#keepTries();
+    const words = `certificate for ${domain} ${held === undefined ? 'issued' : 'renewed'}, valid until ${dateWords(read.untilMs)}`;
+    node.emit({ kind: 'certificate.issued', severity: 'info', text: words });
+  }
+
+  #note({ id, best, last }: Standing, said: Pick<Try, 'state' | 'reason'>, notBeforeMs = 0): void {
+    const { clock, node } = this.#parts;
+    const atMs = clock.wallMs();
+    const before = last ?? this.#tries.get(id);
+    const isRefused = said.state === 'failed' || said.state === 'limited';
+    const failures = (before?.failures ?? 0) + Number(isRefused);
+    const sinceMs = before?.sinceMs ?? atMs;
+    const pauseMs = isRefused
+      ? retryAfterMs(failures, best)
+      : said.state === 'blocked'
+        ? blockedAgainMs
+        : lookAgainMs(atMs - sinceMs);
+    // Where the authority has named a time, that is the time.
+    const nextMs = notBeforeMs > atMs ? Math.min(notBeforeMs, atMs + patienceMsMax) : atMs + Math.round(pauseMs);
+    const settings = this.#settings;
+    const about = { id, after: best?.print ?? '', origin: originOf(settings), terms: termsOf(settings) };
+    this.#tries.set(id, { ...about, ...said, failures, sinceMs, atMs, nextMs });
+    this.#keepTries();
+    const text = `no certificate for ${certificateName(id)}: ${said.reason}`;
+    if (isRefused) node.emit({ kind: 'certificate.refused', severity: 'warn', text });
+  }
+
+  #keepTries(): void {
+    this.#parts.onChange();
+    this.#parts.store.keepTries(this.tries);
+  }
+
+  /** Of one certificate a round. An authority that does not answer leaves the time that it had named. */
+  async #askWindow(own: readonly Standing[], signal: AbortSignal): Promise<void> {
+    const { store, clock, self, log, onChange } = this.#parts;
+    const settings = this.#settings;
+    const standing = own.find(
+      (one) =>
+        one.best !== null &&
+        isAsWanted(one.best, settings) &&
+        clock.wallMs() >= (this.#windows.get(one.best.print)?.askMs ?? 0) &&
+        this.#balancersOf(one)[0]?.id === self &&
+        one.holders.some(({ id }) => id === self),
+    );
+    const held = store.held.get(standing?.id ?? '');
+    if (held === undefined) return;
+    const print = printOf(held.fingerprint);
+    const askMs = clock.wallMs() + windowAgainMs(held);
+    this.#windows.set(print, { renewMs: this.suggestedMs(print), askMs });
+    try {
+      const { renewalWindow } = await import('./authority.ts');
+      const window = await renewalWindow(settings.acmeDirectory ?? letsEncrypt, held.pem, signal);
+      // An authority that wants every new certificate replaced at once would be asked without end.
+      const earliestMs = held.fromMs + Math.min(2 * 3_600_000, (held.untilMs - held.fromMs) / 10);
+      const renewMs = window === null ? null : Math.max(earliestMs, momentIn(window, print));
+      this.#windows.set(print, { renewMs, askMs });
+      onChange();
+    } catch (error) {
+      log.info('certificates.no-window', { id: held.id, reason: reasonOf(error) });
+    }
+  }
+}

@@ -1,0 +1,82 @@
+/** A certificate with its chain and key, as people and authorities give them, checked before any balancer sees it. */
+import { X509Certificate, createHash, createPrivateKey } from 'node:crypto';
+import type { KeyObject } from 'node:crypto';
+import { isAddressName } from '../../crdt/sites/site-name.ts';
+
+export interface SiteCertificate {
+  /** Chain from the leaf on, then the key. Secret. */
+  readonly pem: string;
+  /** sha-256 of the chain: one that is uploaded again with a missing link is another. */
+  readonly fingerprint: string;
+  /** Domains and addresses, in small letters. */
+  readonly names: readonly string[];
+  readonly fromMs: number;
+  readonly untilMs: number;
+  readonly issuer: string;
+  /** Nothing but the leaf is there, and that has not signed itself. */
+  readonly lacksChain: boolean;
+}
+
+/** A running haproxy takes no more. */
+const pemCharsMax = 15_000;
+const chainMax = 10;
+const rsaBitsMin = 2_048;
+const issuerCharsMax = 40;
+
+/** `text` has the parts in any order, with anything between them. A fault is a whole clause. */
+export function readCertificate(text: string): SiteCertificate | { readonly fault: string } {
+  const blocks = [...text.matchAll(/-----BEGIN ([A-Z ]+)-----[^]*?-----END \1-----/g)];
+  const of = (kind: RegExp): string[] =>
+    blocks.filter(([, name = '']) => kind.test(name)).map(([block]) => block.replaceAll(/^[ \t]+|\r/gm, ''));
+  const [keyText] = of(/PRIVATE KEY$/);
+  const texts = [...new Set(of(/^CERTIFICATE$/))];
+  if (texts.length === 0) return { fault: 'there is no certificate in it, as BEGIN CERTIFICATE would show' };
+  if (texts.length > chainMax) return { fault: `its chain has more than ${chainMax} certificates` };
+  if (keyText === undefined) return { fault: 'there is no key with it, as BEGIN PRIVATE KEY would show' };
+  if (keyText.includes('ENCRYPTED'))
+    return { fault: 'its key has a passphrase; take that off with `openssl pkey -in KEY -out PLAIN`' };
+  try {
+    const key = createPrivateKey(keyText);
+    return withKey(key, texts.map((one) => new X509Certificate(one)));
+  } catch {
+    return { fault: 'its key or one of its certificates is damaged' };
+  }
+}
+
+function withKey(key: KeyObject, all: readonly X509Certificate[]): ReturnType<typeof readCertificate> {
+  const leaf = all.find((one) => one.checkPrivateKey(key));
+  if (leaf === undefined) return { fault: 'the key belongs to another certificate' };
+  if (key.asymmetricKeyType === 'rsa' && (key.asymmetricKeyDetails?.modulusLength ?? 0) < rsaBitsMin)
+    return { fault: `its key has fewer than ${rsaBitsMin} bits` };
+  const names = [...(leaf.subjectAltName ?? '').matchAll(/(?:^|, )(?:DNS|IP Address):([\w.*-]+)(?=,|$)/g)];
+  if (names.length === 0) return { fault: 'it has no subjectAltName, without which no browser takes it' };
+  const chain = inOrder(leaf, all).map((one) => one.toString()).join('');
+  const pem = chain + key.export({ type: 'pkcs8', format: 'pem' }).toString();
+  if (pem.length > pemCharsMax) return { fault: `it is longer than ${pemCharsMax} characters` };
+  const by = /^O=(.*)$/m.exec(leaf.issuer) ?? /^CN=(.*)$/m.exec(leaf.issuer);
+  return {
+    pem,
+    fingerprint: createHash('sha256').update(chain).digest('hex'),
+    names: names.map(([, name = '']) => name.toLowerCase()),
+    fromMs: leaf.validFromDate.getTime(),
+    untilMs: leaf.validToDate.getTime(),
+    issuer: (by?.[1] ?? '').slice(0, issuerCharsMax),
+    lacksChain: all.length === 1 && leaf.issuer !== leaf.subject,
+  };
+}
+
+/** Each is followed by the one that has signed it; those that have signed none of them come last. */
+function inOrder(leaf: X509Certificate, all: readonly X509Certificate[]): readonly X509Certificate[] {
+  const chain = [leaf];
+  const left = (): X509Certificate[] => all.filter((one) => !chain.includes(one));
+  for (const link of chain) {
+    const signer = left().find((one) => link.issuer === one.subject);
+    if (signer !== undefined) chain.push(signer);
+  }
+  return [...chain, ...left()];
+}
+
+/** Would a browser take a certificate with these names for the domain? */
+export function covers(names: readonly string[], domain: string): boolean {
+  return names.includes(domain) || (!isAddressName(domain) && names.includes(domain.replace(/^[^.]+/, '*')));
+}

@@ -1,0 +1,144 @@
+/** Which certificates the sites of an environment need, and how each stands by the word of all hosts. Pure. */
+import { readCertificatesFact, certificatesTopic } from '../../crdt/facts/certificates-fact.ts';
+import type { CertificatesFact, Claim, Try } from '../../crdt/facts/certificates-fact.ts';
+import { hash32 } from '../../crdt/hash32.ts';
+import type { HostId } from '../../crdt/ids.ts';
+import type { HostView } from '../../crdt/model.ts';
+import type { PlanInputs } from '../../crdt/plan.ts';
+import { certificateId, certificateName, isOrdered } from '../../crdt/sites/certificate-id.ts';
+import { domainsOf, resolveSites } from '../../crdt/sites/resolve.ts';
+import { letsEncrypt } from '../../crdt/sites/site-settings.ts';
+import type { SiteSettings } from '../../crdt/sites/site.ts';
+import type { NodeApi } from '../node-api.ts';
+import { balancersOf } from '../plan/sites/balancers.ts';
+
+export interface Need {
+  readonly id: string;
+  readonly domains: readonly string[];
+  readonly sites: readonly string[];
+  /** The balancers that need it, by name. */
+  readonly hosts: readonly HostId[];
+}
+
+export interface Report {
+  readonly host: HostView;
+  readonly fact: CertificatesFact;
+}
+
+export interface Standing {
+  readonly id: string;
+  /** Null: no site needs it. */
+  readonly need: Need | null;
+  /** The one that counts; null: no host has any. */
+  readonly best: Claim | null;
+  /** Hosts that have that one. */
+  readonly holders: readonly HostView[];
+  /** The newest attempt at its successor; null: there was none. */
+  readonly last: (Try & { readonly host: HostView }) | null;
+}
+
+export type NodeOfSites = Pick<NodeApi, 'env' | 'hosts' | 'facts' | 'committedPlan' | 'envView'>;
+
+const knownNeeds = new WeakMap<PlanInputs, ReadonlyMap<string, Need>>();
+const knownFacts = new WeakMap<object, CertificatesFact | null>();
+
+/** By id. */
+export function needsOf(inputs: PlanInputs | undefined): ReadonlyMap<string, Need> {
+  if (inputs === undefined) return new Map();
+  const known = knownNeeds.get(inputs);
+  if (known !== undefined) return known;
+  const needs = new Map<string, Need>();
+  for (const one of resolveSites(inputs).filter(({ tls }) => tls !== 'off'))
+    for (const domain of domainsOf(one)) {
+      const id = certificateId(one.tls, domain);
+      const { domains = [], sites = [], hosts = [] } = needs.get(id) ?? {};
+      needs.set(id, {
+        id,
+        domains: [...new Set([...domains, domain])],
+        sites: [...new Set([...sites, one.site.name])],
+        hosts: [...new Set([...hosts, ...balancersOf(one, inputs.hosts).map((host) => host.id)])],
+      });
+    }
+  knownNeeds.set(inputs, needs);
+  return needs;
+}
+
+/** Of the members of this environment; also of those that do not answer. */
+export function reportsOf(node: NodeOfSites): readonly Report[] {
+  const hosts = new Map(node.hosts().map((host) => [host.node, host]));
+  return node.facts(certificatesTopic).flatMap(({ owner, value }) => {
+    const host = hosts.get(owner);
+    if (host?.env !== node.env || host.liveness === 'left') return [];
+    if (typeof value !== 'object' || value === null) return [];
+    const fact = knownFacts.get(value) ?? readCertificatesFact(value);
+    knownFacts.set(value, fact);
+    return fact === null ? [] : [{ host, fact }];
+  });
+}
+
+/** By id: all that is needed, and all that was uploaded. Hosts that are given up hold nothing that anybody could get. */
+export function standingsOf(node: NodeOfSites): ReadonlyMap<string, Standing> {
+  const settings = node.envView().siteSettings ?? {};
+  const needs = needsOf(node.committedPlan()?.inputs);
+  const reports = reportsOf(node);
+  const live = reports.filter(({ host }) => host.liveness !== 'dead');
+  const claims = Map.groupBy(
+    live.flatMap(({ host, fact }) => fact.held.map((claim) => ({ host, claim }))),
+    ({ claim }) => claim.id,
+  );
+  const tries = Map.groupBy(
+    reports.flatMap(({ host, fact }) => fact.tries.map((one) => ({ ...one, host }))),
+    ({ id }) => id,
+  );
+  const uploaded = Object.keys(settings.certificates ?? {}).map((name) => certificateId(name, ''));
+  return new Map(
+    [...new Set([...needs.keys(), ...uploaded])].map((id) => {
+      const need = needs.get(id) ?? null;
+      const all = claims.get(id) ?? [];
+      // A host that is no balancer of it could make one up: its word counts only where those have none.
+      const ofBalancers = all.filter(({ host }) => need?.hosts.includes(host.id) === true);
+      const counted = isOrdered(id) && ofBalancers.length > 0 ? ofBalancers : all;
+      const best = counted.reduce<Claim | null>(
+        (known, { claim }) => (isBetter(claim, known, settings) ? claim : known),
+        null,
+      );
+      const same = all.filter(({ claim }) => claim.print === best?.print);
+      const suggested = same.find(({ claim }) => claim.renewMs !== undefined)?.claim;
+      const [last = null] = (tries.get(id) ?? [])
+        .filter((one) => isOfNow(one, best, settings))
+        .toSorted((a, b) => b.atMs - a.atMs);
+      return [id, { id, need, best: suggested ?? best, holders: same.map(({ host }) => host), last }];
+    }),
+  );
+}
+
+/** Whoever corrects a setting need not wait for the next try; a time that the authority has named holds all the same. */
+function isOfNow(one: Try, best: Claim | null, settings: SiteSettings): boolean {
+  if (one.after !== (best?.print ?? '') || one.origin !== originOf(settings)) return false;
+  return one.state === 'limited' || one.terms === termsOf(settings);
+}
+
+/** The one that operators have named, then the one from the present authority, then the newer. */
+export function isBetter(one: Claim, other: Claim | null, settings: SiteSettings): boolean {
+  if (other === null) return true;
+  const difference =
+    Number(isAsWanted(one, settings)) - Number(isAsWanted(other, settings)) ||
+    one.fromMs - other.fromMs ||
+    one.untilMs - other.untilMs;
+  return difference === 0 ? one.print < other.print : difference > 0;
+}
+
+export function isAsWanted({ id, print, origin }: Claim, settings: SiteSettings): boolean {
+  if (isOrdered(id)) return origin === originOf(settings);
+  const { certificates = {} } = settings;
+  const name = certificateName(id);
+  return Object.hasOwn(certificates, name) && certificates[name]?.startsWith(print) === true;
+}
+
+export function originOf({ acmeDirectory = letsEncrypt }: SiteSettings): string {
+  return hash32(acmeDirectory).toString(16);
+}
+
+export function termsOf({ acmeEmail, acmeProfile, acmeDnsHook, trust }: SiteSettings): string {
+  return hash32(JSON.stringify([acmeEmail, acmeProfile, acmeDnsHook, trust])).toString(16);
+}

@@ -1,0 +1,164 @@
+/** Certificates and keys of this host: files that only root reads, and their copies in memory. They are in no document, blob or log. */
+import { createHash } from 'node:crypto';
+import { existsSync, readFileSync, readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { heldMax, readTries } from '../../crdt/facts/certificates-fact.ts';
+import type { Claim, Try } from '../../crdt/facts/certificates-fact.ts';
+import { certificateName, isCertificateId, isOrdered } from '../../crdt/sites/certificate-id.ts';
+import { ClusterError } from '../errors.ts';
+import { writeSecretFile } from '../trust/secret-file.ts';
+import { accountOf } from './account.ts';
+import type { Account } from './account.ts';
+import { covers, readCertificate } from './pem.ts';
+import type { SiteCertificate } from './pem.ts';
+
+export interface HeldCertificate extends SiteCertificate, Pick<Claim, 'id' | 'origin'> {}
+
+const printDigits = 16;
+/** Of an uploaded one, in the fact. */
+export const shownNamesMax = 20;
+
+export function printOf(fingerprint: string): string {
+  return fingerprint.slice(0, printDigits);
+}
+
+export function claimOf({ id, fingerprint, fromMs, untilMs, issuer, origin, names }: HeldCertificate): Claim {
+  const more = isOrdered(id) ? {} : { names: names.slice(0, shownNamesMax) };
+  return { id, print: printOf(fingerprint), fromMs, untilMs, issuer, origin, ...more };
+}
+
+/** As a file has it, and as it travels. */
+export function textOf({ id, origin, pem }: HeldCertificate): string {
+  return `# ${id} ${origin}\n${pem}`;
+}
+
+export function fromText(text: string): HeldCertificate | { readonly fault: string } {
+  const [, id, origin = ''] = /^# (\S+) ([0-9a-f]*)\n/.exec(text) ?? [];
+  if (!isCertificateId(id)) return { fault: 'its first line does not say what it is' };
+  const read = readCertificate(text);
+  if ('fault' in read) return read;
+  const isRight = !isOrdered(id) || covers(read.names, certificateName(id));
+  return isRight ? { ...read, id, origin } : { fault: 'it is for another name' };
+}
+
+export function accountText({ sinceMs, pem }: Account): string {
+  return `# account ${sinceMs}\n${pem}`;
+}
+
+export function accountFromText(text: string): Account | null {
+  const sinceMs = /^# account (\d+)\n/.exec(text)?.[1];
+  return sinceMs === undefined ? null : accountOf(text, Number(sinceMs));
+}
+
+export class CertificateStore {
+  /** By path: files that could not be read at the start, and why. */
+  readonly damaged = new Map<string, string>();
+  readonly #dir: string;
+  readonly #held = new Map<string, HeldCertificate>();
+  #account: Account | null;
+  #stamp: string | null = null;
+
+  constructor(dir: string) {
+    this.#dir = dir;
+    this.#account = accountFromText(textIn(this.#accountPath()));
+    const names = existsSync(dir) ? readdirSync(dir) : [];
+    for (const path of names.filter((name) => /^(acme|own)\..*\.pem$/.test(name)).map((name) => join(dir, name))) {
+      const read = fromText(textIn(path));
+      if ('fault' in read) this.damaged.set(path, read.fault);
+      else this.#held.set(read.id, read);
+    }
+  }
+
+  get account(): Account | null {
+    return this.#account;
+  }
+
+  get held(): ReadonlyMap<string, HeldCertificate> {
+    return this.#held;
+  }
+
+  /** Changes with anything that is held. */
+  get stamp(): string {
+    const prints = (): string[] => [...this.#held.values()].map(({ id, fingerprint }) => id + fingerprint);
+    const all = (): string => JSON.stringify([this.#account?.thumbprint, prints().toSorted()]);
+    return (this.#stamp ??= printOf(createHash('sha256').update(all()).digest('hex')));
+  }
+
+  /** Fails with DISK_FULL, and with CONFLICT at the limit. */
+  put(certificate: HeldCertificate): void {
+    if (!this.#held.has(certificate.id) && this.#held.size >= heldMax)
+      throw new ClusterError('CONFLICT', {
+        reason: `this host holds ${heldMax} certificates, and takes no more`,
+        todo: 'give some sites other balancers with `lb`, or use a wildcard',
+      });
+    writeSecretFile(this.pathOf(certificate.id), textOf(certificate));
+    this.damaged.delete(this.pathOf(certificate.id));
+    this.#held.set(certificate.id, certificate);
+    this.#stamp = null;
+  }
+
+  drop(id: string): void {
+    rmSync(this.pathOf(id), { force: true });
+    this.#held.delete(id);
+    this.#stamp = null;
+  }
+
+  /** Null: this host has none any more. */
+  putAccount(account: Account | null): void {
+    if (account === null) rmSync(this.#accountPath(), { force: true });
+    else writeSecretFile(this.#accountPath(), accountText(account));
+    this.#account = account;
+    this.#stamp = null;
+  }
+
+  /** Writes anew what somebody has changed or removed; returns those paths. */
+  mend(): readonly string[] {
+    const account = this.#account;
+    const files = [
+      ...[...this.#held.values()].map((one) => [this.pathOf(one.id), textOf(one)] as const),
+      ...(account === null ? [] : [[this.#accountPath(), accountText(account)] as const]),
+    ];
+    const wrong = files.filter(([path, text]) => textIn(path) !== text);
+    for (const [path, text] of wrong) writeSecretFile(path, text);
+    return wrong.map(([path]) => path);
+  }
+
+  /** Kept on disk, so that a daemon which starts again and again does not ask the authority each time. */
+  readTries(): readonly Try[] {
+    try {
+      return readTries(JSON.parse(textIn(join(this.#dir, 'tries.json')) || '[]'));
+    } catch {
+      return [];
+    }
+  }
+
+  keepTries(tries: readonly Try[]): void {
+    writeSecretFile(join(this.#dir, 'tries.json'), JSON.stringify(tries));
+  }
+
+  purge(): void {
+    rmSync(this.#dir, { recursive: true, force: true });
+    this.#held.clear();
+    this.#account = this.#stamp = null;
+  }
+
+  pathOf(id: string): string {
+    const name = id.replace('/', '.').replace('*', '_');
+    // A domain may be longer than the name of a file.
+    const short = name.length <= 200 ? name : `${name.slice(0, 180)}.${printOf(createHash('sha256').update(id).digest('hex'))}`;
+    return join(this.#dir, `${short}.pem`);
+  }
+
+  #accountPath(): string {
+    return join(this.#dir, 'account.pem');
+  }
+}
+
+/** '': there is no such file, or it cannot be read. */
+function textIn(path: string): string {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch {
+    return '';
+  }
+}

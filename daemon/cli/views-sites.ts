@@ -1,0 +1,149 @@
+/** Views of sites, their balancers and their certificates. */
+import { formatDuration } from '../../crdt/durations.ts';
+import { listed } from '../../crdt/listed.ts';
+import { certificateWords } from '../operations/sites/certificate-words.ts';
+import { dnsWords } from '../operations/sites/dns-words.ts';
+import type {
+  BalancerRow,
+  CertificatePutAnswer,
+  CertificateRow,
+  SiteAddAnswer,
+  SiteDetails,
+  SiteOnHost,
+  SiteRow,
+} from '../operations/sites/site-answers.ts';
+import { count, pairs, table } from './layout.ts';
+import { sitePlanLines } from './site-plan.ts';
+import type { Style } from './terminal.ts';
+import { shellWord } from './view-parts.ts';
+import type { Views } from './view.ts';
+
+export const siteViews: Views = {
+  sitePlan: (answer: SiteAddAnswer) =>
+    [...sitePlanLines(answer), answer.changed === 0 ? 'nothing has to change' : 'nothing was changed'].join('\n'),
+  siteAdded: (answer: SiteAddAnswer, { style }) => addedText(answer, style),
+  siteLs: (rows: readonly SiteRow[], { style }) =>
+    table(
+      ['SITE', 'SERVICE', 'BALANCERS', 'STATE', 'CERTIFICATE', ''],
+      rows.map((row) => [
+        row.name,
+        targetOf(row),
+        listed(row.balancers),
+        stateOf(row.state, style),
+        row.certificate === null ? '-' : briefly(row.certificate, style),
+        row.reason ?? row.certificate?.reason ?? '',
+      ]),
+      style,
+    ) || 'no sites; add one with `trellis site add --domain DOMAIN --image IMAGE`',
+  siteShow: (site: SiteDetails, { style }) => detailsText(site, style),
+  lbShow: (rows: readonly BalancerRow[], { style }) =>
+    rows.length === 0 ? 'no host carries a site; add one with `trellis site add`' : balancersText(rows, style),
+  lbConfig: ({ text }: { readonly text: string }) => text,
+  certLs: (rows: readonly CertificateRow[], { style }) =>
+    table(
+      ['CERTIFICATE', 'KIND', 'STATE', 'UNTIL', 'NEXT ORDER', 'HOSTS', ''],
+      rows.map((row) => [
+        row.name,
+        row.kind,
+        stateOf(row.state, style),
+        minute(row.until),
+        minute(row.next),
+        listed(row.hosts),
+        row.reason ?? (row.kind === 'acme' ? '' : `for ${listed(row.names)}`),
+      ]),
+      style,
+    ) || 'no certificates; each site with a domain gets one, and `trellis cert put` uploads your own',
+  certPut: ({ certificate: row, warnings = [] }: CertificatePutAnswer, { style }) =>
+    [
+      ...warnings.map((warning) => style.warn(`warning: ${warning}`)),
+      `certificate ${row.name} is for ${listed(row.names)}, until ${minute(row.until)}`,
+      row.sites.length === 0
+        ? `it is on ${listed(row.hosts)} alone until a site uses it: \`trellis site add SITE --tls ${row.name}\``
+        : `it is in force for ${listed(row.sites)}`,
+    ].join('\n'),
+  certRenewed: (row: CertificateRow) => `${row.name} has a new certificate, until ${minute(row.until)}, on ${listed(row.hosts)}`,
+};
+
+function addedText({ site, names, warnings = [], hash, headline }: SiteAddAnswer, style: Style): string {
+  const lines = warnings.map((warning) => style.warn(`warning: ${warning}`));
+  lines.push(hash === null ? `${headline}; nothing had to change` : headline);
+  if (site === null) return lines.join('\n');
+  const more = `see: trellis site show ${shellWord(site.name)}`;
+  const { certificate } = site;
+  const served = site.state === 'serving' ? `answers on ${listed(site.balancers)}` : `${site.reason}; ${more}`;
+  const secured =
+    certificate?.state === 'waiting' && names.some(({ isRight }) => !isRight)
+      ? `waits for the DNS record, which is looked up every minute; ${more}`
+      : certificate === null
+        ? ''
+        : `${certificateWords(certificate, Date.now())}${certificate.state === 'valid' ? '' : `; ${more}`}`;
+  const rows: (readonly [string, string])[] = [
+    [site.name.startsWith(':') ? 'tcp' : 'http', served],
+    ['https', secured],
+    ...names.filter(({ isRight }) => !isRight).map((name) => ['dns', dnsWords(name)] as const),
+  ];
+  return [...lines, pairs(rows, style)].join('\n');
+}
+
+function detailsText(site: SiteDetails, style: Style): string {
+  const named = (row: CertificateRow): string => (site.certificates.length > 1 || row.kind === 'uploaded' ? `${row.name}: ` : '');
+  const rows: (readonly [string, string])[] = [
+    ['site', site.url ?? site.name],
+    ['state', `${stateOf(site.state, style)}${site.reason === null ? '' : `: ${site.reason}`}`],
+    ['to do', site.todo ?? ''],
+    ['service', targetOf(site)],
+    ...site.failing.map(({ host, answer }) => ['check', `fails on ${host}: ${answer}`] as const),
+    ['aliases', site.aliases.join(', ')],
+    ['let in', site.allow?.join(', ') ?? 'everybody'],
+    ['sticky', site.sticky ? 'yes' : ''],
+    ['timeout', site.name.startsWith(':') ? '' : formatDuration(site.timeoutMs)],
+    ...site.certificates.map((row) => ['certificate', named(row) + certificateWords(row, Date.now())] as const),
+    ...site.names.map((name) => ['dns', dnsWords(name)] as const),
+    ['from', site.source === 'command' ? '' : site.source],
+  ];
+  const figure = ({ count: counted }: SiteOnHost, field: 'requests' | 'errors' | 'open'): string =>
+    counted === null ? '?' : counted[field].toLocaleString('en');
+  const hosts = table(
+    ['BALANCER', 'STATE', site.name.startsWith(':') ? 'CONNECTIONS' : 'REQUESTS', '5XX', 'OPEN', ''],
+    site.hosts.map((host) => [host.host, stateOf(host.state, style), figure(host, 'requests'), figure(host, 'errors'), figure(host, 'open'), host.reason ?? '']),
+    style,
+  );
+  const isUnasked = site.unheard.some(({ reason }) => reason === 'was not asked');
+  return [pairs(rows, style), hosts, isUnasked ? 'other hosts are asked for their requests after `trellis login`' : ''].filter((part) => part !== '').join('\n');
+}
+
+function balancersText(rows: readonly BalancerRow[], style: Style): string {
+  const head = table(
+    ['HOST', 'ADDRESS', 'STATE', 'HAPROXY', 'PORTS', 'CARRIES'],
+    rows.map((row) => [
+      row.host,
+      row.address ?? '',
+      stateOf(row.state, style),
+      row.version?.split('-')[0] ?? '',
+      row.ports.join(','),
+      [row.sites.length > 3 ? count(row.sites.length, 'site') : row.sites.join(', '), row.adopted ?? ''].filter((one) => one !== '').join(' + '),
+    ]),
+    style,
+  );
+  const notes = rows.flatMap(({ host, state, reason, troubles }) =>
+    (state === 'unheard' ? ['its daemon does not answer; if the host is on, its haproxy goes on'] : [...(reason === null ? [] : [reason]), ...troubles]).map((words) => `${host}: ${words}`),
+  );
+  return [head.trimEnd(), ...notes.map((note) => style.warn(note))].join('\n');
+}
+
+function targetOf({ service, port }: SiteRow): string {
+  return port === null ? service : `${service}:${port}`;
+}
+
+function briefly({ state, until }: CertificateRow, style: Style): string {
+  return state === 'valid' ? `until ${until?.slice(0, 10)}` : stateOf(state, style);
+}
+
+function stateOf(word: string, style: Style): string {
+  if (['serving', 'running', 'valid'].includes(word)) return style.good(word);
+  return ['down', 'failed', 'failing', 'expired', 'missing'].includes(word) ? style.bad(word) : style.warn(word);
+}
+
+function minute(iso: string | null): string {
+  return iso === null ? '-' : `${iso.slice(0, 16).replace('T', ' ')}Z`;
+}

@@ -1,0 +1,182 @@
+/** `trellis site add`: one plan over service, balancers and certificate. It writes the fields that a file would, by the same way. */
+import { stringify } from 'yaml';
+import { z } from 'zod';
+import { objectInFile } from '../../../crdt/kinds/object.ts';
+import type { PlanInputs } from '../../../crdt/plan.ts';
+import { nameSchema } from '../../../crdt/records.ts';
+import { resolveSites } from '../../../crdt/sites/resolve.ts';
+import { ClusterError, asClusterError } from '../../errors.ts';
+import { balancersOf } from '../../plan/sites/balancers.ts';
+import { define, envParam, params, seenPlanParam, timeoutMsParam } from '../define.ts';
+import { apply } from '../desired/carry-out.ts';
+import { compare, parse, parseWas } from '../desired/compare-file.ts';
+import { firstRoleName } from '../hosts/first-role.ts';
+import { nodeOf } from '../member-access.ts';
+import type { OperationContext } from '../operation.ts';
+import { inputsAfter } from '../planning/plan-after.ts';
+import { until } from '../until.ts';
+import { addSteps } from './add-steps.ts';
+import { isSettled } from './certificate-rows.ts';
+import { namesInDns } from './dns-records.ts';
+import { siteName } from './named-site.ts';
+import { newService, serviceNameFor } from './new-service.ts';
+import type { NewService } from './new-service.ts';
+import type { SiteAddAnswer, SiteRow } from './site-answers.ts';
+import { siteStandings } from './site-rows.ts';
+
+const word = z.string().min(1).max(500);
+const addParams = params({
+  ...envParam,
+  site: word.optional(),
+  domain: word.optional(),
+  service: nameSchema.optional(),
+  image: word.optional(),
+  port: z.union([word, z.int().transform(String)]).optional(),
+  role: nameSchema.optional(),
+  health: word.optional(),
+  count: z.int().min(1).max(1_000).optional(),
+  environment: z.record(z.string().max(256), z.string().max(32_768)).optional(),
+  lb: nameSchema.optional(),
+  tls: word.optional(),
+  aliases: z.array(word).max(20).optional(),
+  allow: z.array(word).max(1_000).optional(),
+  sticky: z.boolean().optional(),
+  requestTimeoutMs: z.int().min(1_000).optional(),
+  dryRun: z.boolean().default(false),
+  seenPlan: seenPlanParam,
+  noWait: z.boolean().default(false),
+  timeoutMs: timeoutMsParam,
+});
+type Given = z.infer<typeof addParams>;
+
+/** An authority that has its proof needs a few seconds. */
+const certificateMsMax = 30_000;
+
+export const addOperation = define({
+  group: 'site',
+  command: 'add',
+  summary: 'add a site, with its service if an image is given; or change one',
+  access: 'operator',
+  isMutation: true,
+  timeLimitMs: 3_700_000,
+  params: addParams,
+  run: add,
+});
+
+async function add(context: OperationContext, given: Given): Promise<SiteAddAnswer> {
+  const node = nodeOf(context, given);
+  const typed = given.domain ?? given.site;
+  if (typed === undefined) throw usage('name its domain, as in --domain shop.example.com');
+  const name = siteName(typed);
+  const { text, was, service, made } = await textsOf(context, name, given);
+  const file = { text, was, fileName: 'site', prune: false, overwrite: false, firstRole: firstRoleName };
+  const { dryRun, seenPlan, timeoutMs } = given;
+  try {
+    const inputs = await inputsWith(context, file);
+    const one = resolveSites(inputs).find(({ site }) => site.name === name)!;
+    const ids = new Set(balancersOf(one, inputs.hosts).map(({ id }) => id));
+    const balancers = node.hosts().filter(({ id }) => ids.has(id)).toSorted((a, b) => a.name.localeCompare(b.name));
+    const flags = { noPlan: false, noPush: false, pull: false, now: false };
+    const shown = await apply(context, { ...file, ...flags, dryRun: true, wait: false, timeoutMs });
+    const names = await namesInDns(node, one, balancers);
+    const steps = await addSteps(context, { one, balancers, made, plan: shown.plan, names });
+    const wait = given.noWait ? { wait: false } : { wait: true, watchMs: 0 };
+    const done = dryRun ? shown : await apply(context, { ...file, ...flags, dryRun, seenPlan, timeoutMs, ...wait });
+    return {
+      hash: done.hash,
+      changed: done.changed,
+      planned: done.plan,
+      warnings: done.plan?.warnings ?? [],
+      plan: steps.map(({ who, what, why }) => `${who}: ${what}${why === '' ? '' : `; ${why}`}`),
+      ...(dryRun ? { dryRun } : {}),
+      headline: `${name}: ${made === null ? `service ${service}` : `new service ${service}, ${made.portWords}`}`,
+      steps,
+      names,
+      text,
+      site: dryRun ? null : await rowAfter(context, name, !given.noWait),
+    };
+  } catch (error) {
+    throw inOwnWords(error);
+  }
+}
+
+/** `was`: the site as it is, so that only what the command says is written. */
+async function textsOf(
+  context: OperationContext,
+  name: string,
+  given: Given,
+): Promise<{ text: string; was: string; service: string; made: NewService | null }> {
+  const view = nodeOf(context).envView();
+  const present = view.sites.get(name);
+  const { image } = given;
+  const service = given.service ?? present?.service ?? (image === undefined ? undefined : serviceNameFor(name, (one) => view.services.has(one)));
+  if (service === undefined) throw usage('say what answers there: --image IMAGE for a new service, or --service NAME');
+  const known = view.services.get(service);
+  if (known !== undefined && image !== undefined && known.image !== image)
+    throw new ClusterError('CONFLICT', {
+      reason: `service ${service} exists, with image ${known.image}`,
+      todo: `give it the new one with \`trellis service update ${service} --image ${image}\`, or name a new service with --service`,
+    });
+  const made = known === undefined && image !== undefined ? await newService(context, { ...given, image }) : null;
+  const ofService = (['role', 'health', 'count', 'environment'] as const).find((key) => given[key] !== undefined);
+  if (known !== undefined && ofService !== undefined && image === undefined)
+    throw usage(`--${ofService === 'environment' ? 'set-env' : ofService} is for a new service, and ${service} exists`);
+  const before = present === undefined ? {} : objectInFile('site', present);
+  const other = present?.service === service ? {} : { port: undefined };
+  const site = { ...before, service, ...other, ...siteFields(given, made === null) };
+  const top = { apiVersion: 'trellis/v1' };
+  const services = made === null ? {} : { services: { [service]: made.fields } };
+  const text = stringify({ ...top, ...services, sites: { [name]: site } });
+  return { text, was: stringify({ ...top, sites: present === undefined ? {} : { [name]: before } }), service, made };
+}
+
+/** 'none' takes a list away. */
+function siteFields(given: Given, hasPort: boolean): object {
+  const list = (words: readonly string[]): readonly string[] | undefined =>
+    words.join() === 'none' ? undefined : words.flatMap((one) => one.split(','));
+  const { port, lb, tls, aliases, allow, sticky, requestTimeoutMs } = given;
+  return {
+    ...(hasPort && port !== undefined ? { port } : {}),
+    ...(lb === undefined ? {} : { lb }),
+    ...(tls === undefined ? {} : { tls }),
+    ...(aliases === undefined ? {} : { aliases: list(aliases) }),
+    ...(allow === undefined ? {} : { allow: list(allow) }),
+    ...(sticky === undefined ? {} : { sticky: sticky || undefined }),
+    ...(requestTimeoutMs === undefined ? {} : { timeout: `${requestTimeoutMs}ms` }),
+  };
+}
+
+async function inputsWith(context: OperationContext, file: Parameters<typeof compare>[1]): Promise<PlanInputs> {
+  const node = nodeOf(context);
+  const [wanted, was] = [await parse(context, node, file), await parseWas(context, node, file)];
+  return inputsAfter(node, compare(context, file, wanted, was).result.edit.puts);
+}
+
+/** With `isPatient`, once its certificate is in force or is known not to come soon. */
+async function rowAfter(context: OperationContext, name: string, isPatient: boolean): Promise<SiteRow | null> {
+  const node = nodeOf(context);
+  const { clock } = context;
+  const row = (): SiteRow | null => siteStandings(node, clock.wallMs()).find((one) => one.row.name === name)?.row ?? null;
+  if (!isPatient || isSettled(node, row()?.certificate ?? null)) return row();
+  context.progress(`http answers on ${row()?.balancers.join(', ')}; ordering a certificate`);
+  const endMs = clock.monotonicMs() + certificateMsMax;
+  await until(context, {
+    timeoutMs: 2 * certificateMsMax,
+    check: () => (isSettled(node, row()?.certificate ?? null) || clock.monotonicMs() >= endMs ? true : null),
+    timedOut: () => new ClusterError('INTERNAL', { reason: 'a wait outlasted its end' }),
+  });
+  return row();
+}
+
+function usage(reason: string): ClusterError {
+  return new ClusterError('USAGE', { reason, command: 'site add' });
+}
+
+/** Nobody has written a file, so no line of one is named. */
+function inOwnWords(error: unknown): unknown {
+  const { code, details } = asClusterError(error);
+  if (code !== 'FILE_INVALID') return error;
+  const errors = Array.isArray(details['errors']) ? (details['errors'] as readonly { message: string }[]) : null;
+  const reason = errors?.map(({ message }) => message).join('; ') ?? String(details['reason']);
+  return new ClusterError('INVALID', { reason }, error);
+}

@@ -1,0 +1,67 @@
+/** Certificates as answers tell of them. */
+import { balancerTopic, readBalancerFact } from '../../../crdt/facts/balancer-fact.ts';
+import { certificateId, certificateName, isOrdered } from '../../../crdt/sites/certificate-id.ts';
+import type { SiteSettings } from '../../../crdt/sites/site.ts';
+import { orderDueMs } from '../../certificates/schedule.ts';
+import { isAsWanted, needsOf, reportsOf, standingsOf } from '../../certificates/standing.ts';
+import type { NodeOfSites, Standing } from '../../certificates/standing.ts';
+import type { NodeApi } from '../../node-api.ts';
+import type { CertificateRow } from './site-answers.ts';
+
+const beingOrdered = 'it is being ordered';
+
+/** By id. */
+export function certificateRows(node: NodeOfSites, nowMs: number): ReadonlyMap<string, CertificateRow> {
+  const settings = node.envView().siteSettings ?? {};
+  return new Map([...standingsOf(node)].map(([id, one]) => [id, rowOf(one, settings, nowMs)]));
+}
+
+function rowOf(standing: Standing, settings: SiteSettings, nowMs: number): CertificateRow {
+  const { id, need, best, holders } = standing;
+  const iso = (ms: number | undefined): string | null => (ms === undefined ? null : new Date(ms).toISOString());
+  return {
+    name: certificateName(id),
+    kind: isOrdered(id) ? 'acme' : 'uploaded',
+    ...(isOrdered(id) ? orderedState(standing, nowMs) : uploadedState(standing, settings, nowMs)),
+    names: isOrdered(id) ? [certificateName(id)] : (best?.names ?? []),
+    sites: need?.sites ?? [],
+    issuer: best?.issuer ?? null,
+    from: iso(best?.fromMs),
+    until: iso(best?.untilMs),
+    next: isOrdered(id) ? iso(Math.max(nowMs, orderDueMs(standing, settings))) : null,
+    hosts: holders.map(({ name }) => name).toSorted(),
+  };
+}
+
+type State = Pick<CertificateRow, 'state' | 'reason'>;
+
+function orderedState({ best, last }: Standing, nowMs: number): State {
+  const reason = last?.reason ?? null;
+  if (best !== null && best.untilMs <= nowMs) return { state: 'expired', reason };
+  if (last !== null && last.state !== 'waiting') return { state: 'failing', reason };
+  return best === null ? { state: 'waiting', reason: reason ?? beingOrdered } : { state: 'valid', reason };
+}
+
+function uploadedState({ best }: Standing, settings: SiteSettings, nowMs: number): State {
+  if (best === null) return { state: 'missing', reason: 'no host that answers has it' };
+  if (!isAsWanted(best, settings))
+    return { state: 'missing', reason: 'no host that answers has it, and another one of this name is in force' };
+  return { state: best.untilMs <= nowMs ? 'expired' : 'valid', reason: null };
+}
+
+/** True: every balancer that answers has it in force, or it is known not to come soon. */
+export function isSettled(node: NodeApi, row: CertificateRow | null): boolean {
+  if (row === null) return true;
+  if (row.state !== 'valid') return row.kind === 'acme' && row.reason !== beingOrdered;
+  const id = row.kind === 'acme' ? certificateId('acme', row.name) : certificateId(row.name, '');
+  const needed = needsOf(node.committedPlan()?.inputs).get(id)?.hosts ?? [];
+  const stamps = new Map(reportsOf(node).map(({ host, fact }) => [host.id, fact.stamp]));
+  return node
+    .hosts()
+    .filter((host) => needed.includes(host.id) && host.liveness === 'alive')
+    .every(
+      (host) =>
+        row.hosts.includes(host.name) &&
+        readBalancerFact(node.fact(balancerTopic, host.node)?.value)?.certificates === stamps.get(host.id),
+    );
+}

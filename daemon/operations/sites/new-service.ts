@@ -1,0 +1,109 @@
+/** The service of a site that is added with an image alone: what the image says of itself fills it in, and every answer can be overridden. */
+import { labelPattern } from '../../../crdt/file/field-reader.ts';
+import { balancerRole } from '../../../crdt/sites/resolve.ts';
+import { placeOfSite } from '../../../crdt/sites/site-name.ts';
+import type { ImageHints } from '../../../plugins/api.ts';
+import { ClusterError, asClusterError } from '../../errors.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { firstRoleName } from '../hosts/first-role.ts';
+import { pushImage } from '../images/image.ts';
+import { nodeOf } from '../member-access.ts';
+import type { OperationContext } from '../operation.ts';
+
+export interface ServiceWish {
+  readonly image: string;
+  readonly port?: string | undefined;
+  readonly role?: string | undefined;
+  readonly health?: string | undefined;
+  readonly count?: number | undefined;
+  readonly environment?: Readonly<Record<string, string>> | undefined;
+}
+
+export interface NewService {
+  /** As in a file. */
+  readonly fields: Readonly<Record<string, unknown>>;
+  /** 'port 8080 (the only one that the image names)'. */
+  readonly portWords: string;
+  /** 'one on each, role web'. */
+  readonly placeWords: string;
+}
+
+/** Of several that an image names, these speak HTTP as a rule. */
+const usualPorts = [80, 8080, 8000, 3000];
+
+export async function newService(context: OperationContext, wish: ServiceWish): Promise<NewService> {
+  const hints = await hintsOf(context, wish);
+  const { labels, volumes } = hints;
+  const { port, why } = portOf(wish, hints);
+  const role = wish.role ?? roleOf(nodeOf(context), labels['trellis.role']);
+  const health = wish.health ?? labels['trellis.health'];
+  // Instances on several hosts would each have data of their own.
+  const count = wish.count ?? (volumes.length > 0 ? 1 : null);
+  const forData = wish.count === undefined ? `, since the image keeps data in ${volumes[0]}` : '';
+  return {
+    fields: {
+      role,
+      image: wish.image,
+      count: count ?? { perHost: 1 },
+      ports: [{ name: 'http', container: port }],
+      ...(health === undefined ? {} : { health: { http: health } }),
+      ...(wish.environment === undefined ? {} : { env: wish.environment }),
+    },
+    portWords: `port ${port}${why}`,
+    placeWords: `${count === null ? 'one on each' : `${count} in all${forData}`}, role ${role}`,
+  };
+}
+
+/** An image that no host has is fetched only where its port is not given. */
+async function hintsOf(context: OperationContext, { image, port }: ServiceWish): Promise<ImageHints> {
+  const held = nodeOf(context).envView().images.get(image);
+  const bare = { ports: held?.ports ?? [], volumes: [], labels: {} };
+  try {
+    const local = (await context.runtime?.imageHints(image)) ?? null;
+    if (local !== null || held !== undefined || port !== undefined) return local ?? bare;
+    context.progress(`fetching ${image}, to read what it says of itself`);
+    await pushImage(context, image, { mayPull: true });
+    return (await context.runtime?.imageHints(image)) ?? bare;
+  } catch (error) {
+    if (asClusterError(error).code !== 'ENGINE_UNREACHABLE') throw error;
+    return bare;
+  }
+}
+
+function portOf({ port, image }: ServiceWish, { ports, labels }: ImageHints): { port: number; why: string } {
+  const said = port ?? labels['trellis.port'];
+  if (said !== undefined && /^\d{1,5}$/.test(said))
+    return { port: Number(said), why: port === undefined ? ' (as a label of the image says)' : '' };
+  const tcp = ports.filter((one) => one.endsWith('/tcp')).map((one) => Number.parseInt(one, 10));
+  const usual = usualPorts.filter((one) => tcp.includes(one));
+  if (port === undefined && tcp.length === 1) return { port: tcp[0]!, why: ' (the only one that the image names)' };
+  if (port === undefined && usual.length === 1) return { port: usual[0]!, why: ` (of ${tcp.join(', ')}, which the image names)` };
+  const has = port !== undefined ? `${port} is no number` : `${image} names ${tcp.length === 0 ? 'no port' : `the ports ${tcp.join(', ')}`}`;
+  throw new ClusterError('USAGE', { reason: `${has}: say with --port on which one the program listens`, command: 'site add' });
+}
+
+function roleOf(node: NodeApi, preferred: string | undefined): string {
+  const hosts = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
+  const all = [...new Set(hosts.flatMap(({ roles }) => roles))].toSorted();
+  if (all.length === 0 && node.envView().roles.size === 0) return firstRoleName;
+  const others = all.filter((role) => role !== balancerRole);
+  const only = others.length === 1 ? others[0] : all.length === 1 ? all[0] : undefined;
+  const role = [preferred, 'web', firstRoleName].find((one) => all.includes(one ?? '')) ?? only;
+  if (role !== undefined) return role;
+  const reason = all.length === 0 ? 'no host has a role: give one with `trellis role add web`' : `say with --role which hosts are to run it: ${all.join(', ')}`;
+  throw new ClusterError('USAGE', { reason, command: 'site add' });
+}
+
+/** 'shop' for shop.example.com, 'api' for example.com/api; all of the name where that is taken. */
+export function serviceNameFor(site: string, isTaken: (name: string) => boolean): string {
+  const place = placeOfSite(site);
+  const dashed = (text: string): string =>
+    text.toLowerCase().replaceAll(/[^a-z0-9]+/g, '-').slice(0, 63).replaceAll(/^-|-$/g, '');
+  const names =
+    place.kind === 'tcp'
+      ? [`port-${place.port}`]
+      : [place.path === '' ? place.domain.replace(/^(www|\*)\./, '').split('.')[0]! : place.path, site, `site-${site}`].map(dashed);
+  const name = names.find((one) => labelPattern.test(one) && /^[a-z]/.test(one) && !isTaken(one));
+  if (name !== undefined) return name;
+  throw new ClusterError('USAGE', { reason: 'say with --service what its new service is called', command: 'site add' });
+}

@@ -1,0 +1,117 @@
+/** How each site of the plan in force does, by what its balancers have said. */
+import { balancerTopic, readBalancerFact } from '../../../crdt/facts/balancer-fact.ts';
+import type { BalancerFact } from '../../../crdt/facts/balancer-fact.ts';
+import { listed } from '../../../crdt/listed.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import { certificateId } from '../../../crdt/sites/certificate-id.ts';
+import { listenedFor, resolveSites } from '../../../crdt/sites/resolve.ts';
+import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
+import { isWildcard } from '../../../crdt/sites/site-name.ts';
+import { takenWords } from '../../../plugins/balancer/listeners.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { balancersOf } from '../../plan/sites/balancers.ts';
+import { poolKey } from '../../plan/sites/render-balancer.ts';
+import { certificateRows } from './certificate-rows.ts';
+import type { CertificateRow, SiteOnHost, SiteRow } from './site-answers.ts';
+
+export interface Carrying {
+  readonly host: HostView;
+  /** Null: it has said nothing as a balancer. */
+  readonly fact: BalancerFact | null;
+  /** Its word is about the plan in force. */
+  readonly isOfNow: boolean;
+}
+
+export interface HostStanding extends Omit<SiteOnHost, 'count'> {
+  /** `balancer`: waiting does not help. `service`: nothing passes the check. `daemon`: nobody knows. */
+  readonly cause: 'balancer' | 'service' | 'daemon' | null;
+}
+
+export interface SiteStanding {
+  readonly one: ResolvedSite;
+  readonly balancers: readonly Carrying[];
+  readonly hosts: readonly HostStanding[];
+  readonly row: SiteRow;
+}
+
+/** By name. */
+export function siteStandings(node: NodeApi, nowMs: number): readonly SiteStanding[] {
+  const committed = node.committedPlan();
+  const sites = committed === null ? [] : resolveSites(committed.inputs);
+  if (committed === null || sites.length === 0) return [];
+  const all = carryingHosts(node);
+  const certificates = certificateRows(node, nowMs);
+  return sites.map((one) => {
+    const balancers = balancersOf(one, committed.inputs.hosts).flatMap(({ id }) => all.get(id) ?? []);
+    const hosts = balancers.map((carrying) => ({ host: carrying.host.name, ...onHost(one, carrying) }));
+    const isSecure = one.place.kind === 'http' && one.tls !== 'off';
+    const certificate = isSecure ? (certificates.get(certificateId(one.tls, one.site.name.split('/')[0]!)) ?? null) : null;
+    const row: SiteRow = {
+      name: one.site.name,
+      service: one.site.service,
+      port: one.port?.container ?? null,
+      balancers: hosts.map(({ host }) => host),
+      ...overall(one, hosts),
+      tls: one.tls,
+      certificate,
+      url: urlOf(one, certificate),
+    };
+    return { one, balancers, hosts, row };
+  });
+}
+
+/** By id, all members. */
+export function carryingHosts(node: NodeApi): ReadonlyMap<string, Carrying> {
+  const plan = node.committedPlan()?.pointerHash;
+  const members = node.hosts().filter(({ liveness, env }) => liveness !== 'left' && env === node.env);
+  return new Map(
+    members.map((host) => {
+      const fact = readBalancerFact(node.fact(balancerTopic, host.node)?.value);
+      return [host.id, { host, fact, isOfNow: fact !== null && fact.plan === plan }];
+    }),
+  );
+}
+
+function onHost(one: ResolvedSite, { host, fact, isOfNow }: Carrying): Omit<HostStanding, 'host'> {
+  const { name } = host;
+  const down = (cause: HostStanding['cause'], reason: string, todo: string) =>
+    ({ state: 'down', cause, reason, todo }) as const;
+  const coming = (reason: string) => ({ state: 'coming', cause: null, reason, todo: null }) as const;
+  if (host.liveness === 'dead')
+    return down('daemon', `${name} does not answer`, `if it is off, take ${host.address ?? 'its address'} out of DNS`);
+  if (fact?.state === 'installing') return coming(`${name} installs haproxy`);
+  if (fact !== null && fact.reason !== '' && (!isOfNow || fact.state === 'failed'))
+    return down('balancer', `${name}: ${fact.reason}`, fact.todo);
+  if (fact === null || !isOfNow) return coming(`${name} has not taken up the plan yet`);
+  const taken = fact.taken.find(({ port }) => listenedFor(one).includes(port));
+  const words = taken === undefined ? null : takenWords(taken.port, taken.by);
+  if (words !== null) return down('balancer', `${name}: ${words.reason}`, words.todo);
+  const leftOut = fact.leftOut.find(({ site }) => site === one.site.name);
+  if (leftOut !== undefined)
+    return down('balancer', `haproxy on ${name} refuses its include: ${leftOut.reason}`, 'correct it');
+  if (one.fault !== null) return down('balancer', one.fault, 'correct the site, or its service');
+  const pool = poolKey(one);
+  if (!fact.empty.includes(pool ?? '')) return { state: 'serving', cause: null, reason: null, todo: null };
+  const { service } = one.site;
+  if (one.service?.isEnabled === false)
+    return down('service', `${service} is stopped`, `start it: \`trellis service start ${service}\``);
+  const answers = fact.down.filter((check) => check.pool === pool).map((check) => `${check.host}: ${check.answer}`);
+  const said = answers.length === 0 ? '' : ` (${listed(answers)})`;
+  const reason = `no instance of ${service} answers on port ${one.port?.container}${said}`;
+  return down('service', reason, `look at \`trellis ps ${service}\` and \`trellis logs ${service}\``);
+}
+
+function overall({ role }: ResolvedSite, hosts: readonly HostStanding[]): Pick<SiteRow, 'state' | 'reason' | 'todo'> {
+  if (hosts.length === 0)
+    return { state: 'down', reason: `no host has role ${role}`, todo: `give it to one: \`trellis role add ${role} --host HOST\`` };
+  const others = hosts.filter(({ state }) => state !== 'serving');
+  const worst = others.find(({ state }) => state === 'down') ?? others[0];
+  if (worst === undefined) return { state: 'serving', reason: null, todo: null };
+  const state = others.length < hosts.length ? 'partly' : worst.state === 'down' ? 'down' : 'coming';
+  return { state, reason: worst.reason, todo: worst.todo };
+}
+
+function urlOf({ place, site }: ResolvedSite, certificate: CertificateRow | null): string | null {
+  if (place.kind === 'tcp' || isWildcard(place.domain)) return null;
+  return `${certificate?.until == null ? 'http' : 'https'}://${site.name}`;
+}

@@ -1,0 +1,21 @@
+/** Sites that do not serve for a reason which no other alert has. One host tells of them. */
+import type { HostFault } from '../../alerts/host-fault.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { siteStandings } from './site-rows.ts';
+
+/** An instance needs a moment from its start to its first check. */
+const holdMs = 30_000;
+
+export function siteTroubles(node: NodeApi, nowMs: number): readonly HostFault[] {
+  if (node.committedPlan()?.inputs.sites === undefined) return [];
+  const alive = node.hosts().filter(({ env, liveness }) => env === node.env && liveness === 'alive');
+  if (alive.some(({ id }) => id < node.self.host)) return [];
+  return siteStandings(node, nowMs).flatMap(({ one, hosts, row, balancers }) => {
+    const isFailing = balancers.some(({ fact }) => fact?.down.some(({ pool }) => pool.startsWith(`${row.service}/`)));
+    const unchecked = isFailing ? hosts.find(({ cause }) => cause === 'service') : undefined;
+    const { reason, todo } = unchecked ?? row;
+    if (hosts.length > 0 && one.fault === null && unchecked === undefined) return [];
+    const text = `site ${row.name} is not served${unchecked === undefined ? '' : ` by ${unchecked.host}`}: ${reason}`;
+    return [{ subject: `site ${row.name}`, text, todo: todo ?? '', holdMs }];
+  });
+}

@@ -1,0 +1,123 @@
+/** `trellis site ls | show | rm`. */
+import { z } from 'zod';
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { commandSource } from '../../../crdt/kinds/object.ts';
+import { certificateId } from '../../../crdt/sites/certificate-id.ts';
+import { domainsOf } from '../../../crdt/sites/resolve.ts';
+import { siteTimeoutMsDefault } from '../../../crdt/sites/site.ts';
+import { ClusterError } from '../../errors.ts';
+import { poolKey } from '../../plan/sites/render-balancer.ts';
+import { askHosts } from '../ask-hosts.ts';
+import { define, editParams, envParam, params } from '../define.ts';
+import type { EditAnswer } from '../edit-answers.ts';
+import { memberOf, nodeOf } from '../member-access.ts';
+import type { Operation, OperationContext } from '../operation.ts';
+import { editAndPlan } from '../planning/planning.ts';
+import type { EditOptions } from '../planning/planning.ts';
+import type { HostTools } from '../tools.ts';
+import { addOperation } from './add.ts';
+import { balancerOperations, lookHere, waitForBalancers } from './balancer.ts';
+import { certificateRows } from './certificate-rows.ts';
+import { certificateOperations } from './certificate.ts';
+import { namesInDns } from './dns-records.ts';
+import { findSite, siteName } from './named-site.ts';
+import type { BalancerLook, SiteDetails } from './site-answers.ts';
+import { siteStandings } from './site-rows.ts';
+
+const site = z.string().min(1).max(500);
+const countMsMax = 3_000;
+
+export function siteOperations(tools: HostTools): readonly Operation[] {
+  return [
+    addOperation,
+    define({
+      group: 'site',
+      command: 'ls',
+      summary: 'list sites with their balancers and certificates',
+      access: 'viewer',
+      isMutation: false,
+      params: params(envParam),
+      run: (context, given) =>
+        Promise.resolve(siteStandings(memberOf(context, given), context.clock.wallMs()).map(({ row }) => row)),
+    }),
+    define({
+      group: 'site',
+      command: 'show',
+      summary: 'one site: balancers, requests, checks, certificates and DNS records',
+      access: 'viewer',
+      isMutation: false,
+      params: params({ ...envParam, site }),
+      run: (context, given) => show(context, tools, given),
+    }),
+    define({
+      group: 'site',
+      command: 'rm',
+      summary: 'remove a site; its service goes on',
+      access: 'operator',
+      isMutation: true,
+      timeLimitMs: 3_700_000,
+      params: params({ ...editParams, site }),
+      run: remove,
+    }),
+    ...balancerOperations(tools),
+    ...certificateOperations(tools),
+  ];
+}
+
+async function show(
+  context: OperationContext,
+  tools: HostTools,
+  given: { readonly env?: string | undefined; readonly site: string },
+): Promise<SiteDetails> {
+  const node = memberOf(context, given);
+  const nowMs = context.clock.wallMs();
+  const all = siteStandings(node, nowMs);
+  const { name } = findSite(all.map(({ one }) => one.site), given.site);
+  const { one, balancers, hosts, row } = all.find((standing) => standing.row.name === name)!;
+  const others = balancers.map(({ host }) => host).filter(({ id }) => id !== node.self.host);
+  const [names, own, { answers, unheard }] = await Promise.all([
+    namesInDns(node, one, balancers.map(({ host }) => host)),
+    others.length === balancers.length ? [] : lookHere(node, tools, { site: name }),
+    askHosts(context, others, { group: 'lb', command: 'look', params: { site: name } }, countMsMax),
+  ]);
+  const counts = new Map(([own, ...answers].flat() as BalancerLook[]).map((look) => [look.host, look.counts[0]]));
+  const failing = balancers.flatMap(({ fact }) => fact?.down.filter(({ pool }) => pool === poolKey(one)) ?? []);
+  const certificates = certificateRows(node, nowMs);
+  const ids = one.tls === 'off' ? [] : domainsOf(one).map((domain) => certificateId(one.tls, domain));
+  return {
+    ...row,
+    source: one.site.source,
+    aliases: one.site.aliases ?? [],
+    allow: one.site.allow ?? null,
+    sticky: one.site.isSticky === true,
+    timeoutMs: one.site.timeoutMs ?? siteTimeoutMsDefault,
+    hosts: hosts.map(({ cause: _cause, ...host }) => {
+      const { requests, errors = 0, open = 0 } = counts.get(host.host) ?? {};
+      return { ...host, count: requests === undefined ? null : { requests, errors, open } };
+    }),
+    failing: [...new Map(failing.map(({ host, answer }) => [host, { host, answer }])).values()],
+    certificates: [...new Set(ids)].flatMap((id) => certificates.get(id) ?? []),
+    names,
+    unheard,
+  };
+}
+
+async function remove(context: OperationContext, given: EditOptions & { readonly site: string }): Promise<EditAnswer> {
+  const node = nodeOf(context, given);
+  const { id, name, source, service } = findSite([...node.envView().sites.values()], given.site);
+  if (name !== siteName(given.site))
+    throw new ClusterError('CONFLICT', {
+      reason: `${siteName(given.site)} is an alias of site ${name}`,
+      todo: `take its aliases away with \`trellis site add ${name} --alias none\`, or name the site itself`,
+    });
+  const puts: LeafPut[] = [
+    { object: id, pointer: '/deleted', value: true },
+    { object: 'names', pointer: pointerOf('site', name), value: null },
+  ];
+  const deeds = [`remove site ${name}; service ${service} goes on`];
+  const answer = await editAndPlan(context, { ...given, deeds }, { message: `remove site ${name}`, puts });
+  if (given.wait && given.dryRun !== true) await waitForBalancers(context, given.timeoutMs);
+  if (source === commandSource) return answer;
+  return { ...answer, warnings: [...(answer.warnings ?? []), `${source} still has it, and brings it back when it is applied`] };
+}

@@ -1,0 +1,59 @@
+/** Waiting until the balancers serve a site. It ends as soon as one of them says that it cannot. */
+import { ClusterError } from '../../errors.ts';
+import { nodeOf } from '../member-access.ts';
+import type { OperationContext } from '../operation.ts';
+import { roundedSeconds } from '../time-words.ts';
+import { until } from '../until.ts';
+import { siteStandings } from './site-rows.ts';
+import type { HostStanding } from './site-rows.ts';
+
+/** The word of a balancer that has failed before may be about what was wanted before. */
+const certainAfterMs = 3_000;
+const quietMs = 1_000;
+const toldMax = 50;
+
+/** Hosts that do not answer are not waited for, nor is a service that is stopped. Throws SERVICE_FAILED, TIMED_OUT. */
+export async function waitForSites(
+  context: OperationContext,
+  names: readonly string[],
+  timeoutMs: number,
+): Promise<void> {
+  if (names.length === 0) return;
+  const node = nodeOf(context);
+  const { clock } = context;
+  const [wanted, told, beganMs] = [new Set(names), new Set<string>(), clock.monotonicMs()];
+  let missing: readonly (HostStanding & { readonly site: string })[] = [];
+  await until(context, {
+    timeoutMs,
+    check: () => {
+      const own = siteStandings(node, clock.wallMs()).filter(({ row }) => wanted.has(row.name));
+      const nowhere = own.find(({ hosts }) => hosts.length === 0)?.row;
+      if (nowhere !== undefined) throw failed(nowhere.name, nowhere);
+      missing = own.flatMap(({ one, hosts }) =>
+        hosts
+          .filter(({ state, cause }) => state !== 'serving' && cause !== 'daemon')
+          .filter(({ cause }) => cause !== 'service' || one.service?.isEnabled !== false)
+          .map((host) => ({ ...host, site: one.site.name })),
+      );
+      const forMs = clock.monotonicMs() - beganMs;
+      const hopeless = missing.find(({ cause }) => cause === 'balancer');
+      if (hopeless !== undefined && forMs >= certainAfterMs) throw failed(hopeless.site, hopeless);
+      const line = missing[0] === undefined ? '' : `site ${missing[0].site} waits: ${missing[0].reason}`;
+      if (line !== '' && forMs >= quietMs && !told.has(line) && told.size < toldMax) {
+        told.add(line);
+        context.progress(line);
+      }
+      return missing.length === 0 ? true : null;
+    },
+    timedOut: () =>
+      new ClusterError('TIMED_OUT', {
+        what: `waiting for site ${missing[0]?.site}`,
+        seconds: roundedSeconds(timeoutMs),
+        todo: `${missing[0]?.reason}; the change is made, ${missing[0]?.todo ?? 'and it goes on by itself'}`,
+      }),
+  });
+}
+
+function failed(site: string, { reason, todo }: Pick<HostStanding, 'reason' | 'todo'>): ClusterError {
+  return new ClusterError('SERVICE_FAILED', { reason: `site ${site} is not served: ${reason}`, todo, sites: [site] });
+}

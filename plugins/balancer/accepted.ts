@@ -1,0 +1,122 @@
+/**
+ * Finds a configuration that haproxy accepts. Lines of a site, a certificate or an administrator's edit may be refused: that one is left
+ * out and told of, and the rest goes on.
+ */
+import type { DesiredBalancer } from '../balancer-api.ts';
+import { withOurRules } from './adopted.ts';
+import { readAdopted } from './administrator.ts';
+import type { Ground } from './config.ts';
+import { blamedSite, draftFiles, markOf } from './draft.ts';
+import type { DraftInput, Mark } from './draft.ts';
+import type { Files } from './generations.ts';
+import { digest, files } from './labels.ts';
+import { fault } from './program.ts';
+import { secureParts } from './secure-parts.ts';
+import type { Held } from './secure-parts.ts';
+
+export interface Wish {
+  readonly balancer: DesiredBalancer;
+  readonly ground: Ground;
+  readonly program: string;
+  readonly held: Held;
+  /** The administrator's text that was accepted last. */
+  readonly lastGood: string | null;
+}
+
+export interface Draft extends DraftInput {
+  readonly mark: Mark;
+  /** By site, certificate file or adopted path: why it is left out. */
+  readonly refusals: ReadonlyMap<string, string>;
+}
+
+/** Each round finds all that haproxy names at once. */
+const roundsMax = 8;
+const rememberedMax = 2_000;
+
+export class Acceptance {
+  /** By a hash of what was refused: haproxy is not asked the same again. */
+  readonly #refused = new Map<string, string>();
+
+  /** Without what is known to be refused. */
+  async draft({ balancer, ground, program, held, lastGood }: Wish): Promise<Draft> {
+    const refusals = new Map<string, string>();
+    const isRefused = (name: string, text: string): boolean => {
+      const reason = this.#refused.get(digest(`${program} ${name} ${text}`));
+      if (reason !== undefined) refusals.set(name, reason);
+      return reason !== undefined;
+    };
+    // The lines may be what keeps strangers out, so the site does not go on without them.
+    const sites = balancer.sites.map((site) =>
+      site.include.length > 0 && isRefused(site.name, site.include.join('\n'))
+        ? { ...site, pool: null, include: [] }
+        : site,
+    );
+    const secure = secureParts(sites, {
+      ...held,
+      pem: (file, id) => {
+        const pem = held.pem(file, id);
+        return pem === null || isRefused(file, pem) ? null : pem;
+      },
+    });
+    let adopted: string | null = null;
+    if (balancer.adopted !== null) {
+      const read = await readAdopted(balancer.adopted);
+      const refusal = 'text' in read ? withOurRules(read.text, []).refusal : read.refusal;
+      if (refusal !== null) refusals.set(balancer.adopted, refusal);
+      const isGood = 'text' in read && refusal === null && !isRefused(balancer.adopted, read.text);
+      adopted = isGood ? read.text : lastGood;
+      if (adopted === null)
+        throw fault(
+          `${balancer.adopted} cannot be carried: ${refusals.get(balancer.adopted)}`,
+          'correct it, or end that with `trellis lb adopt --off`',
+        );
+    }
+    const input = { balancer: { ...balancer, sites }, ground, program, secure, adopted };
+    return { ...input, mark: markOf(input), refusals };
+  }
+
+  /** `put` returns haproxy's refusal. Rejects when that is about nothing which could be left out. */
+  async accept(
+    wish: Wish,
+    put: (all: Files) => Promise<string | null>,
+  ): Promise<{ readonly draft: Draft; readonly files: Files }> {
+    for (let round = 1; ; round++) {
+      const draft = await this.draft(wish);
+      const all = draftFiles(draft, draft.mark);
+      const refusal = await put(all);
+      if (refusal === null) return { draft, files: all };
+      const known = this.#refused.size;
+      if (known > rememberedMax) this.#refused.clear();
+      for (const message of refusal.split('\n')) this.#blame(message, draft, all, wish);
+      if (this.#refused.size === known || round === roundsMax)
+        throw fault(
+          `haproxy refuses the new configuration, and the one before stays: ${refusal.split('\n')[0]?.slice(0, 300)}`,
+          'take back the last change of a site: `trellis history`',
+        );
+    }
+  }
+
+  #blame(message: string, draft: Draft, all: Files, { balancer, lastGood }: Wish): void {
+    const refuse = (name: string, text: string, reason: string): void =>
+      void this.#refused.set(digest(`${draft.program} ${name} ${text}`), reason.slice(0, 400));
+    const config = all[files.config] ?? '';
+    const blamed = blamedSite(message, config, draft.balancer.sites);
+    const certificate = [...draft.secure.certificates].find(([file]) => message.includes(file));
+    if (blamed !== null) refuse(blamed.site.name, blamed.site.include.join('\n'), blamed.reason);
+    else if (certificate !== undefined) refuse(...certificate, message);
+    else if (balancer.adopted !== null && draft.adopted !== null && draft.adopted !== lastGood)
+      refuse(balancer.adopted, draft.adopted, inOwnLines(message, config, draft.adopted));
+  }
+}
+
+/** haproxy counts our lines too; the administrator is told the number in the file as it is. */
+export function inOwnLines(message: string, config: string, own: string): string {
+  return message.replace(/(?:parsing )?\[haproxy\.cfg:(\d+)\] ?:?/, (_, number: string) => {
+    const start = (line: string): string => line.trim().split(' crt-list ')[0] ?? '';
+    const before = config.split('\n').slice(0, Number(number)).map(start);
+    const line = before.at(-1) ?? '';
+    const nth = before.filter((one) => one === line).length;
+    const places = own.split('\n').flatMap((one, at) => (start(one) === line ? [at + 1] : []));
+    return places[nth - 1] === undefined ? `\`${line}\`:` : `line ${places[nth - 1]}:`;
+  });
+}

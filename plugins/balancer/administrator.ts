@@ -1,0 +1,90 @@
+/** The haproxy that an administrator ran before ours: its file stays theirs, and its process makes way once ours carries that file. */
+import { existsSync } from 'node:fs';
+import { readFile, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { reasonOf } from '../shared/reason.ts';
+import { mustRunTool, runTool } from '../shared/tools.ts';
+import { hasSystemd, signal } from './process.ts';
+
+const fileBytesMax = 4 << 20;
+const unit = 'haproxy.service';
+
+export class Administrator {
+  /** The last text that haproxy has accepted together with ours. */
+  readonly #good: string;
+  /** There while we have switched the distribution's unit off. */
+  readonly #switchedOff: string;
+
+  constructor(stateDir: string) {
+    this.#good = join(stateDir, 'adopted.cfg');
+    this.#switchedOff = join(stateDir, 'unit-switched-off');
+  }
+
+  /** Null: there is none. */
+  lastGood(): Promise<string | null> {
+    return readFile(this.#good, 'utf8').catch(() => null);
+  }
+
+  async keepGood(text: string | null): Promise<void> {
+    if (text === null) await rm(this.#good, { force: true });
+    else if ((await this.lastGood()) !== text)
+      await writeFile(this.#good, text, { mode: 0o600, flush: true });
+  }
+
+  /** Ends the haproxy that was started with this file. True: there was one. */
+  async makeWay(path: string): Promise<boolean> {
+    const pids = await processesOf(path);
+    const isUnit = hasSystemd() && (await runTool('systemctl', ['is-enabled', unit])).code === 0;
+    if (isUnit) {
+      await writeFile(this.#switchedOff, '', { flush: true });
+      await mustRunTool('systemctl', ['disable', '--quiet', '--now', unit]);
+    } else for (const pid of pids) signal(pid, 'SIGUSR1');
+    return pids.length > 0;
+  }
+
+  /** When ours is gone. True: the distribution's unit runs again. */
+  async giveBack(): Promise<boolean> {
+    if (!existsSync(this.#switchedOff)) return false;
+    await mustRunTool('systemctl', ['enable', '--quiet', '--now', unit]);
+    await rm(this.#switchedOff);
+    return true;
+  }
+}
+
+export async function readAdopted(
+  path: string,
+): Promise<{ readonly text: string } | { readonly refusal: string }> {
+  try {
+    const about = await stat(path);
+    if (!about.isFile() || about.size > fileBytesMax)
+      return { refusal: `it is no file of at most ${fileBytesMax >> 20} MiB` };
+    return { text: await readFile(path, 'utf8') };
+  } catch (error) {
+    const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
+    return { refusal: isMissing ? 'there is no such file' : reasonOf(error) };
+  }
+}
+
+/** Changes when the file does. */
+export async function adoptedStamp(path: string): Promise<string> {
+  const about = await stat(path).catch(() => null);
+  return about === null ? '' : `${about.ino} ${about.size} ${about.mtimeMs}`;
+}
+
+export function isStartedWith(words: readonly string[], path: string): boolean {
+  return /(^|\/)haproxy$/.test(words[0] ?? '') && words.includes(path);
+}
+
+/** Containers have their own haproxy under the same path, and their own network. */
+async function processesOf(path: string): Promise<readonly number[]> {
+  const networkOf = async (pid: string): Promise<number | undefined> =>
+    (await stat(`/proc/${pid}/ns/net`).catch(() => null))?.ino;
+  const own = await networkOf('self');
+  const found: number[] = [];
+  for (const pid of (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
+    const words = await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '');
+    if (isStartedWith(words.split('\0'), path) && (await networkOf(pid)) === own)
+      found.push(Number(pid));
+  }
+  return found;
+}

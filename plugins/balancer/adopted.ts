@@ -1,0 +1,133 @@
+/**
+ * An administrator's configuration of haproxy with our rules in it. Its HTTP frontends on 80 and 443 get them ahead of their own, and
+ * our certificates beside theirs; every other line stays as it is. Pure.
+ */
+import { files } from './labels.ts';
+
+export interface Adopted {
+  readonly text: string;
+  /** Of 80 and 443, those on which one of its frontends has our rules now. */
+  readonly ports: ReadonlySet<number>;
+  /** For people: what was put in, and where. */
+  readonly insertions: readonly { readonly section: string; readonly lines: readonly string[] }[];
+  /** Why it cannot carry sites; null: it can. */
+  readonly refusal: string | null;
+}
+
+interface Section {
+  /** 'frontend www'. */
+  readonly title: string;
+  readonly kind: string;
+  readonly name: string;
+  /** The defaults that it names. */
+  readonly from: string | null;
+  /** With the line that opens it. */
+  readonly lines: string[];
+}
+
+const sectionWords = new Set([
+  'acme',
+  'backend',
+  'cache',
+  'crt-store',
+  'defaults',
+  'fcgi-app',
+  'frontend',
+  'global',
+  'http-errors',
+  'listen',
+  'log-forward',
+  'log-profile',
+  'mailers',
+  'peers',
+  'program',
+  'resolvers',
+  'ring',
+  'traces',
+  'userlist',
+]);
+const webPorts = [80, 443];
+
+export function withOurRules(text: string, rules: readonly string[]): Adopted {
+  const ports = new Set<number>();
+  const insertions: { section: string; lines: readonly string[] }[] = [];
+  const defaults = new Map<string | null, string>();
+  let refusal: string | null = null;
+  const lines = sectionsOf(text).flatMap((section) => {
+    const said = section.lines.map(wordsOf).findLast(([word]) => word === 'mode')?.[1];
+    const inherited = section.kind === 'defaults' && section.from === null ? undefined : defaults.get(section.from);
+    const mode = said ?? inherited ?? 'tcp';
+    if (section.kind === 'defaults') defaults.set(null, mode).set(section.name, mode);
+    const isFrontend = section.kind === 'frontend' || section.kind === 'listen';
+    const own = isFrontend ? section.lines.flatMap(webPortsOf) : [];
+    if (own.length === 0) return section.lines;
+    for (const port of own) ports.add(port);
+    if (mode !== 'http') {
+      refusal ??= `${section.title} passes port ${own[0]} on as plain TCP, where no site can be told from another`;
+      return section.lines;
+    }
+    const changed = section.lines.map(withOurCertificates);
+    const binds = changed.filter((line, at) => line !== section.lines[at]).map((line) => line.trim());
+    insertions.push({ section: section.title, lines: [...rules, ...binds] });
+    return withRules(changed, rules);
+  });
+  return { text: lines.join('\n'), ports, insertions, refusal };
+}
+
+/** Rules for requests run before any backend is chosen, wherever they stand; haproxy warns if they do not stand so. */
+function withRules(lines: readonly string[], rules: readonly string[]): readonly string[] {
+  const isChoice = (line: string): boolean => wordsOf(line)[0] === 'use_backend';
+  const first = (isOne: (line: string) => boolean): number => {
+    const at = lines.findIndex((line, index) => index > 0 && isOne(line));
+    return at < 0 ? lines.length : at;
+  };
+  const choiceAt = first(isChoice);
+  const rulesAt = first((line) =>
+    ['http-request', 'redirect', 'use_backend'].includes(wordsOf(line)[0] ?? ''),
+  );
+  const ours = rules.map((rule) => `    ${rule}`);
+  return [
+    ...lines.slice(0, rulesAt),
+    ...ours.filter((line) => !isChoice(line)),
+    ...lines.slice(rulesAt, choiceAt),
+    ...ours.filter(isChoice),
+    ...lines.slice(choiceAt),
+  ];
+}
+
+function withOurCertificates(line: string): string {
+  if (webPortsOf(line).length === 0 || !wordsOf(line).includes('ssl')) return line;
+  return `${withoutComment(line).trimEnd()} crt-list ${files.certificates}`;
+}
+
+function sectionsOf(text: string): readonly Section[] {
+  const sections: Section[] = [{ title: '', kind: '', name: '', from: null, lines: [] }];
+  for (const line of text.replace(/^\uFEFF/, '').trimEnd().split(/\r?\n/)) {
+    const [kind = '', name = '', ...rest] = wordsOf(line);
+    const more = [name, ...rest];
+    const from = more.includes('from') ? (more[more.indexOf('from') + 1] ?? null) : null;
+    if (sectionWords.has(kind))
+      sections.push({ title: `${kind} ${name}`, kind, name, from, lines: [line] });
+    else sections.at(-1)?.lines.push(line);
+  }
+  return sections;
+}
+
+/** Of a line such as `bind *:80,:::443`. One that listens on loopback alone is none for visitors. */
+function webPortsOf(line: string): readonly number[] {
+  const [word, places = ''] = wordsOf(line);
+  if (word !== 'bind') return [];
+  return places.split(',').flatMap((place) => {
+    if (/^(quic|127\.|localhost:|::1:|\[::1\])/.test(place)) return [];
+    const [, from, to = from] = /:(\d+)(?:-(\d+))?["']?$/.exec(place) ?? [];
+    return webPorts.filter((port) => Number(from) <= port && port <= Number(to));
+  });
+}
+
+function wordsOf(line: string): readonly string[] {
+  return withoutComment(line).trim().split(/\s+/);
+}
+
+function withoutComment(line: string): string {
+  return /^(?:[^#"'\\]|\\.|"[^"]*"|'[^']*')*/.exec(line)?.[0] ?? line;
+}

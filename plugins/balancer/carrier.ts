@@ -1,0 +1,167 @@
+/** Brings the haproxy of this host to a wish: by commands where those do, by a new generation and a reload where they do not. */
+import { setTimeout as pause } from 'node:timers/promises';
+import type { PluginContext } from '../api.ts';
+import { reasonOf } from '../shared/reason.ts';
+import { Acceptance } from './accepted.ts';
+import type { Draft, Wish } from './accepted.ts';
+import type { Control, Running } from './control.ts';
+import { readMark } from './draft.ts';
+import { entryCommands, writtenEntries } from './entries.ts';
+import type { Entries } from './entries.ts';
+import { Counts } from './figures.ts';
+import type { Files, Generations } from './generations.ts';
+import { giveSecureParts } from './live-certificates.ts';
+import type { BalancerProcess } from './process.ts';
+import { fault } from './program.ts';
+
+/** Changes that follow a reload within this time are one further reload. */
+const reloadGapMs = 2_000;
+const upMsMax = 30_000;
+const lookMs = 10;
+/** Files of the current generation are read again so often. */
+const verifyMs = 30_000;
+
+export interface Carried {
+  readonly draft: Draft;
+  readonly changes: readonly string[];
+  /** A reload is due after so long; null: the draft is in force. */
+  readonly waitMs: number | null;
+}
+
+interface Parts {
+  readonly context: Pick<PluginContext, 'clock' | 'log'>;
+  readonly control: Control;
+  readonly generations: Generations;
+  readonly process: BalancerProcess;
+}
+
+/** Of one process that serves; a reload makes another. */
+interface Known {
+  readonly pid: number;
+  entries: Entries;
+  content: string;
+  certificates: ReadonlyMap<string, string>;
+}
+
+export class Carrier {
+  readonly counts = new Counts();
+  readonly acceptance = new Acceptance();
+  readonly #parts: Parts;
+  #known: Known | null = null;
+  #written: Files | null = null;
+  #verifiedMs = 0;
+  #reloadedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** Sends requests where instances are now. Entries that the process does not have yet come with the next reload. */
+  async follow(running: Running, routes: Wish['balancer']): Promise<void> {
+    const { control } = this.#parts;
+    const { content } = readMark(running.description);
+    if (this.#known?.pid !== running.pid)
+      this.#known = { pid: running.pid, entries: new Map(), content, certificates: new Map() };
+    const known = this.#known;
+    const { commands, endings, entries } = entryCommands(routes, known.entries);
+    // If only some commands arrive, nothing is known any more.
+    known.entries = new Map();
+    await control.send(commands);
+    if (endings.length > 0) await control.sendToFormer(endings);
+    known.entries = entries;
+  }
+
+  /** After `follow`, if a process runs. */
+  async carry(running: Running | null, wish: Wish, signal: AbortSignal): Promise<Carried> {
+    const wanted = await this.acceptance.draft(wish);
+    const isSame = readMark(running?.description ?? '').structure === wanted.mark.structure;
+    if (running !== null && isSame) {
+      const carried = await this.#withoutReload(wanted, wish);
+      if (carried !== null) return carried;
+    }
+    const waitMs = this.#reloadedMs + reloadGapMs - this.#parts.context.clock.monotonicMs();
+    if (running !== null && waitMs > 0) return { draft: wanted, changes: [], waitMs };
+    const draft = await this.#write(wish);
+    await this.#load(running, draft, signal);
+    await this.#settle();
+    const sites = `${draft.balancer.sites.length} ${draft.balancer.sites.length === 1 ? 'site' : 'sites'}`;
+    const change = `balancer ${running === null ? 'started' : 'reloaded'} with ${sites}`;
+    return { draft, changes: [change], waitMs: null };
+  }
+
+  /** Null: it takes a reload after all. */
+  async #withoutReload(wanted: Draft, wish: Wish): Promise<Carried | null> {
+    const { control, context } = this.#parts;
+    const known = this.#known;
+    if (known === null) return null;
+    const damaged = await this.#damaged();
+    const isNews = known.content !== wanted.mark.content;
+    if (!isNews && damaged === null && this.#written !== null)
+      return { draft: wanted, changes: [], waitMs: null };
+    const draft = await this.#write(wish);
+    if (draft.mark.structure !== wanted.mark.structure) return null;
+    try {
+      if (isNews) await giveSecureParts(control, draft.secure, known.certificates);
+    } catch (error) {
+      context.log.warn('balancer.certificates-not-taken', { reason: reasonOf(error) });
+      return null;
+    }
+    known.content = draft.mark.content;
+    known.certificates = draft.secure.certificates;
+    await this.#settle();
+    const changes = [
+      ...(isNews ? ['certificates of the balancer replaced'] : []),
+      ...(damaged === null ? [] : [`${damaged} was changed or removed, and is written anew`]),
+    ];
+    return { draft, changes, waitMs: null };
+  }
+
+  async #damaged(): Promise<string | null> {
+    const nowMs = this.#parts.context.clock.monotonicMs();
+    if (this.#written === null || nowMs - this.#verifiedMs < verifyMs) return null;
+    this.#verifiedMs = nowMs;
+    return await this.#parts.generations.damaged(this.#written);
+  }
+
+  async #write(wish: Wish): Promise<Draft> {
+    const { generations } = this.#parts;
+    const { draft, files } = await this.acceptance.accept(wish, (all) => generations.put(all));
+    this.#written = files;
+    return draft;
+  }
+
+  async #settle(): Promise<void> {
+    if (this.#written !== null) await this.#parts.generations.settle(this.#written);
+  }
+
+  async #load(before: Running | null, draft: Draft, signal: AbortSignal): Promise<void> {
+    const { control, process, context } = this.#parts;
+    const counted = before === null ? [] : await this.counts.of(control, draft.balancer.sites);
+    await (before === null ? process.start() : control.reload());
+    const { pid, description } = await this.#untilNew(before, signal);
+    // One that was just starting by itself may have read the generation before.
+    if (readMark(description).structure !== draft.mark.structure)
+      throw fault('haproxy has started with an older configuration', `look at ${process.logPlace}`);
+    this.#reloadedMs = context.clock.monotonicMs();
+    this.counts.carryOver(counted);
+    const { content } = readMark(description);
+    const certificates = content === draft.mark.content ? draft.secure.certificates : new Map();
+    // After a start nobody knows which generation of this structure was read.
+    const entries = before === null ? new Map() : writtenEntries(draft.balancer);
+    this.#known = { pid, entries, content, certificates };
+  }
+
+  async #untilNew(before: Running | null, signal: AbortSignal): Promise<Running> {
+    const { control, process, context } = this.#parts;
+    const beganMs = context.clock.monotonicMs();
+    for (let looks = 1; ; looks++) {
+      const running = await control.running();
+      if (running !== null && running.pid !== before?.pid) return running;
+      if (context.clock.monotonicMs() - beganMs > upMsMax) break;
+      await pause(Math.min(250, lookMs * Math.ceil(looks / 20)), undefined, { signal });
+    }
+    const what = before === null ? 'does not start' : 'goes on with its former configuration';
+    const alert = await process.lastAlert();
+    throw fault(`haproxy ${what}${alert === '' ? '' : `: ${alert}`}`, `look at ${process.logPlace}`);
+  }
+}

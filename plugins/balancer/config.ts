@@ -1,0 +1,148 @@
+/** The text of haproxy's configuration. Pure. */
+import { placeOfSite } from '../../crdt/sites/site-name.ts';
+import type { DesiredBalancer, DesiredSite } from '../balancer-api.ts';
+import { withOurRules } from './adopted.ts';
+import { backendLines, checkerLines } from './backends.ts';
+import { aclLines, requestRules } from './frontends.ts';
+import { backendOf, files } from './labels.ts';
+
+/** The host, as far as the text depends on it. */
+export interface Ground {
+  /** Of the socket for commands. */
+  readonly socket: string;
+  /** 206 for 2.6. */
+  readonly release: number;
+  readonly hasIpv6: boolean;
+  /** Under which requests are handled; null: as the process was started. */
+  readonly user: { readonly uid: number; readonly gid: number } | null;
+  /** Ports that other programs have. */
+  readonly taken: ReadonlySet<number>;
+}
+
+export interface ConfigInput {
+  readonly balancer: Pick<DesiredBalancer, 'sites' | 'pools' | 'trust'>;
+  readonly ground: Ground;
+  /** Text of the administrator's configuration; null: there is none. */
+  readonly adopted: string | null;
+  /** The first certificate is for visitors who name no domain, as those of an address do. */
+  readonly hasDefaultCertificate: boolean;
+}
+
+/** After a reload the former process keeps its connections for so long, and only so many former ones stay. */
+const formerProcesses = ['hard-stop-after 1h', 'mworker-max-reloads 16'];
+
+/** `description` is told by the process that runs it. Null: the text says nothing of where instances are now, for comparisons. */
+export function renderConfig(input: ConfigInput, description: string | null): string {
+  const { balancer, ground, adopted } = input;
+  const pools = new Map(balancer.pools.map((pool) => [pool.key, pool]));
+  const shared = adopted === null ? null : withOurRules(adopted, requestRules(balancer, true));
+  const ports = listenedPorts(balancer.sites).filter(
+    (port) => !ground.taken.has(port) && shared?.ports.has(port) !== true,
+  );
+  const sections = [
+    globalLines(ground, adopted !== null, description ?? ''),
+    defaultLines(),
+    ...webLines(input, ports),
+    ...balancer.sites.flatMap((site) => tcpFrontend(site, ports, ground)),
+    ...balancer.pools.map(checkerLines),
+    ...balancer.sites.map((site) =>
+      backendLines(site, pools.get(site.pool ?? '') ?? null, description !== null),
+    ),
+  ];
+  const own = sections.map(([head, ...lines]) => [head, ...lines.map((line) => `  ${line}`)]);
+  const note = '# Written by Trellis at every change: an edit here is lost.';
+  // The administrator's lines come first, so that haproxy's messages have nearly their numbers.
+  return `${[...(shared === null ? [] : [shared.text]), note, ...own.map((lines) => lines.join('\n'))].join('\n\n')}\n`;
+}
+
+/** Sorted. */
+export function listenedPorts(sites: readonly DesiredSite[]): readonly number[] {
+  const ports = sites.flatMap(({ name, tls }) => {
+    const place = placeOfSite(name);
+    return place.kind === 'tcp' ? [place.port] : tls === 'off' ? [80] : [80, 443];
+  });
+  return [...new Set(ports)].toSorted((a, b) => a - b);
+}
+
+/** An administrator's configuration has its own word on user and encryption. */
+function globalLines({ socket, user }: Ground, isShared: boolean, description: string): string[] {
+  return [
+    'global',
+    `description ${description === '' ? '-' : description}`,
+    `stats socket '${socket}' mode 600 level admin expose-fd listeners`,
+    ...formerProcesses,
+    // Until its first check every host counts as well.
+    'max-spread-checks 100ms',
+    ...(isShared || user === null ? [] : [`uid ${user.uid}`, `gid ${user.gid}`]),
+    ...(isShared ? [] : ['ssl-default-bind-options ssl-min-ver TLSv1.2']),
+  ];
+}
+
+function defaultLines(): string[] {
+  return [
+    'defaults trellis',
+    'mode http',
+    'balance roundrobin',
+    'option allbackups',
+    'option redispatch 1',
+    'option tcpka',
+    'retries 3',
+    'http-reuse safe',
+    'timeout connect 1s',
+    'timeout client 60s',
+    'timeout server 60s',
+    'timeout http-request 30s',
+    'timeout http-keep-alive 60s',
+    'timeout client-fin 60s',
+    'timeout tunnel 1d',
+  ];
+}
+
+function webLines(input: ConfigInput, ports: readonly number[]): readonly string[][] {
+  const { balancer, ground, hasDefaultCertificate } = input;
+  const isWeb = balancer.sites.some(({ name }) => placeOfSite(name).kind === 'http');
+  const tls = `ssl crt-list ${files.certificates}${hasDefaultCertificate ? '' : ' strict-sni'} alpn h2,http/1.1`;
+  const binds = [
+    ...(ports.includes(80) ? bindLines(80, ground) : []),
+    ...(ports.includes(443) ? bindLines(443, ground).map((line) => `${line} ${tls}`) : []),
+  ];
+  if (!isWeb || binds.length === 0) return [];
+  return [
+    [
+      'frontend trellis-web from trellis',
+      ...binds,
+      // Else a reload closes idle connections at once, perhaps while a request is on its way.
+      ...(ground.release >= 205 ? ['option idle-close-on-response'] : []),
+      ...requestRules(balancer, false),
+      'default_backend trellis-none',
+    ],
+    [
+      'backend trellis-none from trellis',
+      String.raw`http-request return status 404 content-type text/plain string "There is no site of this name here.\n"`,
+    ],
+  ];
+}
+
+function tcpFrontend(site: DesiredSite, ports: readonly number[], ground: Ground): string[][] {
+  const place = placeOfSite(site.name);
+  if (place.kind !== 'tcp' || !ports.includes(place.port)) return [];
+  return [
+    [
+      `frontend trellis-port-${place.port} from trellis`,
+      'mode tcp',
+      ...bindLines(place.port, ground),
+      // The firewall refuses them too, where there is one.
+      ...(site.allow === null
+        ? []
+        : [
+            ...aclLines('trellis_allowed src', site.allow),
+            'tcp-request connection reject unless trellis_allowed',
+          ]),
+      `default_backend ${backendOf(site.name)}`,
+    ],
+  ];
+}
+
+function bindLines(port: number, { hasIpv6 }: Ground): readonly string[] {
+  return [`bind 0.0.0.0:${port}`, ...(hasIpv6 ? [`bind :::${port} v6only`] : [])];
+}

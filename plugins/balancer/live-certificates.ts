@@ -1,0 +1,50 @@
+/** Gives a running haproxy the certificates and maps of a new generation. A reload would do too, and end its websockets an hour later. */
+import type { Control } from './control.ts';
+import { files } from './labels.ts';
+import type { SecureParts } from './secure-parts.ts';
+
+/** `known`: what the process has for certain, by file. Rejects when it does not take something: then a reload is the way. */
+export async function giveSecureParts(
+  control: Control,
+  { certificates, list, maps }: SecureParts,
+  known: ReadonlyMap<string, string>,
+): Promise<void> {
+  if (list.length > 0) {
+    const listed = new Set((await control.ask(`show ssl crt-list ${files.certificates}`)).split('\n'));
+    for (const [file, pem] of certificates)
+      if (known.get(file) !== pem) await giveCertificate(control, file, pem);
+    for (const line of list.filter((one) => !listed.has(one)))
+      await must(control, `add ssl crt-list ${files.certificates} <<\n${line}\n`, /Success/);
+  }
+  // Last: a site redirects to HTTPS only once that works.
+  for (const [file, entries] of maps) await giveMap(control, file, entries);
+}
+
+async function giveCertificate(control: Control, file: string, pem: string): Promise<void> {
+  await control.send([`new ssl cert ${file}`]);
+  // An empty line would end the text.
+  const lines = pem.split('\n').filter((line) => line.trim() !== '');
+  await must(control, `set ssl cert ${file} <<\n${lines.join('\n')}\n`, /Transaction/);
+  await must(control, `commit ssl cert ${file}`, /Success/);
+}
+
+async function giveMap(
+  control: Control,
+  file: string,
+  wanted: ReadonlyMap<string, string>,
+): Promise<void> {
+  const rows = [...(await control.ask(`show map ${file}`)).matchAll(/^0x\S+ (\S+) (\S+)$/gm)];
+  const present = new Map(rows.map(([, key = '', value = '']) => [key, value]));
+  const answer = await control.send([
+    ...[...present.keys()].filter((key) => !wanted.has(key)).map((key) => `del map ${file} ${key}`),
+    ...[...wanted]
+      .filter(([key, value]) => present.get(key) !== value)
+      .map(([key, value]) => `${present.has(key) ? 'set' : 'add'} map ${file} ${key} ${value}`),
+  ]);
+  if (answer.trim() !== '') throw new Error(`${file}: ${answer.trim()}`);
+}
+
+async function must(control: Control, command: string, good: RegExp): Promise<void> {
+  const answer = await control.ask(command);
+  if (!good.test(answer)) throw new Error(`${command.split(' <<')[0]}: ${answer.trim()}`);
+}

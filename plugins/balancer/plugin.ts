@@ -1,0 +1,342 @@
+/**
+ * Carries the sites of this host in haproxy, which needs neither the daemon nor the engine to go on. See ADR 23.
+ *
+ * A host that carries no site has no haproxy of ours, and says nothing.
+ */
+import { existsSync } from 'node:fs';
+import { mkdir, readFile, readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { balancerListMax, balancerTopic } from '../../crdt/facts/balancer-fact.ts';
+import type { BalancerFact } from '../../crdt/facts/balancer-fact.ts';
+import { PluginError, pluginApiVersion } from '../api.ts';
+import type { DesiredView, ItemFailure, Plugin, PluginContext, ReconcileOutcome, RunningPlugin } from '../api.ts';
+import type { DesiredBalancer } from '../balancer-api.ts';
+import { isHere } from '../shared/addresses.ts';
+import { reasonOf } from '../shared/reason.ts';
+import type { Draft, Wish } from './accepted.ts';
+import { Administrator, adoptedStamp } from './administrator.ts';
+import { Carrier } from './carrier.ts';
+import { listenedPorts } from './config.ts';
+import { Control } from './control.ts';
+import type { Running } from './control.ts';
+import { readMark } from './draft.ts';
+import { checksOf } from './figures.ts';
+import type { SiteCount } from './figures.ts';
+import { Generations } from './generations.ts';
+import { Installation } from './installation.ts';
+import { files } from './labels.ts';
+import { takenPorts, takenWords } from './listeners.ts';
+import type { BalancerPorts } from './ports.ts';
+import { BalancerProcess } from './process.ts';
+import { findProgram, programStamp } from './program.ts';
+import type { Program } from './program.ts';
+import { tryOut } from './trials.ts';
+import type { Trial, TrialOutcome } from './trials.ts';
+
+export interface RunningBalancer extends RunningPlugin {
+  /** Empty: no haproxy of ours runs. */
+  counts(): Promise<readonly SiteCount[]>;
+  /** Path and text of the configuration that was written last; null: there is none. */
+  configuration(): Promise<{ readonly path: string; readonly text: string } | null>;
+  /** Whether haproxy is installed, and who else listens on these ports. */
+  readiness(ports: readonly number[]): Promise<{
+    readonly isInstalled: boolean;
+    readonly taken: BalancerFact['taken'];
+  }>;
+  tryOut(trial: Trial): Promise<TrialOutcome>;
+}
+
+export function balancerPlugin(ports: BalancerPorts): Plugin {
+  return {
+    name: balancerTopic,
+    apiVersion: pluginApiVersion,
+    provides: ['sites/1'],
+    requires: [],
+    parseConfig: () => undefined,
+    start: async (context) => {
+      await mkdir(context.stateDir, { recursive: true, mode: 0o700 });
+      return new Balancer(context, ports);
+    },
+  };
+}
+
+const watchMs = 2_000;
+/** Checks need a moment after a change, and somebody may be waiting for their outcome. */
+const eagerMs = 150;
+const eagerLooksMax = 20;
+
+const off: BalancerFact = {
+  v: 1,
+  state: 'off',
+  reason: '',
+  todo: '',
+  adopted: '',
+  version: '',
+  plan: '',
+  certificates: '',
+  taken: [],
+  leftOut: [],
+  empty: [],
+  down: [],
+};
+
+class Balancer implements RunningBalancer {
+  readonly #context: PluginContext;
+  readonly #ports: BalancerPorts;
+  readonly #control: Control;
+  readonly #generations: Generations;
+  readonly #process: BalancerProcess;
+  readonly #administrator: Administrator;
+  readonly #installation: Installation;
+  readonly #carrier: Carrier;
+  #wanted: DesiredBalancer | null = null;
+  #fact = off;
+  /** As they were at the last reconcile. */
+  #stamp = '';
+  #pid: number | undefined;
+  /** Certificates in force, by file: one that the daemon has lost goes on being served. Null: not read yet. */
+  #inForce: ReadonlyMap<string, string> | null = null;
+  #eagerLooks = 0;
+  #timer: NodeJS.Timeout | undefined;
+  #again: NodeJS.Timeout | undefined;
+  #isStopped = false;
+
+  constructor(context: PluginContext, ports: BalancerPorts) {
+    const { stateDir } = context;
+    this.#context = context;
+    this.#ports = ports;
+    const control = (this.#control = new Control(ports.runDir));
+    const generations = (this.#generations = new Generations(stateDir));
+    const process = (this.#process = new BalancerProcess({ stateDir, runDir: ports.runDir }));
+    this.#administrator = new Administrator(stateDir);
+    this.#installation = new Installation(context);
+    this.#carrier = new Carrier({ context, control, generations, process });
+  }
+
+  async reconcile(view: DesiredView, signal: AbortSignal): Promise<ReconcileOutcome> {
+    try {
+      if (view.isEarly === true) return await this.#resume();
+      this.#wanted = view.balancer ?? null;
+      if (view.balancer === undefined) return { changes: await this.#remove(), failures: [] };
+      this.#stamp = await this.#stampOf(view.balancer);
+      const program = await findProgram();
+      if (program !== null) return await this.#carry(view.balancer, program, signal);
+      this.#installation.begin();
+      this.#say({ ...off, state: 'installing' });
+      return { changes: [], failures: [], pending: ['haproxy is being installed'] };
+    } catch (error) {
+      return { changes: [], failures: [await this.#failed(error)] };
+    } finally {
+      this.#watchIn(eagerMs);
+    }
+  }
+
+  /** A fault that has words of its own needs a person, and must not keep the host busy for everybody who waits for it. */
+  async #failed(error: unknown): Promise<ItemFailure> {
+    const running = await this.#control.running();
+    this.#pid = running?.pid;
+    const isKnown = error instanceof PluginError && error.code === 'CONFLICT';
+    const words = isKnown
+      ? { reason: error.message, todo: String(error.details['todo']) }
+      : { reason: `the balancer fails: ${reasonOf(error)}`, todo: `look at ${this.#process.logPlace}` };
+    this.#say({ ...this.#fact, state: running === null ? 'failed' : 'running', ...words });
+    return failure('balancer', words, !isKnown);
+  }
+
+  /** Changes with the program, and with the administrator's file. */
+  async #stampOf(balancer: DesiredBalancer): Promise<string> {
+    return `${programStamp()} ${balancer.adopted === null ? '' : await adoptedStamp(balancer.adopted)}`;
+  }
+
+  /** A daemon that has just started knows of no instance elsewhere. After a boot without a service manager it starts what ran before. */
+  async #resume(): Promise<ReconcileOutcome> {
+    if (!this.#process.isSetUp) return { changes: [], failures: [] };
+    await this.#process.start();
+    return { changes: [], failures: [], pending: ['waiting for what others run'] };
+  }
+
+  async #carry(
+    balancer: DesiredBalancer,
+    program: Program,
+    signal: AbortSignal,
+  ): Promise<ReconcileOutcome> {
+    const running = await this.#control.running();
+    if (running !== null) await this.#carrier.follow(running, balancer);
+    const { adopted } = balancer;
+    const taken = await this.#taken(listenedPorts(balancer.sites), running, adopted);
+    this.#pid = running?.pid;
+    const certificates = this.#ports.stamp();
+    const wish = await this.#wish(balancer, program, new Set(taken.keys()));
+    const { draft, changes, waitMs } = await this.#carrier.carry(running, wish, signal);
+    const failures = [
+      ...[...taken].map(([port, by]) => failure(`port ${port}`, takenWords(port, by))),
+      ...refusalFailures(draft, adopted),
+    ];
+    if (waitMs !== null) {
+      clearTimeout(this.#again);
+      this.#again = setTimeout(() => this.#context.requestReconcile('a reload is due'), waitMs);
+      return { changes, failures, pending: ['a reload is due'] };
+    }
+    this.#inForce = draft.secure.certificates;
+    await this.#administrator.keepGood(draft.adopted);
+    const isFirst = changes.length > 0 || this.#fact.state !== 'running';
+    const hasMadeWay = adopted !== null && isFirst && (await this.#administrator.makeWay(adopted));
+    const now = changes.length === 0 ? running : await this.#control.running();
+    if (now !== null && now.pid !== running?.pid) await this.#carrier.follow(now, balancer);
+    this.#pid = now?.pid;
+    this.#eagerLooks = eagerLooksMax;
+    this.#say({
+      ...off,
+      state: 'running',
+      version: now?.version ?? '',
+      adopted: adopted ?? '',
+      plan: balancer.plan,
+      certificates,
+      taken: [...taken].map(([port, by]) => ({ port, by })).slice(0, balancerListMax),
+      leftOut: balancer.sites
+        .map(({ name: site }) => ({ site, reason: draft.refusals.get(site) ?? '' }))
+        .filter(({ reason }) => reason !== '')
+        .slice(0, balancerListMax),
+      ...(await checksOf(this.#control, balancer.pools)),
+    });
+    const ended = hasMadeWay ? [`the haproxy that ran ${adopted} has made way`] : [];
+    return { changes: [...changes, ...ended], failures };
+  }
+
+  #taken(
+    wanted: readonly number[],
+    running: Running | null,
+    adopted: string | null,
+  ): Promise<ReadonlyMap<number, string>> {
+    const { ports } = readMark(running?.description ?? '');
+    return takenPorts(wanted, { ports, runDir: this.#ports.runDir, adopted });
+  }
+
+  async #wish(balancer: DesiredBalancer, program: Program, taken: Set<number>): Promise<Wish> {
+    const inForce = (this.#inForce ??= await this.#generations.certificates());
+    const hasIpv6 = (await readFile('/proc/net/if_inet6', 'utf8').catch(() => '')) !== '';
+    return {
+      balancer,
+      ground: { ...program, socket: this.#control.socket, hasIpv6, taken },
+      program: program.stamp,
+      held: {
+        pem: (file, id) => this.#ports.certificate(id) ?? inForce.get(file) ?? null,
+        thumbprint: this.#ports.thumbprint(),
+        isHere,
+      },
+      lastGood: balancer.adopted === null ? null : await this.#administrator.lastGood(),
+    };
+  }
+
+  async #remove(): Promise<readonly string[]> {
+    const { stateDir } = this.#context;
+    if (this.#fact !== off) this.#say(off);
+    if (!existsSync(this.#generations.current) && !this.#process.isSetUp) return [];
+    await this.#process.remove();
+    const isBack = await this.#administrator.giveBack();
+    for (const name of await readdir(stateDir))
+      await rm(join(stateDir, name), { recursive: true, force: true });
+    this.#inForce = null;
+    this.#say(off);
+    return ['balancer stopped', ...(isBack ? ["the distribution's haproxy runs again"] : [])];
+  }
+
+  #say(fact: BalancerFact): void {
+    this.#fact = fact;
+    this.#context.publish(fact);
+  }
+
+  #watchIn(delayMs: number): void {
+    clearTimeout(this.#timer);
+    if (this.#isStopped || this.#wanted === null) return;
+    this.#timer = setTimeout(() => {
+      void this.#watch()
+        .catch((error: unknown) => {
+          this.#context.log.debug('balancer.not-watched', { reason: reasonOf(error) });
+        })
+        .finally(() => {
+          const isEager = this.#fact.empty.length > 0 && this.#eagerLooks-- > 0;
+          this.#watchIn(isEager ? eagerMs : watchMs);
+        });
+    }, delayMs).unref();
+  }
+
+  /** Notices what changes without a change of the view: another process, an edit of the administrator, a port that is free, a check. */
+  async #watch(): Promise<void> {
+    const [wanted, fact] = [this.#wanted, this.#fact];
+    if (wanted === null || fact.state === 'installing') return;
+    const running = await this.#control.running();
+    const held = fact.taken.map(({ port }) => port);
+    const isOther =
+      running?.pid !== this.#pid ||
+      (await this.#stampOf(wanted)) !== this.#stamp ||
+      (await this.#taken(held, running, wanted.adopted)).size < held.length;
+    if (isOther) return this.#context.requestReconcile('something around the balancer has changed');
+    await this.#process.limitLog();
+    if (running === null || fact.plan !== wanted.plan) return;
+    const checks = await checksOf(this.#control, wanted.pools);
+    if (this.#fact === fact && this.#wanted === wanted) this.#say({ ...fact, ...checks });
+  }
+
+  async counts(): Promise<readonly SiteCount[]> {
+    if (this.#wanted === null || (await this.#control.running()) === null) return [];
+    return await this.#carrier.counts.of(this.#control, this.#wanted.sites);
+  }
+
+  async configuration(): ReturnType<RunningBalancer['configuration']> {
+    const text = await this.#generations.read(files.config);
+    return text === null ? null : { path: join(this.#generations.current, files.config), text };
+  }
+
+  async readiness(ports: readonly number[]): ReturnType<RunningBalancer['readiness']> {
+    const running = await this.#control.running();
+    const taken = await this.#taken(ports, running, this.#wanted?.adopted ?? null);
+    return {
+      isInstalled: programStamp() !== null,
+      taken: [...taken].map(([port, by]) => ({ port, by })),
+    };
+  }
+
+  tryOut(trial: Trial): Promise<TrialOutcome> {
+    return tryOut(this.#context.stateDir, trial);
+  }
+
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    clearTimeout(this.#timer);
+    clearTimeout(this.#again);
+    return Promise.resolve();
+  }
+
+  async purge(): Promise<void> {
+    await this.stop();
+    await this.#remove();
+  }
+}
+
+function refusalFailures({ refusals }: Draft, adopted: string | null): readonly ItemFailure[] {
+  return [...refusals].map(([name, reason]) => {
+    if (name === adopted)
+      return failure(name, {
+        reason: `${name} is refused, and its last good version stays in force: ${reason}`,
+        todo: 'correct it',
+      });
+    if (name.startsWith('certificates/') && name.endsWith('.pem'))
+      return failure(name, {
+        reason: `haproxy refuses a certificate, which is left out: ${reason}`,
+        todo: 'upload another one with `trellis cert put`',
+      });
+    return failure(`site ${name}`, {
+      reason: `site ${name} is left out, because haproxy refuses its include: ${reason}`,
+      todo: 'correct it, or go back with `trellis undo`',
+    });
+  });
+}
+
+function failure(
+  item: string,
+  details: { readonly reason: string; readonly todo: string },
+  isTransient = false,
+): ItemFailure {
+  return { item, code: 'CONFLICT', message: details.reason, details, isTransient };
+}

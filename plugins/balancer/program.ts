@@ -1,0 +1,82 @@
+/** The program haproxy on this host: which release it is, and how it gets here from the distribution. */
+import { existsSync, statSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { delimiter, join } from 'node:path';
+import { PluginError } from '../api.ts';
+import { launch } from '../shared/launcher.ts';
+import { installCommand, packageManager } from '../shared/packages.ts';
+import { mustRunTool, runTool } from '../shared/tools.ts';
+import type { Ground } from './config.ts';
+import { hasSystemd } from './process.ts';
+
+export interface Program extends Pick<Ground, 'release' | 'user'> {
+  /** Changes when the file is replaced. */
+  readonly stamp: string;
+}
+
+const releaseMin = 204;
+const installMsMax = 600_000;
+const nobody = { uid: 65_534, gid: 65_534 };
+
+const apt = ['env', 'DEBIAN_FRONTEND=noninteractive', 'apt-get', '-o', 'DPkg::Lock::Timeout=120'];
+const installs: Readonly<Record<string, readonly string[]>> = {
+  'apt-get': [...apt, 'install', '-y', '-qq', '--no-install-recommends', 'haproxy'],
+  dnf: ['dnf', 'install', '-y', '-q', 'haproxy'],
+  yum: ['yum', 'install', '-y', '-q', 'haproxy'],
+  zypper: ['zypper', '--non-interactive', 'install', 'haproxy'],
+  pacman: ['pacman', '-S', '--noconfirm', '--needed', 'haproxy'],
+};
+
+let known: Program | null = null;
+
+/** Null: it is not installed. */
+export function programStamp(): string | null {
+  const dirs = (process.env['PATH'] ?? '').split(delimiter).filter((dir) => dir !== '');
+  const file = dirs.map((dir) => join(dir, 'haproxy')).find((one) => existsSync(one));
+  return file === undefined ? null : `${file} ${statSync(file).ino} ${statSync(file).mtimeMs}`;
+}
+
+/** Null: it is not installed. Rejects for one that is too old. */
+export async function findProgram(): Promise<Program | null> {
+  const stamp = programStamp();
+  if (stamp === null) return null;
+  if (known?.stamp === stamp) return known;
+  const [version = '', major, minor] = /(\d+)\.(\d+)/.exec(await mustRunTool('haproxy', ['-v'])) ?? [];
+  const release = Number(major) * 100 + Number(minor);
+  if (!(release >= releaseMin))
+    throw fault(`haproxy ${version} is too old for sites`, 'install release 2.4 or a later one');
+  known = { stamp, release, user: await userOf() };
+  return known;
+}
+
+async function userOf(): Promise<Program['user']> {
+  if (process.getuid?.() !== 0) return null;
+  const [, uid, gid] = /^haproxy:[^:]*:(\d+):(\d+):/m.exec(await readFile('/etc/passwd', 'utf8')) ?? [];
+  return uid === undefined ? nobody : { uid: Number(uid), gid: Number(gid) };
+}
+
+/** Never broken off, which would leave the package manager half-way. The distribution's own unit is switched off: nobody has asked for it. */
+export async function installProgram(): Promise<void> {
+  const manager = packageManager() ?? '';
+  const command = process.getuid?.() === 0 ? installs[manager] : undefined;
+  const how = `install it: ${installCommand(['haproxy'])}`;
+  if (command === undefined) throw fault('haproxy is missing, which carries the sites', how);
+  const run = ([program = '', ...args]: readonly string[]) =>
+    launch(program, args, { timeoutMs: installMsMax, charsMax: 1 << 20 });
+  let ended = await run(command);
+  // A machine that is new, or was left alone for long, has no list of packages that is still true.
+  if (ended.code !== 0 && manager === 'apt-get') {
+    await run([...apt, 'update', '-qq']);
+    ended = await run(command);
+  }
+  if (ended.code !== 0 || programStamp() === null) {
+    const said = ended.stderr.trim().split('\n').at(-1)?.slice(0, 200) ?? '';
+    throw fault(`haproxy, which carries the sites, could not be installed: ${said}`, how);
+  }
+  if (hasSystemd()) await runTool('systemctl', ['disable', '--quiet', '--now', 'haproxy.service']);
+}
+
+/** A trouble of this host in the words that people are told. */
+export function fault(reason: string, todo: string): PluginError {
+  return new PluginError('CONFLICT', { reason, todo }, reason);
+}

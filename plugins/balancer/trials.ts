@@ -1,0 +1,60 @@
+/** Asks haproxy about something before it is wanted. Nothing that runs is touched. */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { DesiredSite } from '../balancer-api.ts';
+import { inOwnLines } from './accepted.ts';
+import { readAdopted } from './administrator.ts';
+import { withOurRules } from './adopted.ts';
+import type { Adopted } from './adopted.ts';
+import { blamedSite, draftFiles, markOf } from './draft.ts';
+import { requestRules } from './frontends.ts';
+import { tryFiles } from './generations.ts';
+import { files } from './labels.ts';
+import { findProgram } from './program.ts';
+import { secureParts } from './secure-parts.ts';
+
+export interface Trial {
+  readonly sites: readonly DesiredSite[];
+  readonly trust: readonly string[];
+  /** Path of an administrator's configuration. */
+  readonly adopted: string | null;
+}
+
+export interface TrialOutcome {
+  /** False: there is no haproxy here to ask. */
+  readonly isTried: boolean;
+  /** `site` null: it is about the administrator's file. */
+  readonly refusals: readonly { readonly site: string | null; readonly reason: string }[];
+  readonly insertions: Adopted['insertions'];
+}
+
+const refusalsMax = 10;
+
+export async function tryOut(stateDir: string, trial: Trial): Promise<TrialOutcome> {
+  const program = await findProgram();
+  const read = trial.adopted === null ? { text: null } : await readAdopted(trial.adopted);
+  const text = 'text' in read ? read.text : null;
+  const shared = text === null ? null : withOurRules(text, requestRules(trial, true));
+  const outcome = { isTried: program !== null, insertions: shared?.insertions ?? [] };
+  const refusal = 'refusal' in read ? read.refusal : (shared?.refusal ?? null);
+  if (refusal !== null) return { ...outcome, refusals: [{ site: null, reason: refusal }] };
+  if (program === null) return { ...outcome, refusals: [] };
+  const sites = trial.sites.map((site) => ({ ...site, pool: null }));
+  const input = {
+    balancer: { sites, pools: [], trust: trial.trust },
+    ground: { ...program, socket: '/run/trial.sock', hasIpv6: false, taken: new Set<number>() },
+    program: program.stamp,
+    secure: secureParts(sites, { pem: () => null, thumbprint: null, isHere: () => false }),
+    adopted: text,
+  };
+  const all = draftFiles(input, markOf(input));
+  const config = all[files.config] ?? '';
+  const dir = await mkdtemp(join(stateDir, 'trial-'));
+  const said = await tryFiles(dir, all).finally(() => rm(dir, { recursive: true, force: true }));
+  const refusals = (said?.split('\n') ?? []).slice(0, refusalsMax).map((message) => {
+    const blamed = blamedSite(message, config, sites);
+    if (blamed !== null) return { site: blamed.site.name, reason: blamed.reason };
+    return { site: null, reason: inOwnLines(message, config, text ?? '').slice(0, 300) };
+  });
+  return { ...outcome, refusals };
+}

@@ -1,0 +1,17 @@
+/** Where this host's rules lead the visitors of sites, for its fact: a balancer then gives up the connections that it keeps to others. Pure. */
+import { hash32 } from '../../crdt/hash32.ts';
+import type { DesiredView } from '../api.ts';
+import { inboundOf } from './balance.ts';
+
+/** Read by `crdt/facts/leads-fact.ts`. */
+export function leadsOf({ routes, balanced = [] }: Pick<DesiredView, 'routes' | 'balanced'>): {
+  readonly leads?: Readonly<Record<string, string>>;
+} {
+  const wanted = new Set(balanced);
+  const leads = routes.flatMap(({ service, ports }) =>
+    ports
+      .filter((port) => wanted.has(`${service}/${port.name}`) && inboundOf(port).length > 0)
+      .map((port) => [`${service}/${port.name}`, hash32(inboundOf(port).join()).toString(36)]),
+  );
+  return leads.length === 0 ? {} : { leads: Object.fromEntries(leads) as Record<string, string> };
+}

@@ -1,0 +1,185 @@
+/** Certificates from a real authority (Pebble) for sites on two balancers, and the administrator's own things beside them. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
+import type { AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
+import type { CertificateRow, SiteAddAnswer } from '../../daemon/operations/sites/site-answers.ts';
+import { eventually } from '../await.ts';
+import { TestCluster } from '../testbed/cluster.ts';
+import { Outside } from '../testbed/outside.ts';
+import { siteImage } from '../testbed/site-image.ts';
+
+let cluster: TestCluster;
+let outside: Outside;
+let [h1, h2, h3]: LocalHost[] = [];
+const soon = { withinMs: 120_000, everyMs: 250 };
+const keys = '/var/lib/trellis/plugins/certificates';
+
+beforeAll(async () => {
+  cluster = await TestCluster.create({ hosts: 3, roles: [['web'], ['web'], []] });
+  [h1, h2, h3] = cluster.bed.hosts;
+  outside = await Outside.beside(cluster);
+  await siteImage(h1!, 'demo/site:1', { version: '1' });
+  await cluster.json(0, ['env', 'set', 'acme.directory', await outside.startAuthority(86_400)]);
+}, 600_000);
+
+afterAll(() => cluster?.destroy());
+
+const add = (...words: string[]): Promise<SiteAddAnswer> => cluster.json(0, ['site', 'add', ...words, '--yes']);
+const row = async (name: string): Promise<CertificateRow | undefined> =>
+  (await cluster.ask<CertificateRow[]>(0, 'cert/ls')).find((one) => one.name === name);
+const alertWith = (words: string): Promise<AlertRow> =>
+  eventually(async () => (await cluster.ask<AlertRow[]>(0, 'alert/ls')).find(({ text }) => text.includes(words)), { ...soon, what: `an alert with '${words}'` });
+const isServed = async (url: string, at?: LocalHost, flags?: string[]): Promise<boolean> =>
+  (await outside.visit(url, at, flags)).body.startsWith('1 shop-');
+const worker = (at: LocalHost): Promise<string> => at.mustExec('pgrep -n -x haproxy');
+
+describe('a site that is added with a domain and an image', { timeout: 400_000 }, () => {
+  it('has a plan with the records to set, and is not added unless somebody agrees', async () => {
+    const { code, stderr } = await cluster.trellis(0, ['site', 'add', '--domain', 'shop.test', '--image', 'demo/site:1']);
+    expect(code).toBe(3);
+    expect(stderr).toContain('shop.test: new service shop, port 80 (the only one that the image names)');
+    expect(stderr).toMatch(/h1 h2 +run shop +one on each, role web/);
+    expect(stderr).toContain(`shop.test leads nowhere yet. Records to set: A ${h1!.ip}, A ${h2!.ip}`);
+    expect(await cluster.ask(0, 'service/ls')).toEqual([]);
+  });
+
+  it('serves HTTP at once, and asks no authority while its name leads nowhere', async () => {
+    const { site } = await add('--domain', 'shop.test', '--image', 'demo/site:1');
+    expect(site).toMatchObject({ state: 'serving', certificate: { state: 'waiting', reason: 'shop.test leads nowhere yet' } });
+    for (const at of [h1, h2]) expect(await isServed('http://shop.test/', at)).toBe(true);
+    expect(outside.issued).toBe(0);
+  });
+
+  it('gets one certificate for all balancers, without a reload, although the authority asks another host than the one that orders', async () => {
+    const before = await worker(h2!);
+    await outside.point('shop.test', [h2!]);
+    for (const at of [h1, h2]) await eventually(() => isServed('https://shop.test/', at), soon);
+    await eventually(async () => (await outside.visit('http://shop.test/', h2)).status === 308, soon);
+    expect([outside.issued, await worker(h2!)]).toEqual([1, before]);
+    expect(await outside.serial('shop.test', h1!)).toBe(await outside.serial('shop.test', h2!));
+  });
+
+  it('has its keys on balancers alone, where only root reads them', async () => {
+    expect((await h1!.mustExec(`stat -c %a ${keys}/*.pem`)).trim().split('\n')).toEqual(['600', '600']);
+    const secret = h1!.readFile(`${keys}/acme.shop.test.pem`).split('PRIVATE KEY-----\n')[1]!.split('\n')[1]!;
+    expect((await h3!.exec(['grep', '-rlF', secret, '/var/lib/trellis', '/run/trellis'])).stdout).toBe('');
+    for (const { index } of [h1!, h2!, h3!]) expect(cluster.log(index)).not.toContain(secret);
+  });
+
+  it('costs no further order when balancers come anew, or the site does', async () => {
+    const serial = await outside.serial('shop.test', h1!);
+    await cluster.json(0, ['role', 'add', 'lb', '--host', 'h3']);
+    await eventually(() => isServed('https://shop.test/', h3), soon);
+    await eventually(async () => !h1!.exists(`${keys}/acme.shop.test.pem`) && (await outside.visit('http://shop.test/', h1)).status === 0, soon);
+    await cluster.json(0, ['role', 'rm', 'lb', '--host', 'h3']);
+    await eventually(() => isServed('https://shop.test/', h1), soon);
+    await cluster.json(0, ['site', 'rm', 'shop.test', '--yes', '--wait']);
+    expect((await add('shop.test', '--service', 'shop')).site?.certificate?.state).toBe('valid');
+    expect([outside.issued, await outside.serial('shop.test', h2!)]).toEqual([1, serial]);
+  });
+
+  it('goes on when its certificate is damaged on disk, and an alert names the file', async () => {
+    h2!.writeFile(`${keys}/acme.shop.test.pem`, 'rubbish');
+    await outside.point('two.test', [h1!, h2!]);
+    expect((await add('two.test', '--service', 'shop')).site?.url).toBe('https://two.test');
+    for (const name of ['shop.test', 'two.test']) expect(await isServed(`https://${name}/`, h2)).toBe(true);
+    await alertWith(`${keys}/acme.shop.test.pem`);
+    expect(h2!.readFile(`${keys}/acme.shop.test.pem`)).toContain('PRIVATE KEY');
+  });
+});
+
+describe('other certificates', { timeout: 400_000 }, () => {
+  it('of a wildcard are refused without a hook, and proved by DNS with one', async () => {
+    const refused = await cluster.trellis(0, ['site', 'add', '*.tenants.test', '--service', 'shop', '--yes']);
+    expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining('acme.dnsHook')]);
+    for (const at of [h1!, h2!]) at.writeFile('/usr/local/bin/dns-hook', outside.hook, 0o755);
+    await cluster.json(0, ['env', 'set', 'acme.dnsHook', '/usr/local/bin/dns-hook']);
+    await add('*.tenants.test', '--service', 'shop');
+    await eventually(() => isServed('https://anna.tenants.test/', h2), soon);
+    await cluster.json(0, ['site', 'rm', '*.tenants.test', '--yes']);
+    await cluster.json(0, ['env', 'set', 'acme.dnsHook', 'off']);
+  });
+
+  it('that are uploaded on any host reach the balancers, and are replaced there', async () => {
+    await cluster.login(2);
+    const upload = async (name: string): Promise<{ code: number; stderr: string }> => {
+      await h3!.mustExec(`cd /run && openssl req -x509 -newkey rsa:2048 -nodes -days 90 -subj /CN=${name} -addext subjectAltName=DNS:${name} -keyout key.pem -out chain.pem 2>&1`);
+      return cluster.trellis(2, ['cert', 'put', 'office', '/run/chain.pem', '/run/key.pem']);
+    };
+    const isShown = (at: LocalHost): Promise<boolean> => {
+      outside.host.writeFile('/run/office.pem', h3!.readFile('/run/chain.pem'));
+      return isServed('https://admin.test/', at, ['--cacert', '/run/office.pem']);
+    };
+    expect((await upload('admin.test')).code).toBe(0);
+    await add('admin.test', '--service', 'shop', '--tls', 'office');
+    expect(await isShown(h1!)).toBe(true);
+    expect((await upload('admin.test')).code).toBe(0);
+    expect([await isShown(h1!), await isShown(h2!)]).toEqual([true, true]);
+    expect((await upload('wrong.test')).stderr).toContain('serves admin.test, and this one is for wrong.test');
+    await eventually(() => !h3!.exists(`${keys}/own.office.pem`), soon);
+  });
+});
+
+describe('certificates of a minute', { timeout: 400_000 }, () => {
+  it('are renewed by themselves; of a name that leads elsewhere an alert has the words of the authority', async () => {
+    await outside.stopAuthority();
+    const directory = await outside.startAuthority(60);
+    await cluster.json(0, ['env', 'set', 'acme.directory', `${directory.replace('/dir', '')}/./dir`]);
+    for (const name of ['shop.test', 'two.test']) await eventually(() => isServed(`https://${name}/`, h2), soon);
+    const serial = await outside.serial('two.test', h2!);
+    await outside.point('shop.test', [h3!]);
+    const alert = await alertWith('the certificate of shop.test');
+    expect(alert.text).toMatch(/is not renewed: the authority says: .*connection refused/);
+    await eventually(async () => (await outside.serial('two.test', h2!)) !== serial, soon);
+    expect(await isServed('https://two.test/', h2)).toBe(true);
+    await outside.point('shop.test', [h1!]);
+    await cluster.json(0, ['cert', 'renew', 'shop.test']);
+    expect(await row('shop.test')).toMatchObject({ state: 'valid', reason: null });
+  });
+});
+
+describe("an administrator's haproxy", { timeout: 400_000 }, () => {
+  const path = '/etc/haproxy/haproxy.cfg';
+  const own = (text: string): string => `defaults
+  mode http
+  timeout connect 5s
+  timeout client 5s
+  timeout server 5s
+frontend www
+  bind *:80
+  default_backend old
+backend old
+  http-request return status 200 content-type text/plain string ${text}
+`;
+
+  it('is named where it has the port, and both are served once it is adopted', async () => {
+    h3!.writeFile(path, own('mine'));
+    const theirs = await h3!.spawn(['haproxy', '-db', '-f', path]);
+    await cluster.json(0, ['role', 'add', 'edge', '--host', 'h3']);
+    await eventually(async () => (await outside.visit('http://old.test/', h3)).body === 'mine', soon);
+    const words = ['edge.test', '--service', 'shop', '--tls', 'off', '--lb', 'edge'];
+    const refused = await cluster.trellis(0, ['site', 'add', ...words, '--yes']);
+    expect(refused.stderr).toMatch(/port 80 is in use by haproxy .*trellis lb adopt/);
+    await cluster.json(0, ['lb', 'adopt', '--host', 'h3', '--yes']);
+    await theirs.exited;
+    await add(...words);
+    expect(await isServed('http://edge.test/', h3)).toBe(true);
+    expect((await outside.visit('http://old.test/', h3)).body).toBe('mine');
+    expect(h3!.readFile(path)).toBe(own('mine'));
+  });
+
+  it('is followed when it is edited, and stays as it was when the edit is wrong', async () => {
+    h3!.writeFile(path, own('edited'));
+    await eventually(async () => (await outside.visit('http://old.test/', h3)).body === 'edited', soon);
+    h3!.writeFile(path, `${own('wrong')}  no-such-word\n`);
+    expect((await alertWith(path)).text).toMatch(/line 11: .*no-such-word/);
+    expect((await outside.visit('http://old.test/', h3)).body).toBe('edited');
+    expect(await isServed('http://edge.test/', h3)).toBe(true);
+  });
+
+  it('and all else of the balancer is gone when the host leaves', async () => {
+    await cluster.json(2, ['leave', '--yes']);
+    await eventually(async () => (await h3!.exec('pgrep -f "[h]aproxy|[t]rellis-lb"')).code === 1, soon);
+    expect([h3!.exists(keys), h3!.exists('/run/trellis/lb'), h3!.exists(path)]).toEqual([false, false, true]);
+  });
+});

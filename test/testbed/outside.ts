@@ -1,0 +1,112 @@
+/** A machine outside a cluster: visitors come from there, and it has the name server and the authority for certificates. */
+import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
+import { eventually } from '../await.ts';
+import type { TestCluster } from './cluster.ts';
+
+export interface Visit {
+  /** 0: no answer. */
+  readonly status: number;
+  readonly body: string;
+}
+
+const dir = '/run/authority';
+const bundle = '/etc/ssl/certs/ca-certificates.crt';
+
+export class Outside {
+  readonly host: LocalHost;
+  readonly #cluster: TestCluster;
+  #pebble: HostProcess | null = null;
+
+  private constructor(cluster: TestCluster, host: LocalHost) {
+    this.#cluster = cluster;
+    this.host = host;
+  }
+
+  /** Its name server knows no name yet, and all members ask it. */
+  static async beside(cluster: TestCluster): Promise<Outside> {
+    const members = [...cluster.bed.hosts];
+    const outside = new Outside(cluster, await cluster.bed.grow({ engine: false }));
+    const none = ['http01', 'https01', 'tlsalpn01', 'defaultIPv4', 'defaultIPv6'];
+    const flags = none.map((name) => `-${name}=`);
+    await outside.host.spawn(['pebble-challtestsrv', '-dns01=:53', ...flags], { label: 'dns' });
+    await eventually(() => outside.#tell('clear-a', { host: 'nothing.test' }), { withinMs: 30_000 });
+    for (const host of [...members, outside.host])
+      host.writeFile('/etc/resolv.conf', `nameserver ${outside.host.ip}\n`);
+    return outside;
+  }
+
+  /** From now on the name leads to these hosts alone. */
+  async point(name: string, hosts: readonly LocalHost[]): Promise<void> {
+    await this.#tell('clear-a', { host: name });
+    if (hosts.length > 0) await this.#tell('add-a', { host: name, addresses: hosts.map(({ ip }) => ip) });
+  }
+
+  async #tell(what: string, body: object): Promise<true> {
+    await this.host.mustExec(['curl', '-sf', '-d', JSON.stringify(body), `http://127.0.0.1:8055/${what}`]);
+    return true;
+  }
+
+  /** A program for `acme.dnsHook` that sets records at this name server. */
+  get hook(): string {
+    const server = `http://${this.host.ip}:8055`;
+    return `#!/bin/sh
+case $1 in
+  present) exec curl -sf -d "{\\"host\\":\\"$2.\\",\\"value\\":\\"$3\\"}" ${server}/set-txt ;;
+  cleanup) exec curl -sf -d "{\\"host\\":\\"$2.\\"}" ${server}/clear-txt ;;
+esac
+exit 2
+`;
+  }
+
+  /** Starts Pebble, which the members then trust as a server. Returns the address of its directory. */
+  async startAuthority(lifeSeconds: number): Promise<string> {
+    const { host } = this;
+    await host.mustExec(
+      `mkdir -p ${dir} && cd ${dir} && test -e cert.pem || openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=pebble -addext subjectAltName=IP:${host.ip} -keyout key.pem -out cert.pem 2>&1`,
+    );
+    const pebble = {
+      listenAddress: '0.0.0.0:14000',
+      managementListenAddress: '0.0.0.0:15000',
+      certificate: `${dir}/cert.pem`,
+      privateKey: `${dir}/key.pem`,
+      httpPort: 80,
+      tlsPort: 443,
+      certificateValidityPeriod: lifeSeconds,
+    };
+    host.writeFile(`${dir}/pebble.json`, JSON.stringify({ pebble }));
+    // Every order has to be proved, as after the authority has forgotten the last proof.
+    const env = { PEBBLE_VA_NOSLEEP: '1', PEBBLE_AUTHZREUSE: '0' };
+    const command = ['pebble', '-config', `${dir}/pebble.json`, '-dnsserver', '127.0.0.1:53'];
+    this.#pebble = await host.spawn(command, { label: 'pebble', env });
+    const root = `curl -sf --cacert ${dir}/cert.pem -o ${dir}/root.pem https://${host.ip}:15000/roots/0`;
+    await eventually(async () => (await host.exec(root)).code === 0, { withinMs: 60_000, everyMs: 200 });
+    for (const member of this.#cluster.bed.hosts)
+      member.writeFile(bundle, member.readFile(bundle) + host.readFile(`${dir}/cert.pem`));
+    return `https://${host.ip}:14000/dir`;
+  }
+
+  async stopAuthority(): Promise<void> {
+    await this.#pebble?.signal('TERM');
+    await this.#pebble?.exited;
+  }
+
+  /** Certificates that the authority has issued so far. */
+  get issued(): number {
+    return (this.#pebble?.log() ?? '').split('Issued certificate').length - 1;
+  }
+
+  /** `at`: whatever the name server says. Over HTTPS only what the authority has issued is believed, unless `flags` say otherwise. */
+  async visit(url: string, at?: LocalHost, flags: readonly string[] = []): Promise<Visit> {
+    const to = at === undefined ? [] : ['--connect-to', `::${at.ip}:`];
+    const trust = this.#pebble === null ? [] : ['--cacert', `${dir}/root.pem`];
+    const { stdout } = await this.host.exec(['curl', '-s', '-m', '10', '-w', '\n%{http_code}', ...to, ...trust, ...flags, url]);
+    const end = stdout.lastIndexOf('\n');
+    return { status: Number(stdout.slice(end + 1)), body: stdout.slice(0, end).trim() };
+  }
+
+  /** Of the certificate that this balancer shows for the name; '': it shows none. */
+  async serial(name: string, at: LocalHost): Promise<string> {
+    const shown = `openssl s_client -connect ${at.ip}:443 -servername ${name} </dev/null 2>/dev/null`;
+    return (await this.host.exec(`${shown} | openssl x509 -noout -serial 2>/dev/null`)).stdout.trim();
+  }
+}
