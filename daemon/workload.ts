@@ -306,7 +306,12 @@ export class Workload {
     this.#lookTimer = this.#options.clock.setTimer(lookDelayMs, () => {
       this.#lookTimer = null;
       const { member } = this.#options;
-      const { routes = null, balancer, siteNames, ...rest } = member.node.desiredView(member.ownFact.advertise()) ?? {};
+      const {
+        routes = null,
+        balancer,
+        siteNames,
+        ...rest
+      } = member.node.desiredView(member.ownFact.advertise()) ?? {};
       const own = `${member.node.committedPlan()?.pointerHash ?? ''} ${JSON.stringify(rest)}`;
       const ways = JSON.stringify([routes, siteNames]);
       const sites = JSON.stringify(balancer ?? null);
@@ -389,7 +394,10 @@ export class Workload {
 
   faults(): readonly HostFault[] {
     const failures = this.#reconciler?.failures() ?? [];
-    return [...hostFaults({ failures, disabled: this.#host.disabled }), ...this.certificates.faults()];
+    return [
+      ...hostFaults({ failures, disabled: this.#host.disabled }),
+      ...this.certificates.faults(),
+    ];
   }
 
   /** Fails with PLUGIN_FAILED. */

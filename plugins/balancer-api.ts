@@ -38,6 +38,8 @@ export interface DesiredPool {
   readonly number: number;
   /** Only one may run: connections to a former holder are ended. */
   readonly isExclusive: boolean;
+  /** An instance that is replaced has so long to end its requests. */
+  readonly drainMs: number;
   /** Null: whoever takes a connection is well. */
   readonly check: { readonly path: string; readonly timeoutMs: number } | null;
   /** Sorted by name. */

@@ -28,7 +28,11 @@ export interface BalancerFact {
   /** Pools of which no host passes the check, as '<service>/<port>'. */
   readonly empty: readonly string[];
   /** Hosts that have an instance and fail the check, with its last answer. */
-  readonly down: readonly { readonly pool: string; readonly host: string; readonly answer: string }[];
+  readonly down: readonly {
+    readonly pool: string;
+    readonly host: string;
+    readonly answer: string;
+  }[];
 }
 
 /** Null: as if it had not been said. */
@@ -48,7 +52,10 @@ export function readBalancerFact(value: unknown): BalancerFact | null {
     certificates: textOr(said['certificates']),
     taken: list('taken')
       .map(fieldsOf)
-      .map(({ port, by }) => ({ port: Number.isInteger(port) ? (port as number) : 0, by: textOr(by) })),
+      .map(({ port, by }) => ({
+        port: Number.isInteger(port) ? (port as number) : 0,
+        by: textOr(by),
+      })),
     leftOut: list('leftOut')
       .map(fieldsOf)
       .map(({ site, reason }) => ({ site: textOr(site), reason: textOr(reason) })),

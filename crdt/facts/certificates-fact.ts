@@ -88,7 +88,9 @@ function readClaim(value: unknown): readonly Claim[] {
       untilMs: momentOf(untilMs),
       issuer: textOr(issuer),
       origin: textOr(origin),
-      ...(Array.isArray(names) ? { names: names.slice(0, namesMax).map((one) => textOr(one)) } : {}),
+      ...(Array.isArray(names)
+        ? { names: names.slice(0, namesMax).map((one) => textOr(one)) }
+        : {}),
       ...(typeof renewMs === 'number' ? { renewMs: momentOf(renewMs) } : {}),
     },
   ];

@@ -18,7 +18,9 @@ export function accountOf(text: string, sinceMs: number): Account | null {
     const key = createPrivateKey(text);
     const { crv, kty, x, y } = createPublicKey(key).export({ format: 'jwk' });
     if (crv !== 'P-256') return null;
-    const thumbprint = createHash('sha256').update(JSON.stringify({ crv, kty, x, y })).digest('base64url');
+    const thumbprint = createHash('sha256')
+      .update(JSON.stringify({ crv, kty, x, y }))
+      .digest('base64url');
     return { pem: key.export({ type: 'pkcs8', format: 'pem' }).toString(), thumbprint, sinceMs };
   } catch {
     return null;
@@ -29,5 +31,7 @@ export function accountOf(text: string, sinceMs: number): Account | null {
 export function isBetterAccount(one: AccountClaim, other: AccountClaim | null): boolean {
   if (other === null) return true;
   if (one.thumbprint === other.thumbprint) return false;
-  return one.sinceMs === other.sinceMs ? one.thumbprint < other.thumbprint : one.sinceMs < other.sinceMs;
+  return one.sinceMs === other.sinceMs
+    ? one.thumbprint < other.thumbprint
+    : one.sinceMs < other.sinceMs;
 }

@@ -42,8 +42,7 @@ export function orderCertificate(order: Order): Promise<string> {
   return converse(order.signal, async () => {
     const { directory: directoryUrl, accountKey, email } = order;
     const client = new acme.Client({ directoryUrl, accountKey });
-    const contact = email === null ? {} : { contact: [`mailto:${email}`] };
-    await client.createAccount({ termsOfServiceAgreed: true, ...contact });
+    await signIn(client, email);
     const placed = await place(client, order);
     for (const authorization of await client.getAuthorizations(placed))
       if (authorization.status !== 'valid') await prove(client, placed, authorization, order);
@@ -54,14 +53,27 @@ export function orderCertificate(order: Order): Promise<string> {
   });
 }
 
+/** The client's own `createAccount` goes on to update an account that exists, also with nothing to say, which authorities refuse. */
+async function signIn(client: acme.Client, email: string | null): Promise<void> {
+  const { api } = client as unknown as {
+    readonly api: { createAccount(said: object): Promise<{ readonly data: acme.Account }> };
+  };
+  const contact = email === null ? [] : [`mailto:${email}`];
+  const { data } = await api.createAccount({ termsOfServiceAgreed: true, contact });
+  if (email !== null && String(data.contact) !== String(contact))
+    await client.updateAccount({ contact });
+}
+
 async function place(client: acme.Client, order: Order): Promise<acme.Order> {
   const isAddress = isAddressName(order.domain);
   const identifiers = [{ type: isAddress ? 'ip' : 'dns', value: order.domain }];
   const { renewalInfo, meta } = await directoryOf(order.directory);
-  const shortLived = isAddress && meta?.profiles?.['shortlived'] !== undefined ? 'shortlived' : null;
+  const shortLived =
+    isAddress && meta?.profiles?.['shortlived'] !== undefined ? 'shortlived' : null;
   const profile = shortLived ?? order.profile;
   const plain = { identifiers, ...(profile === null ? {} : { profile }) };
-  const replaces = renewalInfo === undefined || order.replaces === null ? null : await renewalId(order.replaces);
+  const replaces =
+    renewalInfo === undefined || order.replaces === null ? null : await renewalId(order.replaces);
   if (replaces === null) return await client.createOrder(plain);
   try {
     return await client.createOrder({ ...plain, replaces } as typeof plain);
@@ -84,7 +96,8 @@ async function prove(
   // Of the name that was ordered, and never of one that an authority makes up.
   const name = `_acme-challenge.${order.domain.replace(/^\*\./, '')}`;
   const record = { name, value: await client.getChallengeKeyAuthorization(challenge) };
-  if (!order.domain.endsWith(identifier.value)) throw new Refusal('the authority asks for another name');
+  if (!order.domain.endsWith(identifier.value))
+    throw new Refusal('the authority asks for another name');
   try {
     if (dnsHook !== null) {
       await runHook(dnsHook, 'present', record, signal);
@@ -121,13 +134,17 @@ async function signingRequest(domain: string): Promise<{ keyPem: string; request
   const x509 = await loadX509();
   const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
-  const names = [{ type: isAddressName(domain) ? ('ip' as const) : ('dns' as const), value: domain }];
+  const names = [
+    { type: isAddressName(domain) ? ('ip' as const) : ('dns' as const), value: domain },
+  ];
   const request = await x509.Pkcs10CertificateRequestGenerator.create({
     keys,
     signingAlgorithm: algorithm,
     extensions: [new x509.SubjectAlternativeNameExtension(names, false)],
   });
-  const keyPem = KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' }).toString();
+  const keyPem = KeyObject.from(keys.privateKey)
+    .export({ type: 'pkcs8', format: 'pem' })
+    .toString();
   return { keyPem, request: request.toString('pem') };
 }
 
@@ -162,7 +179,9 @@ async function directoryOf(url: string): Promise<Directory> {
 /** Null: the certificate does not say which key has signed it. */
 async function renewalId(pem: string): Promise<string | null> {
   const x509 = await loadX509();
-  const leaf = new x509.X509Certificate(pem.slice(0, pem.indexOf('-----END CERTIFICATE-----') + 25));
+  const leaf = new x509.X509Certificate(
+    pem.slice(0, pem.indexOf('-----END CERTIFICATE-----') + 25),
+  );
   const keyId = leaf.getExtension(x509.AuthorityKeyIdentifierExtension)?.keyId;
   if (keyId === undefined) return null;
   // As DER has it, where a high first bit would make it negative.
@@ -191,8 +210,14 @@ function setUpClient(): void {
   // A private authority is trusted as the host trusts it.
   agent = new Agent({ ca: [...getCACertificates('default'), ...getCACertificates('system')] });
   const { defaults, interceptors } = acme.axios;
-  Object.assign(defaults, { httpsAgent: agent, timeout: requestMsMax, maxContentLength: answerBytesMax });
-  Object.assign((defaults as { acmeSettings?: object }).acmeSettings ?? {}, { retryMaxAttempts: 0 });
+  Object.assign(defaults, {
+    httpsAgent: agent,
+    timeout: requestMsMax,
+    maxContentLength: answerBytesMax,
+  });
+  Object.assign((defaults as { acmeSettings?: object }).acmeSettings ?? {}, {
+    retryMaxAttempts: 0,
+  });
   interceptors.response.use(
     (answer) => {
       const isRepeated = String((answer.data as Problem | null)?.type).endsWith(':badNonce');
@@ -227,5 +252,7 @@ function refusalOf({ status, data, headers }: Answer): Refusal {
 
 function detailOf(problem: unknown): string {
   const { detail } = (problem ?? {}) as Problem;
-  return typeof detail === 'string' ? detail.replaceAll(/[\s\p{Cc}]+/gu, ' ').slice(0, wordsMax) : '';
+  return typeof detail === 'string'
+    ? detail.replaceAll(/[\s\p{Cc}]+/gu, ' ').slice(0, wordsMax)
+    : '';
 }

@@ -154,7 +154,9 @@ export class Certificates {
 
   #orderTroubles(standings: ReturnType<typeof standingsOf>): readonly HostFault[] {
     const { node, clock } = this.#options;
-    const alive = new Set(node.hosts().flatMap(({ id, liveness }) => (liveness === 'alive' ? id : [])));
+    const alive = new Set(
+      node.hosts().flatMap(({ id, liveness }) => (liveness === 'alive' ? id : [])),
+    );
     return certificateTroubles(standings.values(), {
       self: node.self.host,
       nowMs: clock.wallMs(),
@@ -171,7 +173,9 @@ export class Certificates {
       for (const path of store.mend()) this.#mended.set(path, nowMs);
     }
     for (const [path, atMs] of this.#mended) if (nowMs - atMs > toldMs) this.#mended.delete(path);
-    const needed = new Set(store.damaged.size === 0 ? [] : [...standings.keys()].map((id) => store.pathOf(id)));
+    const needed = new Set(
+      store.damaged.size === 0 ? [] : [...standings.keys()].map((id) => store.pathOf(id)),
+    );
     return [
       ...[...this.#mended.keys()].map((path) => ({
         subject: path,
@@ -203,7 +207,8 @@ export class Certificates {
     const fact: CertificatesFact = {
       v: 1,
       stamp: store.stamp,
-      account: account === null ? null : { thumbprint: account.thumbprint, sinceMs: account.sinceMs },
+      account:
+        account === null ? null : { thumbprint: account.thumbprint, sinceMs: account.sinceMs },
       held,
       tries,
     };

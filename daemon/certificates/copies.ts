@@ -46,9 +46,14 @@ export class Copies {
       if (host !== undefined) asked.set(host, [...(asked.get(host) ?? []), id]);
     };
     const own = [...standings.values()].filter(({ need }) => need?.hosts.includes(self) === true);
-    if (own.some(({ id }) => isOrdered(id))) ask(this.#betterAccounts().map(({ host }) => host), accountId);
+    if (own.some(({ id }) => isOrdered(id)))
+      ask(
+        this.#betterAccounts().map(({ host }) => host),
+        accountId,
+      );
     for (const { id, best, holders } of own)
-      if (best !== null && best.print !== printOf(store.held.get(id)?.fingerprint ?? '')) ask(holders, id);
+      if (best !== null && best.print !== printOf(store.held.get(id)?.fingerprint ?? ''))
+        ask(holders, id);
     this.#round++;
     await Promise.all([...asked].map(([host, ids]) => this.take(host, ids.slice(0, askedMax))));
   }
@@ -64,7 +69,8 @@ export class Copies {
         if ('fault' in read || !ids.includes(read.id)) continue;
         const held = store.held.get(read.id);
         const settings = node.envView().siteSettings ?? {};
-        if (isBetter(claimOf(read), held === undefined ? null : claimOf(held), settings)) store.put(read);
+        if (isBetter(claimOf(read), held === undefined ? null : claimOf(held), settings))
+          store.put(read);
       }
     } catch (error) {
       log.info('certificates.not-copied', { host: host.name, reason: reasonOf(error) });
@@ -74,7 +80,9 @@ export class Copies {
   /** A host that is no balancer could make an account up: its word counts only where no balancer has one. */
   #betterAccounts(): readonly Report[] {
     const { node, store } = this.#parts;
-    const all = reportsOf(node).filter(({ host, fact }) => host.liveness !== 'dead' && fact.account !== null);
+    const all = reportsOf(node).filter(
+      ({ host, fact }) => host.liveness !== 'dead' && fact.account !== null,
+    );
     const ordering = this.#orderingHosts();
     const ofBalancers = all.filter(({ host }) => ordering.has(host.id));
     return (ofBalancers.length > 0 ? ofBalancers : all).filter(({ fact }) =>
@@ -100,11 +108,13 @@ export class Copies {
       const isOver = isOrdered(held.id)
         ? need === null && held.untilMs < nowMs
         : standing === undefined && this.#isUnnamedFor(held.id, nowMs) > unnamedMsMax;
-      const isNewer = isBetter(claimOf(held), best, node.envView().siteSettings ?? {}) && !isOrdered(held.id);
+      const isNewer =
+        isBetter(claimOf(held), best, node.envView().siteSettings ?? {}) && !isOrdered(held.id);
       if ((isPassedOn && !isNewer && !this.#isFresh(held.id, nowMs)) || isOver) store.drop(held.id);
     }
     const ordering = this.#orderingHosts();
-    const hasAccount = ({ host, fact }: Report): boolean => ordering.has(host.id) && fact.account !== null;
+    const hasAccount = ({ host, fact }: Report): boolean =>
+      ordering.has(host.id) && fact.account !== null;
     if (store.account !== null && !ordering.has(self) && reportsOf(node).some(hasAccount))
       store.putAccount(null);
   }

@@ -21,17 +21,22 @@ export async function runHook(
   { name, value }: DnsRecord,
   signal?: AbortSignal,
 ): Promise<void> {
-  const limits = { timeoutMs: hookMsMax, charsMax: 1 << 20, ...(signal === undefined ? {} : { signal }) };
+  const limits = {
+    timeoutMs: hookMsMax,
+    charsMax: 1 << 20,
+    ...(signal === undefined ? {} : { signal }),
+  };
   const { code, stderr, stdout } = await launch(hook, [step, name, value], limits);
   if (code === 0) return;
   const said = (stderr.trim() || stdout.trim()).split('\n').at(-1)?.slice(0, 200) ?? '';
-  const how = code === notFound ? 'is not there' : code === null ? 'did not end' : `ended with ${code}`;
+  const how =
+    code === notFound ? 'is not there' : code === null ? 'did not end' : `ended with ${code}`;
   throw new Error(`\`${hook} ${step}\` ${how}: ${said}`);
 }
 
 /** Resolves also when the record is not seen in time. */
 export async function untilSeen({ name, value }: DnsRecord, signal: AbortSignal): Promise<void> {
-  for (const endMs = performance.now() + spreadMsMax; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + spreadMsMax; performance.now() < endMs;) {
     const resolver = new Resolver({ timeout: lookMs, tries: 1 });
     const records = await resolver.resolveTxt(name).catch(() => []);
     if (records.some((parts) => parts.join('') === value)) return;

@@ -22,7 +22,8 @@ export function serveKeys(streams: KeyStreams, node: NodeOfSites, store: Certifi
     const timer = setTimeout(() => stream.abort('it takes too long'), exchangeMsMax);
     try {
       const asked = await stream.messages[Symbol.asyncIterator]().next();
-      const ids = asked.done === true ? [] : Buffer.from(asked.value).toString().split('\n', askedMax);
+      const ids =
+        asked.done === true ? [] : Buffer.from(asked.value).toString().split('\n', askedMax);
       for (const id of ids) {
         const text = mayHave(node, from, id) ? textIn(store, id) : null;
         if (text !== null) await stream.send(Buffer.from(text));
@@ -37,7 +38,8 @@ function mayHave(node: NodeOfSites, asker: NodeId, id: string): boolean {
   const host = node.hosts().find((one) => one.node === asker && one.liveness !== 'left');
   if (host?.env !== node.env) return false;
   const needs = needsOf(node.committedPlan()?.inputs);
-  const meant = id === accountId ? [...needs.values()].filter((one) => isOrdered(one.id)) : [needs.get(id)];
+  const meant =
+    id === accountId ? [...needs.values()].filter((one) => isOrdered(one.id)) : [needs.get(id)];
   return meant.some((need) => need?.hosts.includes(host.id) === true);
 }
 

@@ -50,7 +50,10 @@ export async function lookAt(
   const wrong = addresses.filter((_, at) => isOther(answers[at] ?? null));
   const silent = addresses.filter((_, at) => answers[at] === null);
   return {
-    obstacle: wrong.length === 0 ? null : `${domain} leads to ${wrong.join(', ')}, where something else answers than a balancer of it`,
+    obstacle:
+      wrong.length === 0
+        ? null
+        : `${domain} leads to ${wrong.join(', ')}, where something else answers than a balancer of it`,
     doubt: silent.length === 0 ? null : `${silent.join(', ')} does not answer on port 80 from here`,
   };
 }

@@ -57,7 +57,10 @@ export class Orders {
   readonly #tries: Map<string, Try>;
   readonly #dueSinceMs = new Map<string, number>();
   /** By `print`: the moment in the authority's window, and when to ask for that again. */
-  readonly #windows = new Map<string, { readonly renewMs: number | null; readonly askMs: number }>();
+  readonly #windows = new Map<
+    string,
+    { readonly renewMs: number | null; readonly askMs: number }
+  >();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -84,7 +87,8 @@ export class Orders {
     for (const [at, standing] of due.entries()) {
       const look = looks[at]!;
       // A renewal is put to the authority in any case: its word is the one that people need.
-      if (look.obstacle === null || standing.best !== null) await this.#order(standing, look, signal);
+      if (look.obstacle === null || standing.best !== null)
+        await this.#order(standing, look, signal);
       else this.#note(standing, { state: 'waiting', reason: look.obstacle });
     }
     await this.#askWindow(own, signal);
@@ -95,7 +99,10 @@ export class Orders {
     const standing = standingsOf(this.#parts.node).get(id)!;
     const { last } = standing;
     if (last?.state === 'limited' && last.nextMs > this.#parts.clock.wallMs())
-      throw new ClusterError('CONFLICT', { reason: last.reason, todo: `wait until ${dateWords(last.nextMs)}` });
+      throw new ClusterError('CONFLICT', {
+        reason: last.reason,
+        todo: `wait until ${dateWords(last.nextMs)}`,
+      });
     this.#haveAccount();
     const failed = await this.#order(standing, await this.#look(standing), signal);
     if (failed === null) return;
@@ -115,7 +122,8 @@ export class Orders {
     for (const { id, state, nextMs, after } of this.#tries.values()) {
       // A site that is removed and added again must not get round the authority's time.
       const isBinding = state === 'limited' && nextMs > nowMs;
-      const isOver = !ids.has(id) || (own.find((one) => one.id === id)?.best?.print ?? '') !== after;
+      const isOver =
+        !ids.has(id) || (own.find((one) => one.id === id)?.best?.print ?? '') !== after;
       if (isOver && !isBinding) this.#tries.delete(id);
     }
     for (const id of this.#dueSinceMs.keys()) if (!ids.has(id)) this.#dueSinceMs.delete(id);
@@ -126,7 +134,10 @@ export class Orders {
   #isTurn(standing: Standing): boolean {
     const { clock, self } = this.#parts;
     const nowMs = clock.wallMs();
-    const ownMs = this.#tries.get(standing.id)?.terms === termsOf(this.#settings) ? this.#ownNextMs(standing) : 0;
+    const ownMs =
+      this.#tries.get(standing.id)?.terms === termsOf(this.#settings)
+        ? this.#ownNextMs(standing)
+        : 0;
     if (nowMs < Math.max(orderDueMs(standing, this.#settings), ownMs)) {
       this.#dueSinceMs.delete(standing.id);
       return false;
@@ -134,11 +145,14 @@ export class Orders {
     const sinceMs = this.#dueSinceMs.get(standing.id) ?? clock.monotonicMs();
     this.#dueSinceMs.set(standing.id, sinceMs);
     const balancers = this.#balancersOf(standing);
-    const waitedMs = clock.monotonicMs() - sinceMs - balancers.findIndex(({ id }) => id === self) * rankStepMs;
+    const waitedMs =
+      clock.monotonicMs() - sinceMs - balancers.findIndex(({ id }) => id === self) * rankStepMs;
     if (waitedMs < 0) return false;
     if (!this.#haveAccount(waitedMs < readyMsMax)) return false;
     const isInstalling = balancers.some((host) => this.#balancerFact(host)?.state === 'installing');
-    return balancers.every((host) => this.#isReady(host)) || (waitedMs >= readyMsMax && !isInstalling);
+    return (
+      balancers.every((host) => this.#isReady(host)) || (waitedMs >= readyMsMax && !isInstalling)
+    );
   }
 
   /** A fact has room for the newest tries only. */
@@ -151,7 +165,9 @@ export class Orders {
   #haveAccount(isPatient = false): boolean {
     const { node, store, clock, onChange } = this.#parts;
     if (store.account !== null) return true;
-    const isElsewhere = reportsOf(node).some(({ host, fact }) => host.liveness !== 'dead' && fact.account !== null);
+    const isElsewhere = reportsOf(node).some(
+      ({ host, fact }) => host.liveness !== 'dead' && fact.account !== null,
+    );
     if (isElsewhere && isPatient) return false;
     store.putAccount(newAccount(clock.wallMs()));
     onChange();
@@ -159,7 +175,9 @@ export class Orders {
   }
 
   #balancersOf({ need }: Standing): readonly HostView[] {
-    const hosts = this.#parts.node.hosts().filter(({ liveness }) => liveness === 'alive' || liveness === 'suspect');
+    const hosts = this.#parts.node
+      .hosts()
+      .filter(({ liveness }) => liveness === 'alive' || liveness === 'suspect');
     return (need?.hosts ?? []).flatMap((id) => hosts.find((host) => host.id === id) ?? []);
   }
 
@@ -182,7 +200,8 @@ export class Orders {
   /** After a failed proof over HTTP the hook gets its turn: the name may be one that only insiders reach. */
   #hookFor({ id, last }: Standing): string | null {
     const domain = certificateName(id);
-    const isByDns = isWildcard(domain) || (!isAddressName(domain) && (last?.failures ?? 0) % 2 === 1);
+    const isByDns =
+      isWildcard(domain) || (!isAddressName(domain) && (last?.failures ?? 0) % 2 === 1);
     return isByDns ? (this.#settings.acmeDnsHook ?? null) : null;
   }
 
@@ -190,7 +209,10 @@ export class Orders {
     const domain = certificateName(standing.id);
     if (this.#hookFor(standing) !== null) return Promise.resolve({ obstacle: null, doubt: null });
     if (isWildcard(domain))
-      return Promise.resolve({ obstacle: 'a wildcard needs `trellis env set acme.dnsHook`', doubt: null });
+      return Promise.resolve({
+        obstacle: 'a wildcard needs `trellis env set acme.dnsHook`',
+        doubt: null,
+      });
     const thumbprint = this.#parts.store.account?.thumbprint ?? '';
     return lookAt(domain, { thumbprint, hasProxy: this.#settings.trust !== undefined });
   }
@@ -221,7 +243,9 @@ export class Orders {
   #hasNewer({ id, best }: Standing): boolean {
     const held = this.#parts.store.held.get(id);
     if (held === undefined || !isAsWanted(claimOf(held), this.#settings)) return false;
-    return best === null || (printOf(held.fingerprint) !== best.print && held.fromMs >= best.fromMs);
+    return (
+      best === null || (printOf(held.fingerprint) !== best.print && held.fromMs >= best.fromMs)
+    );
   }
 
   async #underLease(standing: Standing, hold: Hold): Promise<void> {
@@ -247,7 +271,9 @@ export class Orders {
     });
     const read = readCertificate(text);
     if ('fault' in read || !covers(read.names, domain))
-      throw new Refusal(`the authority's certificate is of no use: ${'fault' in read ? read.fault : 'it is for another name'}`);
+      throw new Refusal(
+        `the authority's certificate is of no use: ${'fault' in read ? read.fault : 'it is for another name'}`,
+      );
     store.put({ ...read, id, origin });
     this.#tries.delete(id);
     this.#keepTries();
@@ -268,9 +294,15 @@ export class Orders {
         ? blockedAgainMs
         : lookAgainMs(atMs - sinceMs);
     // Where the authority has named a time, that is the time.
-    const nextMs = notBeforeMs > atMs ? Math.min(notBeforeMs, atMs + patienceMsMax) : atMs + Math.round(pauseMs);
+    const nextMs =
+      notBeforeMs > atMs ? Math.min(notBeforeMs, atMs + patienceMsMax) : atMs + Math.round(pauseMs);
     const settings = this.#settings;
-    const about = { id, after: best?.print ?? '', origin: originOf(settings), terms: termsOf(settings) };
+    const about = {
+      id,
+      after: best?.print ?? '',
+      origin: originOf(settings),
+      terms: termsOf(settings),
+    };
     this.#tries.set(id, { ...about, ...said, failures, sinceMs, atMs, nextMs });
     this.#keepTries();
     const text = `no certificate for ${certificateName(id)}: ${said.reason}`;

@@ -27,30 +27,50 @@ const issuerCharsMax = 40;
 export function readCertificate(text: string): SiteCertificate | { readonly fault: string } {
   const blocks = [...text.matchAll(/-----BEGIN ([A-Z ]+)-----[^]*?-----END \1-----/g)];
   const of = (kind: RegExp): string[] =>
-    blocks.filter(([, name = '']) => kind.test(name)).map(([block]) => block.replaceAll(/^[ \t]+|\r/gm, ''));
+    blocks
+      .filter(([, name = '']) => kind.test(name))
+      .map(([block]) => block.replaceAll(/^[ \t]+|\r/gm, ''));
   const [keyText] = of(/PRIVATE KEY$/);
   const texts = [...new Set(of(/^CERTIFICATE$/))];
-  if (texts.length === 0) return { fault: 'there is no certificate in it, as BEGIN CERTIFICATE would show' };
+  if (texts.length === 0)
+    return { fault: 'there is no certificate in it, as BEGIN CERTIFICATE would show' };
   if (texts.length > chainMax) return { fault: `its chain has more than ${chainMax} certificates` };
-  if (keyText === undefined) return { fault: 'there is no key with it, as BEGIN PRIVATE KEY would show' };
+  if (keyText === undefined)
+    return { fault: 'there is no key with it, as BEGIN PRIVATE KEY would show' };
   if (keyText.includes('ENCRYPTED'))
-    return { fault: 'its key has a passphrase; take that off with `openssl pkey -in KEY -out PLAIN`' };
+    return {
+      fault: 'its key has a passphrase; take that off with `openssl pkey -in KEY -out PLAIN`',
+    };
   try {
     const key = createPrivateKey(keyText);
-    return withKey(key, texts.map((one) => new X509Certificate(one)));
+    return withKey(
+      key,
+      texts.map((one) => new X509Certificate(one)),
+    );
   } catch {
     return { fault: 'its key or one of its certificates is damaged' };
   }
 }
 
-function withKey(key: KeyObject, all: readonly X509Certificate[]): ReturnType<typeof readCertificate> {
+function withKey(
+  key: KeyObject,
+  all: readonly X509Certificate[],
+): ReturnType<typeof readCertificate> {
   const leaf = all.find((one) => one.checkPrivateKey(key));
   if (leaf === undefined) return { fault: 'the key belongs to another certificate' };
-  if (key.asymmetricKeyType === 'rsa' && (key.asymmetricKeyDetails?.modulusLength ?? 0) < rsaBitsMin)
+  if (
+    key.asymmetricKeyType === 'rsa' &&
+    (key.asymmetricKeyDetails?.modulusLength ?? 0) < rsaBitsMin
+  )
     return { fault: `its key has fewer than ${rsaBitsMin} bits` };
-  const names = [...(leaf.subjectAltName ?? '').matchAll(/(?:^|, )(?:DNS|IP Address):([\w.*-]+)(?=,|$)/g)];
-  if (names.length === 0) return { fault: 'it has no subjectAltName, without which no browser takes it' };
-  const chain = inOrder(leaf, all).map((one) => one.toString()).join('');
+  const names = [
+    ...(leaf.subjectAltName ?? '').matchAll(/(?:^|, )(?:DNS|IP Address):([\w.*-]+)(?=,|$)/g),
+  ];
+  if (names.length === 0)
+    return { fault: 'it has no subjectAltName, without which no browser takes it' };
+  const chain = inOrder(leaf, all)
+    .map((one) => one.toString())
+    .join('');
   const pem = chain + key.export({ type: 'pkcs8', format: 'pem' }).toString();
   if (pem.length > pemCharsMax) return { fault: `it is longer than ${pemCharsMax} characters` };
   const by = /^O=(.*)$/m.exec(leaf.issuer) ?? /^CN=(.*)$/m.exec(leaf.issuer);
@@ -66,7 +86,10 @@ function withKey(key: KeyObject, all: readonly X509Certificate[]): ReturnType<ty
 }
 
 /** Each is followed by the one that has signed it; those that have signed none of them come last. */
-function inOrder(leaf: X509Certificate, all: readonly X509Certificate[]): readonly X509Certificate[] {
+function inOrder(
+  leaf: X509Certificate,
+  all: readonly X509Certificate[],
+): readonly X509Certificate[] {
   const chain = [leaf];
   const left = (): X509Certificate[] => all.filter((one) => !chain.includes(one));
   for (const link of chain) {
@@ -78,5 +101,8 @@ function inOrder(leaf: X509Certificate, all: readonly X509Certificate[]): readon
 
 /** Would a browser take a certificate with these names for the domain? */
 export function covers(names: readonly string[], domain: string): boolean {
-  return names.includes(domain) || (!isAddressName(domain) && names.includes(domain.replace(/^[^.]+/, '*')));
+  return (
+    names.includes(domain) ||
+    (!isAddressName(domain) && names.includes(domain.replace(/^[^.]+/, '*')))
+  );
 }

@@ -13,7 +13,10 @@ const lookMsMin = 5_000;
 type Life = Pick<Claim, 'fromMs' | 'untilMs'>;
 
 /** When the next order is due; 0: at once. */
-export function orderDueMs({ best, last }: Pick<Standing, 'best' | 'last'>, settings: SiteSettings): number {
+export function orderDueMs(
+  { best, last }: Pick<Standing, 'best' | 'last'>,
+  settings: SiteSettings,
+): number {
   const renewMs = best === null || !isAsWanted(best, settings) ? 0 : renewalMs(best);
   // Another host may well get the lease that one did not.
   return Math.max(renewMs, last === null || last.state === 'blocked' ? 0 : last.nextMs);
@@ -25,7 +28,10 @@ export function renewalMs({ fromMs, untilMs, renewMs }: Claim): number {
 }
 
 /** Chance, and yet the same on every host and at every look. */
-export function momentIn(window: { readonly startMs: number; readonly endMs: number }, print: string): number {
+export function momentIn(
+  window: { readonly startMs: number; readonly endMs: number },
+  print: string,
+): number {
   const share = Number.parseInt(print.slice(0, 8), 16) / 2 ** 32;
   return Math.round(window.startMs + share * (window.endMs - window.startMs));
 }

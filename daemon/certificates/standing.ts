@@ -107,7 +107,10 @@ export function standingsOf(node: NodeOfSites): ReadonlyMap<string, Standing> {
       const [last = null] = (tries.get(id) ?? [])
         .filter((one) => isOfNow(one, best, settings))
         .toSorted((a, b) => b.atMs - a.atMs);
-      return [id, { id, need, best: suggested ?? best, holders: same.map(({ host }) => host), last }];
+      return [
+        id,
+        { id, need, best: suggested ?? best, holders: same.map(({ host }) => host), last },
+      ];
     }),
   );
 }

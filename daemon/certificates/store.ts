@@ -22,7 +22,15 @@ export function printOf(fingerprint: string): string {
   return fingerprint.slice(0, printDigits);
 }
 
-export function claimOf({ id, fingerprint, fromMs, untilMs, issuer, origin, names }: HeldCertificate): Claim {
+export function claimOf({
+  id,
+  fingerprint,
+  fromMs,
+  untilMs,
+  issuer,
+  origin,
+  names,
+}: HeldCertificate): Claim {
   const more = isOrdered(id) ? {} : { names: names.slice(0, shownNamesMax) };
   return { id, print: printOf(fingerprint), fromMs, untilMs, issuer, origin, ...more };
 }
@@ -62,7 +70,9 @@ export class CertificateStore {
     this.#dir = dir;
     this.#account = accountFromText(textIn(this.#accountPath()));
     const names = existsSync(dir) ? readdirSync(dir) : [];
-    for (const path of names.filter((name) => /^(acme|own)\..*\.pem$/.test(name)).map((name) => join(dir, name))) {
+    for (const path of names
+      .filter((name) => /^(acme|own)\..*\.pem$/.test(name))
+      .map((name) => join(dir, name))) {
       const read = fromText(textIn(path));
       if ('fault' in read) this.damaged.set(path, read.fault);
       else this.#held.set(read.id, read);
@@ -79,7 +89,8 @@ export class CertificateStore {
 
   /** Changes with anything that is held. */
   get stamp(): string {
-    const prints = (): string[] => [...this.#held.values()].map(({ id, fingerprint }) => id + fingerprint);
+    const prints = (): string[] =>
+      [...this.#held.values()].map(({ id, fingerprint }) => id + fingerprint);
     const all = (): string => JSON.stringify([this.#account?.thumbprint, prints().toSorted()]);
     return (this.#stamp ??= printOf(createHash('sha256').update(all()).digest('hex')));
   }
@@ -145,7 +156,10 @@ export class CertificateStore {
   pathOf(id: string): string {
     const name = id.replace('/', '.').replace('*', '_');
     // A domain may be longer than the name of a file.
-    const short = name.length <= 200 ? name : `${name.slice(0, 180)}.${printOf(createHash('sha256').update(id).digest('hex'))}`;
+    const short =
+      name.length <= 200
+        ? name
+        : `${name.slice(0, 180)}.${printOf(createHash('sha256').update(id).digest('hex'))}`;
     return join(this.#dir, `${short}.pem`);
   }
 

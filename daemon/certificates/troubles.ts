@@ -18,12 +18,17 @@ interface Moment {
 /** An uploaded certificate is on its way to the balancers for a moment. */
 const copyMsMax = 30_000;
 
-export function certificateTroubles(standings: Iterable<Standing>, moment: Moment): readonly HostFault[] {
+export function certificateTroubles(
+  standings: Iterable<Standing>,
+  moment: Moment,
+): readonly HostFault[] {
   return [...standings].flatMap((standing) => {
     const teller = standing.need?.hosts.find((host) => moment.isAlive(host));
     if (teller !== moment.self) return [];
     const words = (isOrdered(standing.id) ? orderWords : uploadWords)(standing, moment);
-    return words === null ? [] : [{ subject: `certificate ${certificateName(standing.id)}`, ...words }];
+    return words === null
+      ? []
+      : [{ subject: `certificate ${certificateName(standing.id)}`, ...words }];
   });
 }
 

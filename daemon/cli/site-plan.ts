@@ -9,13 +9,19 @@ export async function whatSiteAddDoes(run: Run): Promise<ToConfirm> {
   return { lines: answer.changed === 0 ? [] : sitePlanLines(answer), plan: answer.planned?.id };
 }
 
-export function sitePlanLines({ headline, steps, warnings = [] }: SiteAddAnswer): readonly string[] {
+export function sitePlanLines({
+  headline,
+  parts: steps,
+  warnings = [],
+}: SiteAddAnswer): readonly string[] {
   const explained = steps.filter(({ why }) => why !== '');
   const whoWidth = Math.max(0, ...steps.map(({ who }) => who.length));
   const whatWidth = Math.min(30, Math.max(0, ...explained.map(({ what }) => what.length)));
   return [
     headline,
-    ...steps.map(({ who, what, why }) => `  ${who.padEnd(whoWidth)}   ${what.padEnd(whatWidth)}   ${why}`.trimEnd()),
+    ...steps.map(({ who, what, why }) =>
+      `  ${who.padEnd(whoWidth)}   ${what.padEnd(whatWidth)}   ${why}`.trimEnd(),
+    ),
     ...warnings.map((warning) => `warning: ${warning}`),
   ];
 }

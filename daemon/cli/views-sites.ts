@@ -20,7 +20,10 @@ import type { Views } from './view.ts';
 
 export const siteViews: Views = {
   sitePlan: (answer: SiteAddAnswer) =>
-    [...sitePlanLines(answer), answer.changed === 0 ? 'nothing has to change' : 'nothing was changed'].join('\n'),
+    [
+      ...sitePlanLines(answer),
+      answer.changed === 0 ? 'nothing has to change' : 'nothing was changed',
+    ].join('\n'),
   siteAdded: (answer: SiteAddAnswer, { style }) => addedText(answer, style),
   siteLs: (rows: readonly SiteRow[], { style }) =>
     table(
@@ -37,7 +40,9 @@ export const siteViews: Views = {
     ) || 'no sites; add one with `trellis site add --domain DOMAIN --image IMAGE`',
   siteShow: (site: SiteDetails, { style }) => detailsText(site, style),
   lbShow: (rows: readonly BalancerRow[], { style }) =>
-    rows.length === 0 ? 'no host carries a site; add one with `trellis site add`' : balancersText(rows, style),
+    rows.length === 0
+      ? 'no host carries a site; add one with `trellis site add`'
+      : balancersText(rows, style),
   lbConfig: ({ text }: { readonly text: string }) => text,
   certLs: (rows: readonly CertificateRow[], { style }) =>
     table(
@@ -52,7 +57,8 @@ export const siteViews: Views = {
         row.reason ?? (row.kind === 'acme' ? '' : `for ${listed(row.names)}`),
       ]),
       style,
-    ) || 'no certificates; each site with a domain gets one, and `trellis cert put` uploads your own',
+    ) ||
+    'no certificates; each site with a domain gets one, and `trellis cert put` uploads your own',
   certPut: ({ certificate: row, warnings = [] }: CertificatePutAnswer, { style }) =>
     [
       ...warnings.map((warning) => style.warn(`warning: ${warning}`)),
@@ -61,16 +67,21 @@ export const siteViews: Views = {
         ? `it is on ${listed(row.hosts)} alone until a site uses it: \`trellis site add SITE --tls ${row.name}\``
         : `it is in force for ${listed(row.sites)}`,
     ].join('\n'),
-  certRenewed: (row: CertificateRow) => `${row.name} has a new certificate, until ${minute(row.until)}, on ${listed(row.hosts)}`,
+  certRenewed: (row: CertificateRow) =>
+    `${row.name} has a new certificate, until ${minute(row.until)}, on ${listed(row.hosts)}`,
 };
 
-function addedText({ site, names, warnings = [], hash, headline }: SiteAddAnswer, style: Style): string {
+function addedText(
+  { site, names, warnings = [], hash, headline }: SiteAddAnswer,
+  style: Style,
+): string {
   const lines = warnings.map((warning) => style.warn(`warning: ${warning}`));
   lines.push(hash === null ? `${headline}; nothing had to change` : headline);
   if (site === null) return lines.join('\n');
   const more = `see: trellis site show ${shellWord(site.name)}`;
   const { certificate } = site;
-  const served = site.state === 'serving' ? `answers on ${listed(site.balancers)}` : `${site.reason}; ${more}`;
+  const served =
+    site.state === 'serving' ? `answers on ${listed(site.balancers)}` : `${site.reason}; ${more}`;
   const secured =
     certificate?.state === 'waiting' && names.some(({ isRight }) => !isRight)
       ? `waits for the DNS record, which is looked up every minute; ${more}`
@@ -86,7 +97,8 @@ function addedText({ site, names, warnings = [], hash, headline }: SiteAddAnswer
 }
 
 function detailsText(site: SiteDetails, style: Style): string {
-  const named = (row: CertificateRow): string => (site.certificates.length > 1 || row.kind === 'uploaded' ? `${row.name}: ` : '');
+  const named = (row: CertificateRow): string =>
+    site.certificates.length > 1 || row.kind === 'uploaded' ? `${row.name}: ` : '';
   const rows: (readonly [string, string])[] = [
     ['site', site.url ?? site.name],
     ['state', `${stateOf(site.state, style)}${site.reason === null ? '' : `: ${site.reason}`}`],
@@ -97,19 +109,41 @@ function detailsText(site: SiteDetails, style: Style): string {
     ['let in', site.allow?.join(', ') ?? 'everybody'],
     ['sticky', site.sticky ? 'yes' : ''],
     ['timeout', site.name.startsWith(':') ? '' : formatDuration(site.timeoutMs)],
-    ...site.certificates.map((row) => ['certificate', named(row) + certificateWords(row, Date.now())] as const),
+    ...site.certificates.map(
+      (row) => ['certificate', named(row) + certificateWords(row, Date.now())] as const,
+    ),
     ...site.names.map((name) => ['dns', dnsWords(name)] as const),
     ['from', site.source === 'command' ? '' : site.source],
   ];
   const figure = ({ count: counted }: SiteOnHost, field: 'requests' | 'errors' | 'open'): string =>
     counted === null ? '?' : counted[field].toLocaleString('en');
   const hosts = table(
-    ['BALANCER', 'STATE', site.name.startsWith(':') ? 'CONNECTIONS' : 'REQUESTS', '5XX', 'OPEN', ''],
-    site.hosts.map((host) => [host.host, stateOf(host.state, style), figure(host, 'requests'), figure(host, 'errors'), figure(host, 'open'), host.reason ?? '']),
+    [
+      'BALANCER',
+      'STATE',
+      site.name.startsWith(':') ? 'CONNECTIONS' : 'REQUESTS',
+      '5XX',
+      'OPEN',
+      '',
+    ],
+    site.hosts.map((host) => [
+      host.host,
+      stateOf(host.state, style),
+      figure(host, 'requests'),
+      figure(host, 'errors'),
+      figure(host, 'open'),
+      host.reason ?? '',
+    ]),
     style,
   );
   const isUnasked = site.unheard.some(({ reason }) => reason === 'was not asked');
-  return [pairs(rows, style), hosts, isUnasked ? 'other hosts are asked for their requests after `trellis login`' : ''].filter((part) => part !== '').join('\n');
+  return [
+    pairs(rows, style),
+    hosts,
+    isUnasked ? 'other hosts are asked for their requests after `trellis login`' : '',
+  ]
+    .filter((part) => part !== '')
+    .join('\n');
 }
 
 function balancersText(rows: readonly BalancerRow[], style: Style): string {
@@ -121,12 +155,20 @@ function balancersText(rows: readonly BalancerRow[], style: Style): string {
       stateOf(row.state, style),
       row.version?.split('-')[0] ?? '',
       row.ports.join(','),
-      [row.sites.length > 3 ? count(row.sites.length, 'site') : row.sites.join(', '), row.adopted ?? ''].filter((one) => one !== '').join(' + '),
+      [
+        row.sites.length > 3 ? count(row.sites.length, 'site') : row.sites.join(', '),
+        row.adopted ?? '',
+      ]
+        .filter((one) => one !== '')
+        .join(' + '),
     ]),
     style,
   );
   const notes = rows.flatMap(({ host, state, reason, troubles }) =>
-    (state === 'unheard' ? ['its daemon does not answer; if the host is on, its haproxy goes on'] : [...(reason === null ? [] : [reason]), ...troubles]).map((words) => `${host}: ${words}`),
+    (state === 'unheard'
+      ? ['its daemon does not answer; if the host is on, its haproxy goes on']
+      : [...(reason === null ? [] : [reason]), ...troubles]
+    ).map((words) => `${host}: ${words}`),
   );
   return [head.trimEnd(), ...notes.map((note) => style.warn(note))].join('\n');
 }
@@ -141,7 +183,9 @@ function briefly({ state, until }: CertificateRow, style: Style): string {
 
 function stateOf(word: string, style: Style): string {
   if (['serving', 'running', 'valid'].includes(word)) return style.good(word);
-  return ['down', 'failed', 'failing', 'expired', 'missing'].includes(word) ? style.bad(word) : style.warn(word);
+  return ['down', 'failed', 'failing', 'expired', 'missing'].includes(word)
+    ? style.bad(word)
+    : style.warn(word);
 }
 
 function minute(iso: string | null): string {

@@ -104,7 +104,11 @@ class Libp2pNetwork implements PeerNetwork {
     this.#rpc = new Rpc({
       bulk: this.#bulk,
       callProtocol: this.#protocol('rpc'),
-      streamProtocols: { calls: this.#protocol('stream'), copies: this.#protocol('copy'), keys: this.#protocol('keys') },
+      streamProtocols: {
+        calls: this.#protocol('stream'),
+        copies: this.#protocol('copy'),
+        keys: this.#protocol('keys'),
+      },
       pacer,
       frameBytesMax: options.config.frameBytesMax,
       log: options.log,

@@ -36,6 +36,7 @@ const views: Readonly<Record<string, ComponentType>> = {
   me: Me,
   projects: lazy(async () => (await import('./views/project-edit.tsx')).default),
   services: Services,
+  sites: lazy(async () => (await import('./views/sites.tsx')).default),
   storage: lazy(async () => (await import('./views/storage.tsx')).default),
 };
 

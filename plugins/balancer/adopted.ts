@@ -55,7 +55,8 @@ export function withOurRules(text: string, rules: readonly string[]): Adopted {
   let refusal: string | null = null;
   const lines = sectionsOf(text).flatMap((section) => {
     const said = section.lines.map(wordsOf).findLast(([word]) => word === 'mode')?.[1];
-    const inherited = section.kind === 'defaults' && section.from === null ? undefined : defaults.get(section.from);
+    const inherited =
+      section.kind === 'defaults' && section.from === null ? undefined : defaults.get(section.from);
     const mode = said ?? inherited ?? 'tcp';
     if (section.kind === 'defaults') defaults.set(null, mode).set(section.name, mode);
     const isFrontend = section.kind === 'frontend' || section.kind === 'listen';
@@ -67,7 +68,9 @@ export function withOurRules(text: string, rules: readonly string[]): Adopted {
       return section.lines;
     }
     const changed = section.lines.map(withOurCertificates);
-    const binds = changed.filter((line, at) => line !== section.lines[at]).map((line) => line.trim());
+    const binds = changed
+      .filter((line, at) => line !== section.lines[at])
+      .map((line) => line.trim());
     insertions.push({ section: section.title, lines: [...rules, ...binds] });
     return withRules(changed, rules);
   });
@@ -102,7 +105,10 @@ function withOurCertificates(line: string): string {
 
 function sectionsOf(text: string): readonly Section[] {
   const sections: Section[] = [{ title: '', kind: '', name: '', from: null, lines: [] }];
-  for (const line of text.replace(/^\uFEFF/, '').trimEnd().split(/\r?\n/)) {
+  for (const line of text
+    .replace(/^\uFEFF/, '')
+    .trimEnd()
+    .split(/\r?\n/)) {
     const [kind = '', name = '', ...rest] = wordsOf(line);
     const more = [name, ...rest];
     const from = more.includes('from') ? (more[more.indexOf('from') + 1] ?? null) : null;

@@ -14,7 +14,13 @@ const dayMs = 86_400_000;
 const checkMsMin = 2_000;
 const weightMax = 256;
 
-export function checkerLines({ key, number, isExclusive, check, candidates }: DesiredPool): string[] {
+export function checkerLines({
+  key,
+  number,
+  isExclusive,
+  check,
+  candidates,
+}: DesiredPool): string[] {
   // Two failures in a row: one lost packet must not end all connections to a database.
   const pace = isExclusive
     ? 'inter 500ms fastinter 100ms fall 2 rise 1'

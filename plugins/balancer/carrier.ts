@@ -6,7 +6,7 @@ import { Acceptance } from './accepted.ts';
 import type { Draft, Wish } from './accepted.ts';
 import type { Control, Running } from './control.ts';
 import { readMark } from './draft.ts';
-import { entryCommands, writtenEntries } from './entries.ts';
+import { entryCommands, isSwapDue, writtenEntries } from './entries.ts';
 import type { Entries } from './entries.ts';
 import { Counts } from './figures.ts';
 import type { Files, Generations } from './generations.ts';
@@ -56,14 +56,22 @@ export class Carrier {
     this.#parts = parts;
   }
 
+  get isSwapDue(): boolean {
+    return isSwapDue(this.#known?.entries ?? new Map(), this.#parts.context.clock.monotonicMs());
+  }
+
   /** Sends requests where instances are now. Entries that the process does not have yet come with the next reload. */
   async follow(running: Running, routes: Wish['balancer']): Promise<void> {
-    const { control } = this.#parts;
+    const { control, context } = this.#parts;
     const { content } = readMark(running.description);
     if (this.#known?.pid !== running.pid)
       this.#known = { pid: running.pid, entries: new Map(), content, certificates: new Map() };
     const known = this.#known;
-    const { commands, endings, entries } = entryCommands(routes, known.entries);
+    const { commands, endings, entries } = entryCommands(
+      routes,
+      known.entries,
+      context.clock.monotonicMs(),
+    );
     // If only some commands arrive, nothing is known any more.
     known.entries = new Map();
     await control.send(commands);
@@ -162,6 +170,9 @@ export class Carrier {
     }
     const what = before === null ? 'does not start' : 'goes on with its former configuration';
     const alert = await process.lastAlert();
-    throw fault(`haproxy ${what}${alert === '' ? '' : `: ${alert}`}`, `look at ${process.logPlace}`);
+    throw fault(
+      `haproxy ${what}${alert === '' ? '' : `: ${alert}`}`,
+      `look at ${process.logPlace}`,
+    );
   }
 }

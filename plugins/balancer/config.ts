@@ -88,6 +88,8 @@ function defaultLines(): string[] {
     'option tcpka',
     'retries 3',
     'http-reuse safe',
+    // Idle connections are given up before programs close them, which some do after two seconds.
+    'default-server pool-purge-delay 500ms',
     'timeout connect 1s',
     'timeout client 60s',
     'timeout server 60s',

@@ -28,9 +28,14 @@ export class Control {
   /** Null: none answers. */
   async running(): Promise<Running | null> {
     const text = await this.ask('show info').catch(() => '');
-    const field = (name: string): string => new RegExp(`^${name}: (.*)$`, 'm').exec(text)?.[1] ?? '';
+    const field = (name: string): string =>
+      new RegExp(`^${name}: (.*)$`, 'm').exec(text)?.[1] ?? '';
     if (field('Pid') === '') return null;
-    return { pid: Number(field('Pid')), version: field('Version'), description: field('description') };
+    return {
+      pid: Number(field('Pid')),
+      version: field('Version'),
+      description: field('description'),
+    };
   }
 
   ask(command: string): Promise<string> {

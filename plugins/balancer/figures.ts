@@ -38,14 +38,18 @@ export async function checksOf(
 
 /** Before its first check a host is up too, on credit. */
 function hasPassed(row: StatRow | undefined): boolean {
-  return row?.['status']?.startsWith('UP') === true && row['check_status']?.includes('INI') !== true;
+  return (
+    row?.['status']?.startsWith('UP') === true && row['check_status']?.includes('INI') !== true
+  );
 }
 
 function answerOf(row: StatRow): string {
   const status = row['check_status']?.replace('* ', '') ?? '';
   if (status === 'L7STS') return `status ${row['check_code']}`;
   if (status === 'L4CON') return 'the connection is refused';
-  return status.endsWith('TOUT') ? 'no answer in time' : (row['check_desc'] ?? status).toLowerCase();
+  return status.endsWith('TOUT')
+    ? 'no answer in time'
+    : (row['check_desc'] ?? status).toLowerCase();
 }
 
 /** A reload begins to count anew, so what was counted before it is kept here. */

@@ -60,7 +60,9 @@ function challengeRule(): string {
 function siteRules(sites: readonly DesiredSite[]): readonly string[] {
   const places = sites.map((one) => ({ ...one, place: placeOfSite(one.name) }));
   const withPath = places.filter(({ place }) => place.kind === 'http' && place.path !== '');
-  const guarded = withPath.filter(({ allow }) => allow !== null).map(({ name }) => name.split('/')[0]!);
+  const guarded = withPath
+    .filter(({ allow }) => allow !== null)
+    .map(({ name }) => name.split('/')[0]!);
   const wildcards = sites.some(({ name }) => isWildcard(name))
     ? [
         `http-request set-var(${site}) var(${host}),field(2,.,0),map_str(${files.wildcards}) unless ${isOurs}`,
@@ -72,8 +74,8 @@ function siteRules(sites: readonly DesiredSite[]): readonly string[] {
       ...wildcards,
     ];
   return [
-    // Programs take '//admin' and '/%61dmin' for '/admin', so that is the site which they belong to.
-    `http-request set-var(${path}) path,url_dec,regsub(/+,/,g)`,
+    // Programs take '//admin', '/admin;x' and '/%61dmin' for '/admin', so that is the site which they belong to.
+    `http-request set-var(${path}) path,url_dec,regsub(;[^/]*,,g),regsub(/+,/,g)`,
     ...(guarded.length === 0
       ? []
       : [

@@ -83,7 +83,8 @@ export async function tryFiles(dir: string, all: Files): Promise<string | null> 
   const { code, stdout, stderr } = await runTool('haproxy', ['-c', '-C', dir, '-f', files.config]);
   if (code === 0) return null;
   // A check that did not come to its end says nothing of the files.
-  if (code !== 1) throw new Error(`haproxy -c: ${stderr.trim().slice(0, 300) || `exit code ${code}`}`);
+  if (code !== 1)
+    throw new Error(`haproxy -c: ${stderr.trim().slice(0, 300) || `exit code ${code}`}`);
   return alertsIn(`${stdout}\n${stderr}`).join('\n') || 'haproxy refuses it without a reason';
 }
 

@@ -25,7 +25,10 @@ export async function takenPorts(
   return taken;
 }
 
-export function takenWords(port: number, by: string): { readonly reason: string; readonly todo: string } {
+export function takenWords(
+  port: number,
+  by: string,
+): { readonly reason: string; readonly todo: string } {
   const reason = `port ${port} is in use by ${by}, so no site is served there`;
   if (by.startsWith('haproxy'))
     return { reason, todo: 'let one haproxy carry both: `trellis lb adopt`' };

@@ -10,7 +10,9 @@ export async function giveSecureParts(
   known: ReadonlyMap<string, string>,
 ): Promise<void> {
   if (list.length > 0) {
-    const listed = new Set((await control.ask(`show ssl crt-list ${files.certificates}`)).split('\n'));
+    const listed = new Set(
+      (await control.ask(`show ssl crt-list ${files.certificates}`)).split('\n'),
+    );
     for (const [file, pem] of certificates)
       if (known.get(file) !== pem) await giveCertificate(control, file, pem);
     for (const line of list.filter((one) => !listed.has(one)))

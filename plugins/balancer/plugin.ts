@@ -9,7 +9,14 @@ import { join } from 'node:path';
 import { balancerListMax, balancerTopic } from '../../crdt/facts/balancer-fact.ts';
 import type { BalancerFact } from '../../crdt/facts/balancer-fact.ts';
 import { PluginError, pluginApiVersion } from '../api.ts';
-import type { DesiredView, ItemFailure, Plugin, PluginContext, ReconcileOutcome, RunningPlugin } from '../api.ts';
+import type {
+  DesiredView,
+  ItemFailure,
+  Plugin,
+  PluginContext,
+  ReconcileOutcome,
+  RunningPlugin,
+} from '../api.ts';
 import type { DesiredBalancer } from '../balancer-api.ts';
 import { isHere } from '../shared/addresses.ts';
 import { reasonOf } from '../shared/reason.ts';
@@ -138,7 +145,10 @@ class Balancer implements RunningBalancer {
     const isKnown = error instanceof PluginError && error.code === 'CONFLICT';
     const words = isKnown
       ? { reason: error.message, todo: String(error.details['todo']) }
-      : { reason: `the balancer fails: ${reasonOf(error)}`, todo: `look at ${this.#process.logPlace}` };
+      : {
+          reason: `the balancer fails: ${reasonOf(error)}`,
+          todo: `look at ${this.#process.logPlace}`,
+        };
     this.#say({ ...this.#fact, state: running === null ? 'failed' : 'running', ...words });
     return failure('balancer', words, !isKnown);
   }
@@ -268,6 +278,7 @@ class Balancer implements RunningBalancer {
     const running = await this.#control.running();
     const held = fact.taken.map(({ port }) => port);
     const isOther =
+      this.#carrier.isSwapDue ||
       running?.pid !== this.#pid ||
       (await this.#stampOf(wanted)) !== this.#stamp ||
       (await this.#taken(held, running, wanted.adopted)).size < held.length;

@@ -140,7 +140,10 @@ export class BalancerProcess {
       ? (await runTool('journalctl', ['-u', unitName, '-n', '30', '-o', 'cat'])).stdout
       : await readFile(this.#log, 'utf8').catch(() => '');
     const alerts = alertsIn(text.slice(-4_000));
-    return (alerts.findLast((one) => one.includes('cannot bind')) ?? alerts.at(-1) ?? '').slice(0, 300);
+    return (alerts.findLast((one) => one.includes('cannot bind')) ?? alerts.at(-1) ?? '').slice(
+      0,
+      300,
+    );
   }
 
   async limitLog(): Promise<void> {

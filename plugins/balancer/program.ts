@@ -41,7 +41,8 @@ export async function findProgram(): Promise<Program | null> {
   const stamp = programStamp();
   if (stamp === null) return null;
   if (known?.stamp === stamp) return known;
-  const [version = '', major, minor] = /(\d+)\.(\d+)/.exec(await mustRunTool('haproxy', ['-v'])) ?? [];
+  const [version = '', major, minor] =
+    /(\d+)\.(\d+)/.exec(await mustRunTool('haproxy', ['-v'])) ?? [];
   const release = Number(major) * 100 + Number(minor);
   if (!(release >= releaseMin))
     throw fault(`haproxy ${version} is too old for sites`, 'install release 2.4 or a later one');
@@ -51,7 +52,8 @@ export async function findProgram(): Promise<Program | null> {
 
 async function userOf(): Promise<Program['user']> {
   if (process.getuid?.() !== 0) return null;
-  const [, uid, gid] = /^haproxy:[^:]*:(\d+):(\d+):/m.exec(await readFile('/etc/passwd', 'utf8')) ?? [];
+  const [, uid, gid] =
+    /^haproxy:[^:]*:(\d+):(\d+):/m.exec(await readFile('/etc/passwd', 'utf8')) ?? [];
   return uid === undefined ? nobody : { uid: Number(uid), gid: Number(gid) };
 }
 

@@ -119,7 +119,11 @@ export function hostsText(
     ...(self.more ?? []).map(([address, name]) => `${address}\t${name}`),
   ];
   const { hostname, networkNames } = self;
-  const taken = new Set([hostname, ...(self.more ?? []).map(([, name]) => name), ...Object.keys(networkNames ?? {})]);
+  const taken = new Set([
+    hostname,
+    ...(self.more ?? []).map(([, name]) => name),
+    ...Object.keys(networkNames ?? {}),
+  ]);
   const lines = [
     ...own,
     ...view.routes.map((route) => `${view.virtualAddress}\t${route.name}`).toSorted(),

@@ -24,28 +24,47 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.destroy());
 
-const add = (...words: string[]): Promise<SiteAddAnswer> => cluster.json(0, ['site', 'add', ...words, '--yes']);
+const add = (...words: string[]): Promise<SiteAddAnswer> =>
+  cluster.json(0, ['site', 'add', ...words, '--yes']);
 const row = async (name: string): Promise<CertificateRow | undefined> =>
   (await cluster.ask<CertificateRow[]>(0, 'cert/ls')).find((one) => one.name === name);
 const alertWith = (words: string): Promise<AlertRow> =>
-  eventually(async () => (await cluster.ask<AlertRow[]>(0, 'alert/ls')).find(({ text }) => text.includes(words)), { ...soon, what: `an alert with '${words}'` });
+  eventually(
+    async () =>
+      (await cluster.ask<AlertRow[]>(0, 'alert/ls')).find(({ text }) => text.includes(words)),
+    { ...soon, what: `an alert with '${words}'` },
+  );
 const isServed = async (url: string, at?: LocalHost, flags?: string[]): Promise<boolean> =>
   (await outside.visit(url, at, flags)).body.startsWith('1 shop-');
 const worker = (at: LocalHost): Promise<string> => at.mustExec('pgrep -n -x haproxy');
 
 describe('a site that is added with a domain and an image', { timeout: 400_000 }, () => {
   it('has a plan with the records to set, and is not added unless somebody agrees', async () => {
-    const { code, stderr } = await cluster.trellis(0, ['site', 'add', '--domain', 'shop.test', '--image', 'demo/site:1']);
+    const { code, stderr } = await cluster.trellis(0, [
+      'site',
+      'add',
+      '--domain',
+      'shop.test',
+      '--image',
+      'demo/site:1',
+    ]);
     expect(code).toBe(3);
-    expect(stderr).toContain('shop.test: new service shop, port 80 (the only one that the image names)');
+    expect(stderr).toContain(
+      'shop.test: new service shop, port 80 (the only one that the image names)',
+    );
     expect(stderr).toMatch(/h1 h2 +run shop +one on each, role web/);
-    expect(stderr).toContain(`shop.test leads nowhere yet. Records to set: A ${h1!.ip}, A ${h2!.ip}`);
+    expect(stderr).toContain(
+      `shop.test leads nowhere yet. Records to set: A ${h1!.ip}, A ${h2!.ip}`,
+    );
     expect(await cluster.ask(0, 'service/ls')).toEqual([]);
   });
 
   it('serves HTTP at once, and asks no authority while its name leads nowhere', async () => {
     const { site } = await add('--domain', 'shop.test', '--image', 'demo/site:1');
-    expect(site).toMatchObject({ state: 'serving', certificate: { state: 'waiting', reason: 'shop.test leads nowhere yet' } });
+    expect(site).toMatchObject({
+      state: 'serving',
+      certificate: { state: 'waiting', reason: 'shop.test leads nowhere yet' },
+    });
     for (const at of [h1, h2]) expect(await isServed('http://shop.test/', at)).toBe(true);
     expect(outside.issued).toBe(0);
   });
@@ -54,15 +73,26 @@ describe('a site that is added with a domain and an image', { timeout: 400_000 }
     const before = await worker(h2!);
     await outside.point('shop.test', [h2!]);
     for (const at of [h1, h2]) await eventually(() => isServed('https://shop.test/', at), soon);
-    await eventually(async () => (await outside.visit('http://shop.test/', h2)).status === 308, soon);
+    await eventually(
+      async () => (await outside.visit('http://shop.test/', h2)).status === 308,
+      soon,
+    );
     expect([outside.issued, await worker(h2!)]).toEqual([1, before]);
     expect(await outside.serial('shop.test', h1!)).toBe(await outside.serial('shop.test', h2!));
   });
 
   it('has its keys on balancers alone, where only root reads them', async () => {
-    expect((await h1!.mustExec(`stat -c %a ${keys}/*.pem`)).trim().split('\n')).toEqual(['600', '600']);
-    const secret = h1!.readFile(`${keys}/acme.shop.test.pem`).split('PRIVATE KEY-----\n')[1]!.split('\n')[1]!;
-    expect((await h3!.exec(['grep', '-rlF', secret, '/var/lib/trellis', '/run/trellis'])).stdout).toBe('');
+    expect((await h1!.mustExec(`stat -c %a ${keys}/*.pem`)).trim().split('\n')).toEqual([
+      '600',
+      '600',
+    ]);
+    const secret = h1!
+      .readFile(`${keys}/acme.shop.test.pem`)
+      .split('PRIVATE KEY-----\n')[1]!
+      .split('\n')[1]!;
+    expect(
+      (await h3!.exec(['grep', '-rlF', secret, '/var/lib/trellis', '/run/trellis'])).stdout,
+    ).toBe('');
     for (const { index } of [h1!, h2!, h3!]) expect(cluster.log(index)).not.toContain(secret);
   });
 
@@ -70,7 +100,12 @@ describe('a site that is added with a domain and an image', { timeout: 400_000 }
     const serial = await outside.serial('shop.test', h1!);
     await cluster.json(0, ['role', 'add', 'lb', '--host', 'h3']);
     await eventually(() => isServed('https://shop.test/', h3), soon);
-    await eventually(async () => !h1!.exists(`${keys}/acme.shop.test.pem`) && (await outside.visit('http://shop.test/', h1)).status === 0, soon);
+    await eventually(
+      async () =>
+        !h1!.exists(`${keys}/acme.shop.test.pem`) &&
+        (await outside.visit('http://shop.test/', h1)).status === 0,
+      soon,
+    );
     await cluster.json(0, ['role', 'rm', 'lb', '--host', 'h3']);
     await eventually(() => isServed('https://shop.test/', h1), soon);
     await cluster.json(0, ['site', 'rm', 'shop.test', '--yes', '--wait']);
@@ -82,7 +117,8 @@ describe('a site that is added with a domain and an image', { timeout: 400_000 }
     h2!.writeFile(`${keys}/acme.shop.test.pem`, 'rubbish');
     await outside.point('two.test', [h1!, h2!]);
     expect((await add('two.test', '--service', 'shop')).site?.url).toBe('https://two.test');
-    for (const name of ['shop.test', 'two.test']) expect(await isServed(`https://${name}/`, h2)).toBe(true);
+    for (const name of ['shop.test', 'two.test'])
+      expect(await isServed(`https://${name}/`, h2)).toBe(true);
     await alertWith(`${keys}/acme.shop.test.pem`);
     expect(h2!.readFile(`${keys}/acme.shop.test.pem`)).toContain('PRIVATE KEY');
   });
@@ -90,7 +126,14 @@ describe('a site that is added with a domain and an image', { timeout: 400_000 }
 
 describe('other certificates', { timeout: 400_000 }, () => {
   it('of a wildcard are refused without a hook, and proved by DNS with one', async () => {
-    const refused = await cluster.trellis(0, ['site', 'add', '*.tenants.test', '--service', 'shop', '--yes']);
+    const refused = await cluster.trellis(0, [
+      'site',
+      'add',
+      '*.tenants.test',
+      '--service',
+      'shop',
+      '--yes',
+    ]);
     expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining('acme.dnsHook')]);
     for (const at of [h1!, h2!]) at.writeFile('/usr/local/bin/dns-hook', outside.hook, 0o755);
     await cluster.json(0, ['env', 'set', 'acme.dnsHook', '/usr/local/bin/dns-hook']);
@@ -103,7 +146,9 @@ describe('other certificates', { timeout: 400_000 }, () => {
   it('that are uploaded on any host reach the balancers, and are replaced there', async () => {
     await cluster.login(2);
     const upload = async (name: string): Promise<{ code: number; stderr: string }> => {
-      await h3!.mustExec(`cd /run && openssl req -x509 -newkey rsa:2048 -nodes -days 90 -subj /CN=${name} -addext subjectAltName=DNS:${name} -keyout key.pem -out chain.pem 2>&1`);
+      await h3!.mustExec(
+        `cd /run && openssl req -x509 -newkey rsa:2048 -nodes -days 90 -subj /CN=${name} -addext subjectAltName=DNS:${name} -keyout key.pem -out chain.pem 2>&1`,
+      );
       return cluster.trellis(2, ['cert', 'put', 'office', '/run/chain.pem', '/run/key.pem']);
     };
     const isShown = (at: LocalHost): Promise<boolean> => {
@@ -115,7 +160,9 @@ describe('other certificates', { timeout: 400_000 }, () => {
     expect(await isShown(h1!)).toBe(true);
     expect((await upload('admin.test')).code).toBe(0);
     expect([await isShown(h1!), await isShown(h2!)]).toEqual([true, true]);
-    expect((await upload('wrong.test')).stderr).toContain('serves admin.test, and this one is for wrong.test');
+    expect((await upload('wrong.test')).stderr).toContain(
+      'serves admin.test, and this one is for wrong.test',
+    );
     await eventually(() => !h3!.exists(`${keys}/own.office.pem`), soon);
   });
 });
@@ -124,8 +171,14 @@ describe('certificates of a minute', { timeout: 400_000 }, () => {
   it('are renewed by themselves; of a name that leads elsewhere an alert has the words of the authority', async () => {
     await outside.stopAuthority();
     const directory = await outside.startAuthority(60);
-    await cluster.json(0, ['env', 'set', 'acme.directory', `${directory.replace('/dir', '')}/./dir`]);
-    for (const name of ['shop.test', 'two.test']) await eventually(() => isServed(`https://${name}/`, h2), soon);
+    await cluster.json(0, [
+      'env',
+      'set',
+      'acme.directory',
+      `${directory.replace('/dir', '')}/./dir`,
+    ]);
+    for (const name of ['shop.test', 'two.test'])
+      await eventually(() => isServed(`https://${name}/`, h2), soon);
     const serial = await outside.serial('two.test', h2!);
     await outside.point('shop.test', [h3!]);
     const alert = await alertWith('the certificate of shop.test');
@@ -156,7 +209,10 @@ backend old
     h3!.writeFile(path, own('mine'));
     const theirs = await h3!.spawn(['haproxy', '-db', '-f', path]);
     await cluster.json(0, ['role', 'add', 'edge', '--host', 'h3']);
-    await eventually(async () => (await outside.visit('http://old.test/', h3)).body === 'mine', soon);
+    await eventually(
+      async () => (await outside.visit('http://old.test/', h3)).body === 'mine',
+      soon,
+    );
     const words = ['edge.test', '--service', 'shop', '--tls', 'off', '--lb', 'edge'];
     const refused = await cluster.trellis(0, ['site', 'add', ...words, '--yes']);
     expect(refused.stderr).toMatch(/port 80 is in use by haproxy .*trellis lb adopt/);
@@ -170,7 +226,10 @@ backend old
 
   it('is followed when it is edited, and stays as it was when the edit is wrong', async () => {
     h3!.writeFile(path, own('edited'));
-    await eventually(async () => (await outside.visit('http://old.test/', h3)).body === 'edited', soon);
+    await eventually(
+      async () => (await outside.visit('http://old.test/', h3)).body === 'edited',
+      soon,
+    );
     h3!.writeFile(path, `${own('wrong')}  no-such-word\n`);
     expect((await alertWith(path)).text).toMatch(/line 11: .*no-such-word/);
     expect((await outside.visit('http://old.test/', h3)).body).toBe('edited');
@@ -179,7 +238,14 @@ backend old
 
   it('and all else of the balancer is gone when the host leaves', async () => {
     await cluster.json(2, ['leave', '--yes']);
-    await eventually(async () => (await h3!.exec('pgrep -f "[h]aproxy|[t]rellis-lb"')).code === 1, soon);
-    expect([h3!.exists(keys), h3!.exists('/run/trellis/lb'), h3!.exists(path)]).toEqual([false, false, true]);
+    await eventually(
+      async () => (await h3!.exec('pgrep -f "[h]aproxy|[t]rellis-lb"')).code === 1,
+      soon,
+    );
+    expect([h3!.exists(keys), h3!.exists('/run/trellis/lb'), h3!.exists(path)]).toEqual([
+      false,
+      false,
+      true,
+    ]);
   });
 });

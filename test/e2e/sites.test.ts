@@ -35,20 +35,31 @@ sites:
 ${more}`;
 
 beforeAll(async () => {
-  cluster = await TestCluster.create({ hosts: 5, roles: [['lb'], ['lb'], ['web'], ['web'], ['web']] });
+  cluster = await TestCluster.create({
+    hosts: 5,
+    roles: [['lb'], ['lb'], ['web'], ['web'], ['web']],
+  });
   balancers = cluster.bed.hosts.slice(0, 2);
   outside = await Outside.beside(cluster);
-  for (const name of ['shop.test', 'www.shop.test', 'db.test']) await outside.point(name, balancers);
-  for (const version of ['1', '2']) await siteImage(balancers[0]!, `demo/site:${version}`, { version });
+  for (const name of ['shop.test', 'www.shop.test', 'db.test'])
+    await outside.point(name, balancers);
+  for (const version of ['1', '2'])
+    await siteImage(balancers[0]!, `demo/site:${version}`, { version });
   await cluster.mustApply(0, file('1'));
 }, 600_000);
 
 afterAll(() => cluster?.destroy());
 
 /** Through each balancer: 50 new connections a second, one that is kept, and a request of 20 s. */
-async function visited(what: string, act: () => Promise<unknown>, isSlowAsked = true): Promise<LoadResult[]> {
+async function visited(
+  what: string,
+  act: () => Promise<unknown>,
+  isSlowAsked = true,
+): Promise<LoadResult[]> {
   const loads = await Promise.all(
-    balancers.map((at) => Load.on([outside.host], { url: `http://${at.ip}/`, domain: 'shop.test', isSlowAsked })),
+    balancers.map((at) =>
+      Load.on([outside.host], { url: `http://${at.ip}/`, domain: 'shop.test', isSlowAsked }),
+    ),
   );
   let results: LoadResult[];
   try {
@@ -56,31 +67,50 @@ async function visited(what: string, act: () => Promise<unknown>, isSlowAsked = 
   } finally {
     results = await Promise.all(loads.map((load) => load.stop()));
   }
-  console.log(`${what}: ${results.map(({ ok, failed }) => `${failed} of ${ok + failed} lost`).join(', ')}`);
+  console.log(
+    `${what}: ${results.map(({ ok, failed }) => `${failed} of ${ok + failed} lost`).join(', ')}`,
+  );
   return results;
 }
 
-const complaints = (results: readonly LoadResult[]): string[] => results.flatMap((one) => one.complaints);
-const worker = async (at: LocalHost): Promise<string> => (await at.mustExec('pgrep -n -x haproxy')).trim();
+const complaints = (results: readonly LoadResult[]): string[] =>
+  results.flatMap((one) => one.complaints);
+const worker = async (at: LocalHost): Promise<string> =>
+  (await at.mustExec('pgrep -n -x haproxy')).trim();
 const shopHosts = async (): Promise<number[]> =>
-  (await cluster.ps(0, 'shop')).filter(({ condition }) => condition === 'running').map(({ host }) => Number(host.slice(1)) - 1);
-const database = async (at: LocalHost): Promise<string> => (await outside.visit(`http://${at.ip}:5432/`, undefined, ['-m', '2'])).body;
+  (await cluster.ps(0, 'shop'))
+    .filter(({ condition }) => condition === 'running')
+    .map(({ host }) => Number(host.slice(1)) - 1);
+const database = async (at: LocalHost): Promise<string> =>
+  (await outside.visit(`http://${at.ip}:5432/`, undefined, ['-m', '2'])).body;
 
 describe('sites', { timeout: 600_000 }, () => {
   it('answer on every balancer when apply has returned, and on no other host', async () => {
     for (const at of balancers) {
-      expect(await outside.visit('http://shop.test/', at)).toMatchObject({ status: 200, body: expect.stringMatching(/^1 shop-/) });
+      expect(await outside.visit('http://shop.test/', at)).toMatchObject({
+        status: 200,
+        body: expect.stringMatching(/^1 shop-/),
+      });
       expect(await database(at)).toMatch(/^1 db-/);
       expect((await outside.visit('http://other.test/', at)).status).toBe(404);
       expect((await outside.visit('http://shop.test/admin/x', at)).status).toBe(403);
       const moved = await outside.visit('http://www.shop.test/a?b', at, ['-I']);
-      expect([moved.status, /^location: (.*)$/m.exec(moved.body)?.[1]?.trim()]).toEqual([308, 'http://shop.test/a?b']);
+      expect([moved.status, /^location: (.*)$/m.exec(moved.body)?.[1]?.trim()]).toEqual([
+        308,
+        'http://shop.test/a?b',
+      ]);
     }
     const other = cluster.bed.host(2);
     expect((await outside.visit('http://shop.test/', other)).status).toBe(0);
-    expect((await other.exec(['curl', '-s', '-m', '2', `http://${balancers[0]!.ip}:5432/`])).stdout).toBe('');
+    expect(
+      (await other.exec(['curl', '-s', '-m', '2', `http://${balancers[0]!.ip}:5432/`])).stdout,
+    ).toBe('');
     const shown = await cluster.json<SiteDetails>(0, ['site', 'show', 'shop.test']);
-    expect(shown).toMatchObject({ state: 'serving', balancers: ['h1', 'h2'], names: [{ isRight: true }, { isRight: true }] });
+    expect(shown).toMatchObject({
+      state: 'serving',
+      balancers: ['h1', 'h2'],
+      names: [{ isRight: true }, { isRight: true }],
+    });
     expect(shown.hosts.map(({ count }) => count?.requests)).toEqual([1, 1]);
   });
 
@@ -89,7 +119,9 @@ describe('sites', { timeout: 600_000 }, () => {
     await outside.point('shop.test', []);
     expect(await inside.mustExec('curl -s -m 5 http://shop.test/')).toMatch(/^1 shop-/);
     const container = '$(docker ps -q --filter label=trellis.service=shop | head -1)';
-    expect(await inside.mustExec(`docker exec ${container} wget -qO- http://shop.test/`)).toMatch(/^1 shop-/);
+    expect(await inside.mustExec(`docker exec ${container} wget -qO- http://shop.test/`)).toMatch(
+      /^1 shop-/,
+    );
   });
 
   it('lose no request in an update, which takes no reload', async () => {
@@ -98,13 +130,23 @@ describe('sites', { timeout: 600_000 }, () => {
     expect(complaints(results)).toEqual([]);
     expect(await Promise.all(balancers.map(worker))).toEqual(before);
     // The kept connection has gone over to the new version, and was not left with the old one until that was killed.
-    for (const { samples } of results) expect(samples.findLast(({ kind }) => kind === 'kept')?.answer).toMatch(/^2 /);
+    for (const { samples } of results)
+      expect(samples.findLast(({ kind }) => kind === 'kept')?.answer).toMatch(/^2 /);
   });
 
   it('lose none when a site comes and goes, or a host is drained', async () => {
     const drained = cluster.bed.host((await shopHosts())[0]!).name;
     const results = await visited('reloads and drain', async () => {
-      await cluster.json(0, ['site', 'add', 'more.test', '--service', 'shop', '--tls', 'off', '--yes']);
+      await cluster.json(0, [
+        'site',
+        'add',
+        'more.test',
+        '--service',
+        'shop',
+        '--tls',
+        'off',
+        '--yes',
+      ]);
       expect((await outside.visit('http://more.test/', balancers[1])).status).toBe(200);
       await cluster.json(0, ['site', 'rm', 'more.test', '--yes', '--wait']);
       expect((await outside.visit('http://more.test/', balancers[1])).status).toBe(404);
@@ -118,7 +160,9 @@ describe('sites', { timeout: 600_000 }, () => {
     const bad = '  bad.test: { service: shop, tls: off, include: "http-request fly-away" }\n';
     const { code, stdout } = await cluster.apply(0, file('2', bad));
     expect([code, stdout]).toEqual([2, expect.stringContaining('`http-request fly-away`')]);
-    expect((await cluster.ask<SiteRow[]>(0, 'site/ls')).map(({ name }) => name)).not.toContain('bad.test');
+    expect((await cluster.ask<SiteRow[]>(0, 'site/ls')).map(({ name }) => name)).not.toContain(
+      'bad.test',
+    );
   });
 
   it('follow a lease without a reload, and end connections to the former holder', async () => {
@@ -128,7 +172,8 @@ describe('sites', { timeout: 600_000 }, () => {
     await eventually(() => open.log().includes('.'), soon);
     const next = cluster.bed.host(web.find((index) => index !== holder!.index)!);
     await cluster.json(0, ['lease', 'switch', 'db', '--to', next.name, '--yes']);
-    for (const at of balancers) await eventually(async () => (await database(at)).startsWith('1 db-'), soon);
+    for (const at of balancers)
+      await eventually(async () => (await database(at)).startsWith('1 db-'), soon);
     expect(await open.exited).not.toBe(0);
     expect(await Promise.all(balancers.map(worker))).toEqual(before);
   });
@@ -138,12 +183,18 @@ describe('sites', { timeout: 600_000 }, () => {
     const [at] = balancers;
     const before = await worker(at!);
     await at!.mustExec('pkill -KILL -x haproxy');
-    await eventually(async () => (await outside.visit('http://shop.test/', at)).status === 200, soon);
+    await eventually(
+      async () => (await outside.visit('http://shop.test/', at)).status === 200,
+      soon,
+    );
     expect(await worker(at!)).not.toBe(before);
     expect((await outside.visit('http://db.test/', at)).status).toBe(503);
     await eventually(async () => {
       const rows = await cluster.ask<SiteRow[]>(0, 'site/ls');
-      expect(rows.find(({ name }) => name === 'db.test')).toMatchObject({ state: 'down', reason: 'db is stopped' });
+      expect(rows.find(({ name }) => name === 'db.test')).toMatchObject({
+        state: 'down',
+        reason: 'db is stopped',
+      });
       return true;
     }, soon);
     await cluster.json(0, ['service', 'start', 'db', '--wait']);
@@ -154,7 +205,11 @@ describe('sites', { timeout: 600_000 }, () => {
     const moved = cluster.bed.host(holder!.index);
     await moved.changeAddress(moved.ip.replace(/\d+$/, '77'));
     for (const at of balancers) {
-      await eventually(async () => at.readFile('/var/lib/trellis/plugins/balancer/current/haproxy.cfg').includes(moved.ip), soon);
+      await eventually(
+        async () =>
+          at.readFile('/var/lib/trellis/plugins/balancer/current/haproxy.cfg').includes(moved.ip),
+        soon,
+      );
       await eventually(async () => (await database(at)).startsWith('1 db-'), soon);
     }
     await cluster.waitAsDesired(0, 120_000);
@@ -162,10 +217,17 @@ describe('sites', { timeout: 600_000 }, () => {
 
   it('go on when a web host loses its power', async () => {
     const dying = cluster.bed.host((await shopHosts())[0]!);
-    const results = await visited('power cut', async () => {
-      await dying.powerCut();
-      await eventually(async () => (await shopHosts()).filter((index) => index !== dying.index).length === 2, soon);
-    }, false);
+    const results = await visited(
+      'power cut',
+      async () => {
+        await dying.powerCut();
+        await eventually(
+          async () => (await shopHosts()).filter((index) => index !== dying.index).length === 2,
+          soon,
+        );
+      },
+      false,
+    );
     // A request that the host had taken may be lost with it. New ones go elsewhere.
     for (const { failed } of results) expect(failed).toBeLessThanOrEqual(3);
     await cluster.powerOn(dying.index);
@@ -177,10 +239,14 @@ describe('sites', { timeout: 600_000 }, () => {
     const results = await visited('no daemon, no engine', async () => {
       await Promise.all(members.map(({ index }) => cluster.signalDaemon(index, 'KILL')));
       await Promise.all(members.map((host) => host.stopEngine('kill')));
-      for (const at of balancers) for (let round = 0; round < 20; round++) expect(await database(at)).toMatch(/^1 db-/);
+      for (const at of balancers)
+        for (let round = 0; round < 20; round++) expect(await database(at)).toMatch(/^1 db-/);
     });
     expect(complaints(results)).toEqual([]);
     await balancers[0]!.mustExec('pkill -KILL -x haproxy');
-    await eventually(async () => (await outside.visit('http://shop.test/', balancers[0])).status === 200, soon);
+    await eventually(
+      async () => (await outside.visit('http://shop.test/', balancers[0])).status === 200,
+      soon,
+    );
   });
 });

@@ -88,20 +88,27 @@ function ask(kind, path, options) {
     const fail = (error) => finish('failed', error.code ?? error.name);
     open.add(one);
     const lookup = nameServer === undefined ? {} : { lookup: lookUp, autoSelectFamily: true };
-    const request = get(new URL(path, settings.url), { ...options, ...lookup, headers }, (response) => {
-      let body = '';
-      response.on('data', (chunk) => {
-        one.heardMs = runMs();
-        body = (body + chunk).slice(0, answerCharsMax);
-        // The last one is not waited for to its end: it goes on, and that is all there is to know.
-        if (kind === 'slow' && isEnding) finish('ok', body.split('\n')[0]);
-      });
-      response.on('error', fail);
-      response.on('end', () => {
-        const isOk = response.statusCode === 200;
-        finish(isOk ? 'ok' : 'failed', isOk ? body.split('\n')[0] : `HTTP-${response.statusCode}`);
-      });
-    });
+    const request = get(
+      new URL(path, settings.url),
+      { ...options, ...lookup, headers },
+      (response) => {
+        let body = '';
+        response.on('data', (chunk) => {
+          one.heardMs = runMs();
+          body = (body + chunk).slice(0, answerCharsMax);
+          // The last one is not waited for to its end: it goes on, and that is all there is to know.
+          if (kind === 'slow' && isEnding) finish('ok', body.split('\n')[0]);
+        });
+        response.on('error', fail);
+        response.on('end', () => {
+          const isOk = response.statusCode === 200;
+          finish(
+            isOk ? 'ok' : 'failed',
+            isOk ? body.split('\n')[0] : `HTTP-${response.statusCode}`,
+          );
+        });
+      },
+    );
     request.on('socket', (socket) => {
       if (!socket.connecting) return;
       socket.once('connect', () => {

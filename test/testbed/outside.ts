@@ -29,7 +29,9 @@ export class Outside {
     const none = ['http01', 'https01', 'tlsalpn01', 'defaultIPv4', 'defaultIPv6'];
     const flags = none.map((name) => `-${name}=`);
     await outside.host.spawn(['pebble-challtestsrv', '-dns01=:53', ...flags], { label: 'dns' });
-    await eventually(() => outside.#tell('clear-a', { host: 'nothing.test' }), { withinMs: 30_000 });
+    await eventually(() => outside.#tell('clear-a', { host: 'nothing.test' }), {
+      withinMs: 30_000,
+    });
     for (const host of [...members, outside.host])
       host.writeFile('/etc/resolv.conf', `nameserver ${outside.host.ip}\n`);
     return outside;
@@ -38,11 +40,18 @@ export class Outside {
   /** From now on the name leads to these hosts alone. */
   async point(name: string, hosts: readonly LocalHost[]): Promise<void> {
     await this.#tell('clear-a', { host: name });
-    if (hosts.length > 0) await this.#tell('add-a', { host: name, addresses: hosts.map(({ ip }) => ip) });
+    if (hosts.length > 0)
+      await this.#tell('add-a', { host: name, addresses: hosts.map(({ ip }) => ip) });
   }
 
   async #tell(what: string, body: object): Promise<true> {
-    await this.host.mustExec(['curl', '-sf', '-d', JSON.stringify(body), `http://127.0.0.1:8055/${what}`]);
+    await this.host.mustExec([
+      'curl',
+      '-sf',
+      '-d',
+      JSON.stringify(body),
+      `http://127.0.0.1:8055/${what}`,
+    ]);
     return true;
   }
 
@@ -79,7 +88,10 @@ exit 2
     const command = ['pebble', '-config', `${dir}/pebble.json`, '-dnsserver', '127.0.0.1:53'];
     this.#pebble = await host.spawn(command, { label: 'pebble', env });
     const root = `curl -sf --cacert ${dir}/cert.pem -o ${dir}/root.pem https://${host.ip}:15000/roots/0`;
-    await eventually(async () => (await host.exec(root)).code === 0, { withinMs: 60_000, everyMs: 200 });
+    await eventually(async () => (await host.exec(root)).code === 0, {
+      withinMs: 60_000,
+      everyMs: 200,
+    });
     for (const member of this.#cluster.bed.hosts)
       member.writeFile(bundle, member.readFile(bundle) + host.readFile(`${dir}/cert.pem`));
     return `https://${host.ip}:14000/dir`;
@@ -99,7 +111,18 @@ exit 2
   async visit(url: string, at?: LocalHost, flags: readonly string[] = []): Promise<Visit> {
     const to = at === undefined ? [] : ['--connect-to', `::${at.ip}:`];
     const trust = this.#pebble === null ? [] : ['--cacert', `${dir}/root.pem`];
-    const { stdout } = await this.host.exec(['curl', '-s', '-m', '10', '-w', '\n%{http_code}', ...to, ...trust, ...flags, url]);
+    const { stdout } = await this.host.exec([
+      'curl',
+      '-s',
+      '-m',
+      '10',
+      '-w',
+      '\n%{http_code}',
+      ...to,
+      ...trust,
+      ...flags,
+      url,
+    ]);
     const end = stdout.lastIndexOf('\n');
     return { status: Number(stdout.slice(end + 1)), body: stdout.slice(0, end).trim() };
   }
@@ -107,6 +130,8 @@ exit 2
   /** Of the certificate that this balancer shows for the name; '': it shows none. */
   async serial(name: string, at: LocalHost): Promise<string> {
     const shown = `openssl s_client -connect ${at.ip}:443 -servername ${name} </dev/null 2>/dev/null`;
-    return (await this.host.exec(`${shown} | openssl x509 -noout -serial 2>/dev/null`)).stdout.trim();
+    return (
+      await this.host.exec(`${shown} | openssl x509 -noout -serial 2>/dev/null`)
+    ).stdout.trim();
   }
 }

@@ -12,22 +12,29 @@ export async function run(run: Run): Promise<number> {
     chain: await pemIn(String(chain)),
     ...(typeof key === 'string' ? { key: await pemIn(key) } : {}),
   };
-  await show(run, await run.client.call('cert/put', { ...run.params, ...texts }, progressHooks(run)));
+  await show(
+    run,
+    await run.client.call('cert/put', { ...run.params, ...texts }, progressHooks(run)),
+  );
   return 0;
 }
 
 async function pemIn(path: string): Promise<string> {
-  const invalid = (words: string): ClusterError => new ClusterError('INVALID', { reason: `${path} ${words}` });
+  const invalid = (words: string): ClusterError =>
+    new ClusterError('INVALID', { reason: `${path} ${words}` });
   const about = await stat(path).catch((error: NodeJS.ErrnoException) => {
     throw invalid(error.code === 'ENOENT' ? 'is not there' : `cannot be read: ${reasonOf(error)}`);
   });
   if (about.isDirectory()) throw invalid('is a directory');
-  if (about.size > fileBytesMax) throw invalid(`has more than ${fileBytesMax} bytes, which no certificate has`);
+  if (about.size > fileBytesMax)
+    throw invalid(`has more than ${fileBytesMax} bytes, which no certificate has`);
   const bytes = await readFile(path).catch((error: unknown) => {
     throw invalid(`cannot be read: ${reasonOf(error)}`);
   });
   // PEM is ASCII, so without its zero bytes UTF-16 is the same.
   const text = bytes.toString('latin1').replaceAll('\0', '');
   if (text.includes('-----BEGIN ')) return text.replaceAll(/[^\t\n\r -~]/g, '');
-  throw invalid('is not PEM; convert it with `openssl x509 -inform der`, or `openssl pkcs12 -nodes` for a .pfx');
+  throw invalid(
+    'is not PEM; convert it with `openssl x509 -inform der`, or `openssl pkcs12 -nodes` for a .pfx',
+  );
 }

@@ -17,7 +17,7 @@ import { dnsWords } from './dns-words.ts';
 import type { NewService } from './new-service.ts';
 import type { BalancerLook, NameInDns, SiteAddAnswer } from './site-answers.ts';
 
-type Step = SiteAddAnswer['steps'][number];
+type Step = SiteAddAnswer['parts'][number];
 
 interface Adding {
   readonly one: ResolvedSite;
@@ -31,7 +31,10 @@ const lookMsMax = 5_000;
 const hostsNamedMax = 5;
 
 /** Throws CONFLICT where no balancer could serve the site. */
-export async function addSteps(context: OperationContext, adding: Adding): Promise<readonly Step[]> {
+export async function addSteps(
+  context: OperationContext,
+  adding: Adding,
+): Promise<readonly Step[]> {
   const { one, balancers, made, plan, names } = adding;
   const { name, service } = one.site;
   if (balancers.length === 0)
@@ -39,35 +42,80 @@ export async function addSteps(context: OperationContext, adding: Adding): Promi
       reason: `no host has role ${one.role}, so none would carry ${name}`,
       todo: `give it to one: \`trellis role add ${one.role} --host HOST\``,
     });
-  const starting = (plan?.steps ?? []).filter((step) => step.service === service && step.effect === 'add');
-  const others = (plan?.services ?? []).filter((line) => line.name !== `site ${name}` && (made === null || line.name !== service));
+  const starting = (plan?.steps ?? []).filter(
+    (step) => step.service === service && step.effect === 'add',
+  );
+  const others = (plan?.services ?? []).filter(
+    (line) => line.name !== `site ${name}` && (made === null || line.name !== service),
+  );
   return [
-    ...(made === null ? [] : [{ who: who(starting.map(({ host }) => host)), what: `run ${service}`, why: made.placeWords }]),
+    ...(made === null
+      ? []
+      : [
+          {
+            who: who(starting.map(({ host }) => host)),
+            what: `run ${service}`,
+            why: made.placeWords,
+          },
+        ]),
     ...(await balancerSteps(context, adding)),
     ...certificateSteps(nodeOf(context), adding),
-    ...others.map((line) => ({ who: 'besides', what: `${line.name}: ${line.what}`, why: line.how })),
-    ...names.filter(({ isRight }) => !isRight).map((dns) => ({ who: 'you', what: dnsWords(dns), why: '' })),
+    ...others.map((line) => ({
+      who: 'besides',
+      what: `${line.name}: ${line.what}`,
+      why: line.how,
+    })),
+    ...names
+      .filter(({ isRight }) => !isRight)
+      .map((dns) => ({ who: 'you', what: dnsWords(dns), why: '' })),
   ];
 }
 
-async function balancerSteps(context: OperationContext, { one, balancers, plan }: Adding): Promise<readonly Step[]> {
+async function balancerSteps(
+  context: OperationContext,
+  { one, balancers, plan }: Adding,
+): Promise<readonly Step[]> {
   const ports = listenedFor(one);
   const call = { group: 'lb', command: 'look', params: { ports } };
   const { answers, unheard } = await askHosts(context, balancers, call, lookMsMax);
   const looks = answers as readonly BalancerLook[];
-  const taken = looks.flatMap((look) => look.taken.map(({ port, by }) => ({ host: look.host, ...takenWords(port, by) })));
+  const taken = looks.flatMap((look) =>
+    look.taken.map(({ port, by }) => ({ host: look.host, ...takenWords(port, by) })),
+  );
   const [first] = taken;
   if (first !== undefined && looks.every((look) => look.taken.length > 0) && unheard.length === 0)
-    throw new ClusterError('CONFLICT', { reason: `${first.host}: ${first.reason}`, todo: first.todo });
+    throw new ClusterError('CONFLICT', {
+      reason: `${first.host}: ${first.reason}`,
+      todo: first.todo,
+    });
   const lacking = looks.filter(({ isInstalled }) => !isInstalled).map(({ host }) => host);
   const line = plan?.services?.find(({ name }) => name === `site ${one.site.name}`);
-  const isNew = nodeOf(context).committedPlan()?.inputs.sites?.some(({ name }) => name === one.site.name) !== true;
-  const what = isNew ? `serve it on ${ports.length === 1 ? 'port' : 'ports'} ${ports.join(' and ')}` : `change: ${line?.what}`;
+  const isNew =
+    nodeOf(context)
+      .committedPlan()
+      ?.inputs.sites?.some(({ name }) => name === one.site.name) !== true;
+  const what = isNew
+    ? `serve it on ${ports.length === 1 ? 'port' : 'ports'} ${ports.join(' and ')}`
+    : `change: ${line?.what}`;
   return [
-    ...(lacking.length === 0 ? [] : [{ who: who(lacking), what: 'install haproxy', why: "the distribution's package" }]),
-    ...(line === undefined ? [] : [{ who: who(balancers.map(({ name }) => name)), what, why: isNew ? `role ${one.role}` : line.how }]),
+    ...(lacking.length === 0
+      ? []
+      : [{ who: who(lacking), what: 'install haproxy', why: "the distribution's package" }]),
+    ...(line === undefined
+      ? []
+      : [
+          {
+            who: who(balancers.map(({ name }) => name)),
+            what,
+            why: isNew ? `role ${one.role}` : line.how,
+          },
+        ]),
     ...taken.map(({ host, reason, todo }) => ({ who: host, what: reason, why: todo })),
-    ...unheard.map(({ host, reason }) => ({ who: host, what: reason, why: 'it follows when it is back' })),
+    ...unheard.map(({ host, reason }) => ({
+      who: host,
+      what: reason,
+      why: 'it follows when it is back',
+    })),
   ];
 }
 
@@ -77,9 +125,13 @@ function certificateSteps(node: NodeApi, { one, balancers }: Adding): readonly S
   const domains = domainsOf(one).filter((domain) => !standings.has(certificateId('acme', domain)));
   if (domains.length === 0) return [];
   const { acmeDirectory = letsEncrypt } = node.envView().siteSettings ?? {};
-  const authority = acmeDirectory === letsEncrypt ? "Let's Encrypt" : (URL.parse(acmeDirectory)?.host ?? acmeDirectory);
+  const authority =
+    acmeDirectory === letsEncrypt
+      ? "Let's Encrypt"
+      : (URL.parse(acmeDirectory)?.host ?? acmeDirectory);
   const orderer = balancers.find(({ liveness }) => liveness === 'alive') ?? balancers[0];
-  const what = domains.length === 1 ? 'order a certificate' : `order ${domains.length} certificates`;
+  const what =
+    domains.length === 1 ? 'order a certificate' : `order ${domains.length} certificates`;
   return [{ who: orderer?.name ?? '', what, why: `${authority}; going on accepts its terms` }];
 }
 

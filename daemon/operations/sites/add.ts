@@ -69,19 +69,31 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
   if (typed === undefined) throw usage('name its domain, as in --domain shop.example.com');
   const name = siteName(typed);
   const { text, was, service, made } = await textsOf(context, name, given);
-  const file = { text, was, fileName: 'site', prune: false, overwrite: false, firstRole: firstRoleName };
+  const file = {
+    text,
+    was,
+    fileName: 'site',
+    prune: false,
+    overwrite: false,
+    firstRole: firstRoleName,
+  };
   const { dryRun, seenPlan, timeoutMs } = given;
   try {
     const inputs = await inputsWith(context, file);
     const one = resolveSites(inputs).find(({ site }) => site.name === name)!;
     const ids = new Set(balancersOf(one, inputs.hosts).map(({ id }) => id));
-    const balancers = node.hosts().filter(({ id }) => ids.has(id)).toSorted((a, b) => a.name.localeCompare(b.name));
+    const balancers = node
+      .hosts()
+      .filter(({ id }) => ids.has(id))
+      .toSorted((a, b) => a.name.localeCompare(b.name));
     const flags = { noPlan: false, noPush: false, pull: false, now: false };
     const shown = await apply(context, { ...file, ...flags, dryRun: true, wait: false, timeoutMs });
     const names = await namesInDns(node, one, balancers);
     const steps = await addSteps(context, { one, balancers, made, plan: shown.plan, names });
     const wait = given.noWait ? { wait: false } : { wait: true, watchMs: 0 };
-    const done = dryRun ? shown : await apply(context, { ...file, ...flags, dryRun, seenPlan, timeoutMs, ...wait });
+    const done = dryRun
+      ? shown
+      : await apply(context, { ...file, ...flags, dryRun, seenPlan, timeoutMs, ...wait });
     return {
       hash: done.hash,
       changed: done.changed,
@@ -90,7 +102,7 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
       plan: steps.map(({ who, what, why }) => `${who}: ${what}${why === '' ? '' : `; ${why}`}`),
       ...(dryRun ? { dryRun } : {}),
       headline: `${name}: ${made === null ? `service ${service}` : `new service ${service}, ${made.portWords}`}`,
-      steps,
+      parts: steps,
       names,
       text,
       site: dryRun ? null : await rowAfter(context, name, !given.noWait),
@@ -109,25 +121,41 @@ async function textsOf(
   const view = nodeOf(context).envView();
   const present = view.sites.get(name);
   const { image } = given;
-  const service = given.service ?? present?.service ?? (image === undefined ? undefined : serviceNameFor(name, (one) => view.services.has(one)));
-  if (service === undefined) throw usage('say what answers there: --image IMAGE for a new service, or --service NAME');
+  const service =
+    given.service ??
+    present?.service ??
+    (image === undefined ? undefined : serviceNameFor(name, (one) => view.services.has(one)));
+  if (service === undefined)
+    throw usage('say what answers there: --image IMAGE for a new service, or --service NAME');
   const known = view.services.get(service);
   if (known !== undefined && image !== undefined && known.image !== image)
     throw new ClusterError('CONFLICT', {
       reason: `service ${service} exists, with image ${known.image}`,
       todo: `give it the new one with \`trellis service update ${service} --image ${image}\`, or name a new service with --service`,
     });
-  const made = known === undefined && image !== undefined ? await newService(context, { ...given, image }) : null;
-  const ofService = (['role', 'health', 'count', 'environment'] as const).find((key) => given[key] !== undefined);
+  const made =
+    known === undefined && image !== undefined
+      ? await newService(context, { ...given, image })
+      : null;
+  const ofService = (['role', 'health', 'count', 'environment'] as const).find(
+    (key) => given[key] !== undefined,
+  );
   if (known !== undefined && ofService !== undefined && image === undefined)
-    throw usage(`--${ofService === 'environment' ? 'set-env' : ofService} is for a new service, and ${service} exists`);
+    throw usage(
+      `--${ofService === 'environment' ? 'set-env' : ofService} is for a new service, and ${service} exists`,
+    );
   const before = present === undefined ? {} : objectInFile('site', present);
   const other = present?.service === service ? {} : { port: undefined };
   const site = { ...before, service, ...other, ...siteFields(given, made === null) };
   const top = { apiVersion: 'trellis/v1' };
   const services = made === null ? {} : { services: { [service]: made.fields } };
   const text = stringify({ ...top, ...services, sites: { [name]: site } });
-  return { text, was: stringify({ ...top, sites: present === undefined ? {} : { [name]: before } }), service, made };
+  return {
+    text,
+    was: stringify({ ...top, sites: present === undefined ? {} : { [name]: before } }),
+    service,
+    made,
+  };
 }
 
 /** 'none' takes a list away. */
@@ -146,23 +174,32 @@ function siteFields(given: Given, hasPort: boolean): object {
   };
 }
 
-async function inputsWith(context: OperationContext, file: Parameters<typeof compare>[1]): Promise<PlanInputs> {
+async function inputsWith(
+  context: OperationContext,
+  file: Parameters<typeof compare>[1],
+): Promise<PlanInputs> {
   const node = nodeOf(context);
   const [wanted, was] = [await parse(context, node, file), await parseWas(context, node, file)];
   return inputsAfter(node, compare(context, file, wanted, was).result.edit.puts);
 }
 
 /** With `isPatient`, once its certificate is in force or is known not to come soon. */
-async function rowAfter(context: OperationContext, name: string, isPatient: boolean): Promise<SiteRow | null> {
+async function rowAfter(
+  context: OperationContext,
+  name: string,
+  isPatient: boolean,
+): Promise<SiteRow | null> {
   const node = nodeOf(context);
   const { clock } = context;
-  const row = (): SiteRow | null => siteStandings(node, clock.wallMs()).find((one) => one.row.name === name)?.row ?? null;
+  const row = (): SiteRow | null =>
+    siteStandings(node, clock.wallMs()).find((one) => one.row.name === name)?.row ?? null;
   if (!isPatient || isSettled(node, row()?.certificate ?? null)) return row();
   context.progress(`http answers on ${row()?.balancers.join(', ')}; ordering a certificate`);
   const endMs = clock.monotonicMs() + certificateMsMax;
   await until(context, {
     timeoutMs: 2 * certificateMsMax,
-    check: () => (isSettled(node, row()?.certificate ?? null) || clock.monotonicMs() >= endMs ? true : null),
+    check: () =>
+      isSettled(node, row()?.certificate ?? null) || clock.monotonicMs() >= endMs ? true : null,
     timedOut: () => new ClusterError('INTERNAL', { reason: 'a wait outlasted its end' }),
   });
   return row();
@@ -176,7 +213,9 @@ function usage(reason: string): ClusterError {
 function inOwnWords(error: unknown): unknown {
   const { code, details } = asClusterError(error);
   if (code !== 'FILE_INVALID') return error;
-  const errors = Array.isArray(details['errors']) ? (details['errors'] as readonly { message: string }[]) : null;
+  const errors = Array.isArray(details['errors'])
+    ? (details['errors'] as readonly { message: string }[])
+    : null;
   const reason = errors?.map(({ message }) => message).join('; ') ?? String(details['reason']);
   return new ClusterError('INVALID', { reason }, error);
 }

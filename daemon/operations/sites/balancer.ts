@@ -27,11 +27,17 @@ import type { Carrying } from './site-rows.ts';
 
 const usualFile = '/etc/haproxy/haproxy.cfg';
 const host = z.string().min(1).max(64).optional();
-const path = z.string().max(500).regex(programPathPattern, 'an absolute path of letters, digits and . _ + @ -');
+const path = z
+  .string()
+  .max(500)
+  .regex(programPathPattern, 'an absolute path of letters, digits and . _ + @ -');
 const viewer = { group: 'lb', access: 'viewer', isMutation: false } as const;
 const triedSite = z.strictObject({
   name: z.string().refine(isSiteName, 'the name of a site'),
-  include: z.string().max(200_000).refine((text) => includeFault(text) === null, 'lines of a backend'),
+  include: z
+    .string()
+    .max(200_000)
+    .refine((text) => includeFault(text) === null, 'lines of a backend'),
 });
 
 export function balancerOperations(tools: HostTools): readonly Operation[] {
@@ -44,14 +50,20 @@ export function balancerOperations(tools: HostTools): readonly Operation[] {
       run: (context, given) => {
         const node = memberOf(context, given);
         const name = given.host === undefined ? null : findHost(node, given.host).name;
-        return Promise.resolve(balancerRows(node).filter((row) => name === null || row.host === name));
+        return Promise.resolve(
+          balancerRows(node).filter((row) => name === null || row.host === name),
+        );
       },
     }),
     define({
       ...viewer,
       command: 'look',
-      summary: "this host's haproxy: whether it is installed, who has these ports, and the requests of a site",
-      params: params({ ports: z.array(z.int().min(1).max(65_535)).max(8).optional(), site: z.string().max(500).optional() }),
+      summary:
+        "this host's haproxy: whether it is installed, who has these ports, and the requests of a site",
+      params: params({
+        ports: z.array(z.int().min(1).max(65_535)).max(8).optional(),
+        site: z.string().max(500).optional(),
+      }),
       run: (context, given) => lookHere(nodeOf(context), tools, given),
     }),
     define({
@@ -68,7 +80,10 @@ export function balancerOperations(tools: HostTools): readonly Operation[] {
       access: 'operator',
       command: 'try',
       summary: "ask this host's haproxy about lines of sites, or about an administrator's file",
-      params: params({ sites: z.array(triedSite).max(siteKind.countMax).optional(), adopted: path.optional() }),
+      params: params({
+        sites: z.array(triedSite).max(siteKind.countMax).optional(),
+        adopted: path.optional(),
+      }),
       run: (context, given) => tryHere(nodeOf(context), tools, given),
     }),
     define({
@@ -78,7 +93,12 @@ export function balancerOperations(tools: HostTools): readonly Operation[] {
       access: 'operator',
       isMutation: true,
       timeLimitMs: 3_700_000,
-      params: params({ ...editParams, host, file: path.default(usualFile), off: z.boolean().default(false) }),
+      params: params({
+        ...editParams,
+        host,
+        file: path.default(usualFile),
+        off: z.boolean().default(false),
+      }),
       run: adopt,
     }),
   ];
@@ -91,38 +111,63 @@ function balancerOf(tools: HostTools): RunningBalancer {
 export async function lookHere(
   node: NodeApi,
   tools: HostTools,
-  { ports = [], site }: { readonly ports?: readonly number[] | undefined; readonly site?: string | undefined },
+  {
+    ports = [],
+    site,
+  }: { readonly ports?: readonly number[] | undefined; readonly site?: string | undefined },
 ): Promise<BalancerLook> {
   const balancer = balancerOf(tools);
-  const counts = site === undefined ? [] : (await balancer.counts()).filter((one) => one.site === site);
+  const counts =
+    site === undefined ? [] : (await balancer.counts()).filter((one) => one.site === site);
   return { host: selfHost(node).name, ...(await balancer.readiness(ports)), counts };
 }
 
 function sitesOn(node: NodeApi, id: string): ReturnType<typeof resolveSites> {
   const inputs = node.committedPlan()?.inputs;
   const roles = inputs?.hosts.find((one) => one.id === id)?.roles ?? [];
-  return inputs === undefined ? [] : resolveSites(inputs).filter(({ role }) => roles.includes(role));
+  return inputs === undefined
+    ? []
+    : resolveSites(inputs).filter(({ role }) => roles.includes(role));
 }
 
 function balancerRows(node: NodeApi): readonly BalancerRow[] {
   const { adopted: paths = {} } = node.envView().siteSettings ?? {};
   const rows = [...carryingHosts(node).values()].flatMap((carrying): BalancerRow[] => {
-    const { fact, host: { id, name, address } } = carrying;
+    const {
+      fact,
+      host: { id, name, address },
+    } = carrying;
     const [sites, adopted] = [sitesOn(node, id), paths[id] ?? null];
     if (sites.length === 0 && adopted === null) return [];
     const troubles = [
       ...(fact?.taken ?? []).map(({ port, by }) => `port ${port} is in use by ${by}`),
       ...(fact?.leftOut ?? []).map(({ site, reason }) => `${site} is left out: ${reason}`),
-      ...(fact?.down ?? []).map((check) => `${check.pool} on ${check.host} fails its check: ${check.answer}`),
+      ...(fact?.down ?? []).map(
+        (check) => `${check.pool} on ${check.host} fails its check: ${check.answer}`,
+      ),
     ];
     const ports = [...new Set(sites.flatMap(listenedFor))].toSorted((a, b) => a - b);
     const said = { reason: fact?.reason || null, version: fact?.version || null };
-    return [{ host: name, address, state: stateOf(carrying, adopted), ...said, sites: sites.map(({ site }) => site.name), ports, adopted, troubles }];
+    return [
+      {
+        host: name,
+        address,
+        state: stateOf(carrying, adopted),
+        ...said,
+        sites: sites.map(({ site }) => site.name),
+        ports,
+        adopted,
+        troubles,
+      },
+    ];
   });
   return rows.toSorted((a, b) => a.host.localeCompare(b.host));
 }
 
-function stateOf({ host: { liveness }, fact, isOfNow }: Carrying, adopted: string | null): BalancerRow['state'] {
+function stateOf(
+  { host: { liveness }, fact, isOfNow }: Carrying,
+  adopted: string | null,
+): BalancerRow['state'] {
   if (liveness === 'dead') return 'unheard';
   if (fact?.state === 'installing') return 'installing';
   if (fact !== null && fact.reason !== '') return 'failed';
@@ -130,13 +175,19 @@ function stateOf({ host: { liveness }, fact, isOfNow }: Carrying, adopted: strin
 }
 
 /** Until every balancer that answers has taken up what is wanted, or has stopped where nothing is. Throws TIMED_OUT. */
-export async function waitForBalancers(context: OperationContext, timeoutMs: number): Promise<void> {
+export async function waitForBalancers(
+  context: OperationContext,
+  timeoutMs: number,
+): Promise<void> {
   const node = nodeOf(context);
   const behind = (): readonly string[] => {
     const rows = new Map(balancerRows(node).map((row) => [row.host, row]));
     return [...carryingHosts(node).values()].flatMap(({ host: { name, liveness }, fact }) => {
-      const state = rows.get(name)?.state ?? (fact === null || fact.state === 'off' ? 'running' : 'coming');
-      return liveness !== 'dead' && state !== 'running' ? [`${name}${fact?.reason ? ` (${fact.reason})` : ''}`] : [];
+      const state =
+        rows.get(name)?.state ?? (fact === null || fact.state === 'off' ? 'running' : 'coming');
+      return liveness !== 'dead' && state !== 'running'
+        ? [`${name}${fact?.reason ? ` (${fact.reason})` : ''}`]
+        : [];
     });
   };
   await until(context, {
@@ -159,25 +210,50 @@ async function configuration(
   const node = nodeOf(context, given);
   const asked = given.host === undefined ? selfHost(node) : findHost(node, given.host);
   if (asked.id !== node.self.host)
-    return (await runOn(context, asked, { group: 'lb', command: 'config', params: {} })) as SiteAnswers['lb/config'];
+    return (await runOn(context, asked, {
+      group: 'lb',
+      command: 'config',
+      params: {},
+    })) as SiteAnswers['lb/config'];
   const found = await balancerOf(tools).configuration();
   if (found !== null) return { host: asked.name, ...found };
-  throw new ClusterError('CONFLICT', { reason: `${asked.name} is no balancer`, todo: 'name one of `trellis lb show` with --host' });
+  throw new ClusterError('CONFLICT', {
+    reason: `${asked.name} is no balancer`,
+    todo: 'name one of `trellis lb show` with --host',
+  });
 }
 
 /** Without `sites`, with those that the host carries. */
 function tryHere(
   node: NodeApi,
   tools: HostTools,
-  given: { readonly sites?: readonly z.infer<typeof triedSite>[] | undefined; readonly adopted?: string | undefined },
+  given: {
+    readonly sites?: readonly z.infer<typeof triedSite>[] | undefined;
+    readonly adopted?: string | undefined;
+  },
 ): Promise<BalancerTrial> {
-  const plain = { pool: null, tls: 'off', aliases: [], allow: null, isSticky: false, timeoutMs: siteTimeoutMsDefault };
+  const plain = {
+    pool: null,
+    tls: 'off',
+    aliases: [],
+    allow: null,
+    isSticky: false,
+    timeoutMs: siteTimeoutMsDefault,
+  };
   const sites =
-    given.sites?.map(({ name, include }) => ({ ...plain, name, include: includedLines(include) })) ??
+    given.sites?.map(({ name, include }) => ({
+      ...plain,
+      name,
+      include: includedLines(include),
+    })) ??
     sitesOn(node, node.self.host).map((one) => ({ ...desiredSite(one, new Set()), include: [] }));
   const { trust = [], adopted: paths = {} } = node.envView().siteSettings ?? {};
   // A site's lines may name what the administrator's file declares, such as a list of users.
-  return balancerOf(tools).tryOut({ sites, trust, adopted: given.adopted ?? paths[node.self.host] ?? null });
+  return balancerOf(tools).tryOut({
+    sites,
+    trust,
+    adopted: given.adopted ?? paths[node.self.host] ?? null,
+  });
 }
 
 interface AdoptGiven extends EditOptions {
@@ -190,8 +266,16 @@ async function adopt(context: OperationContext, given: AdoptGiven): Promise<Edit
   const node = nodeOf(context, given);
   const on = given.host === undefined ? selfHost(node) : findHost(node, given.host);
   const deeds = given.off ? offDeeds(node, on) : await adoptDeeds(context, on, given.file);
-  const puts = [{ object: 'settings' as const, pointer: adoptedPointer(on.id), value: given.off ? null : given.file }];
-  const message = given.off ? `lb adopt --off on ${on.name}` : `lb adopt ${given.file} on ${on.name}`;
+  const puts = [
+    {
+      object: 'settings' as const,
+      pointer: adoptedPointer(on.id),
+      value: given.off ? null : given.file,
+    },
+  ];
+  const message = given.off
+    ? `lb adopt --off on ${on.name}`
+    : `lb adopt ${given.file} on ${on.name}`;
   const answer = await editAndPlan(context, { ...given, deeds, noPlan: true }, { message, puts });
   if (given.dryRun === true) return answer;
   // A host does nothing until there is a plan.
@@ -200,7 +284,10 @@ async function adopt(context: OperationContext, given: AdoptGiven): Promise<Edit
   return answer;
 }
 
-function offDeeds(node: NodeApi, { id, name }: { readonly id: string; readonly name: string }): readonly string[] {
+function offDeeds(
+  node: NodeApi,
+  { id, name }: { readonly id: string; readonly name: string },
+): readonly string[] {
   const then =
     sitesOn(node, id).length > 0
       ? 'ours keeps its ports for the sites'
@@ -209,9 +296,19 @@ function offDeeds(node: NodeApi, { id, name }: { readonly id: string; readonly n
 }
 
 /** Throws CONFLICT where haproxy does not take the file together with our lines. */
-async function adoptDeeds(context: OperationContext, on: Parameters<typeof runOn>[1], file: string): Promise<readonly string[]> {
-  const trial = (await runOn(context, on, { group: 'lb', command: 'try', params: { adopted: file } })) as BalancerTrial;
-  const reason = trial.refusals.map((one) => one.reason).join('; ') || (trial.isTried ? '' : 'haproxy is not installed');
+async function adoptDeeds(
+  context: OperationContext,
+  on: Parameters<typeof runOn>[1],
+  file: string,
+): Promise<readonly string[]> {
+  const trial = (await runOn(context, on, {
+    group: 'lb',
+    command: 'try',
+    params: { adopted: file },
+  })) as BalancerTrial;
+  const reason =
+    trial.refusals.map((one) => one.reason).join('; ') ||
+    (trial.isTried ? '' : 'haproxy is not installed');
   if (reason !== '')
     throw new ClusterError('CONFLICT', {
       reason: `${file} on ${on.name} cannot be adopted: ${reason}`,
@@ -219,7 +316,10 @@ async function adoptDeeds(context: OperationContext, on: Parameters<typeof runOn
     });
   return [
     `${on.name} runs a copy of ${file}, which stays as it is and is watched`,
-    ...trial.insertions.flatMap(({ section, lines }) => [`in the copy, ${section} gets:`, ...lines.map((line) => `  ${line}`)]),
+    ...trial.insertions.flatMap(({ section, lines }) => [
+      `in the copy, ${section} gets:`,
+      ...lines.map((line) => `  ${line}`),
+    ]),
     'the haproxy that runs this file now is stopped and switched off once ours serves; connections that it has may end',
   ];
 }

@@ -11,14 +11,18 @@ import type { CertificateRow } from './site-answers.ts';
 const beingOrdered = 'it is being ordered';
 
 /** By id. */
-export function certificateRows(node: NodeOfSites, nowMs: number): ReadonlyMap<string, CertificateRow> {
+export function certificateRows(
+  node: NodeOfSites,
+  nowMs: number,
+): ReadonlyMap<string, CertificateRow> {
   const settings = node.envView().siteSettings ?? {};
   return new Map([...standingsOf(node)].map(([id, one]) => [id, rowOf(one, settings, nowMs)]));
 }
 
 function rowOf(standing: Standing, settings: SiteSettings, nowMs: number): CertificateRow {
   const { id, need, best, holders } = standing;
-  const iso = (ms: number | undefined): string | null => (ms === undefined ? null : new Date(ms).toISOString());
+  const iso = (ms: number | undefined): string | null =>
+    ms === undefined ? null : new Date(ms).toISOString();
   return {
     name: certificateName(id),
     kind: isOrdered(id) ? 'acme' : 'uploaded',
@@ -39,13 +43,18 @@ function orderedState({ best, last }: Standing, nowMs: number): State {
   const reason = last?.reason ?? null;
   if (best !== null && best.untilMs <= nowMs) return { state: 'expired', reason };
   if (last !== null && last.state !== 'waiting') return { state: 'failing', reason };
-  return best === null ? { state: 'waiting', reason: reason ?? beingOrdered } : { state: 'valid', reason };
+  return best === null
+    ? { state: 'waiting', reason: reason ?? beingOrdered }
+    : { state: 'valid', reason };
 }
 
 function uploadedState({ best }: Standing, settings: SiteSettings, nowMs: number): State {
   if (best === null) return { state: 'missing', reason: 'no host that answers has it' };
   if (!isAsWanted(best, settings))
-    return { state: 'missing', reason: 'no host that answers has it, and another one of this name is in force' };
+    return {
+      state: 'missing',
+      reason: 'no host that answers has it, and another one of this name is in force',
+    };
   return { state: best.untilMs <= nowMs ? 'expired' : 'valid', reason: null };
 }
 
@@ -62,6 +71,7 @@ export function isSettled(node: NodeApi, row: CertificateRow | null): boolean {
     .every(
       (host) =>
         row.hosts.includes(host.name) &&
-        readBalancerFact(node.fact(balancerTopic, host.node)?.value)?.certificates === stamps.get(host.id),
+        readBalancerFact(node.fact(balancerTopic, host.node)?.value)?.certificates ===
+          stamps.get(host.id),
     );
 }

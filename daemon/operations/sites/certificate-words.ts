@@ -1,13 +1,18 @@
 /** How a certificate stands, in one clause. Without imports that run, since the command line and the page load it, too. */
 import type { CertificateRow } from './site-answers.ts';
 
-export function certificateWords({ state, reason, issuer, from, until, next }: CertificateRow, nowMs: number): string {
+export function certificateWords(
+  { state, reason, issuer, from, until, next }: CertificateRow,
+  nowMs: number,
+): string {
   const span = (iso: string): string => spanWords(Math.abs(Date.parse(iso) - nowMs));
   const again = next === null || Date.parse(next) <= nowMs ? '' : `; next try in ${span(next)}`;
-  if (from === null || until === null) return `none${state === 'missing' ? '' : ' yet'}: ${reason}${again}`;
+  if (from === null || until === null)
+    return `none${state === 'missing' ? '' : ' yet'}: ${reason}${again}`;
   const life = state === 'expired' ? `ran out ${span(until)} ago` : `valid for ${span(until)} more`;
   const held = `${life}, issued ${span(from)} ago${issuer === null || issuer === '' ? '' : ` by ${issuer}`}`;
-  if (reason !== null) return `${held}; ${state === 'missing' ? '' : 'not renewed: '}${reason}${again}`;
+  if (reason !== null)
+    return `${held}; ${state === 'missing' ? '' : 'not renewed: '}${reason}${again}`;
   if (next === null) return held;
   return `${held}; ${Date.parse(next) <= nowMs ? 'being renewed' : `renewed in ${span(next)}`}`;
 }
@@ -16,5 +21,7 @@ function spanWords(ms: number): string {
   const seconds = Math.round(ms / 1_000);
   if (seconds < 120) return `${seconds} s`;
   if (seconds < 7_200) return `${Math.floor(seconds / 60)} min`;
-  return seconds < 172_800 ? `${Math.floor(seconds / 3_600)} h` : `${Math.floor(seconds / 86_400)} days`;
+  return seconds < 172_800
+    ? `${Math.floor(seconds / 3_600)} h`
+    : `${Math.floor(seconds / 86_400)} days`;
 }

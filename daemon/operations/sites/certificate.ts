@@ -24,10 +24,30 @@ import { until } from '../until.ts';
 import { certificateRows, isSettled } from './certificate-rows.ts';
 import type { CertificatePutAnswer, CertificateRow } from './site-answers.ts';
 
-const changing = { group: 'cert', access: 'operator', isMutation: true, timeLimitMs: 3_700_000 } as const;
+const changing = {
+  group: 'cert',
+  access: 'operator',
+  isMutation: true,
+  timeLimitMs: 3_700_000,
+} as const;
 const pem = z.string().max(200_000);
 /** Words that `tls` of a site has for something else. */
-const reserved = ['acme', 'off', 'none', 'auto', 'letsencrypt', 'on', 'yes', 'y', 'no', 'n', 'true', 'false', '0', '1'];
+const reserved = [
+  'acme',
+  'off',
+  'none',
+  'auto',
+  'letsencrypt',
+  'on',
+  'yes',
+  'y',
+  'no',
+  'n',
+  'true',
+  'false',
+  '0',
+  '1',
+];
 const uploadedMax = 200;
 /** Clocks differ a little. */
 const earlyMsMax = 300_000;
@@ -50,7 +70,13 @@ export function certificateOperations(tools: HostTools): readonly Operation[] {
       ...changing,
       command: 'put',
       summary: 'upload a certificate with its key, or replace one',
-      params: params({ ...envParam, name: nameSchema, chain: pem, key: pem.default(''), timeoutMs: timeoutMsParam }),
+      params: params({
+        ...envParam,
+        name: nameSchema,
+        chain: pem,
+        key: pem.default(''),
+        timeoutMs: timeoutMsParam,
+      }),
       run: (context, given) => put(context, tools, given),
     }),
     define({
@@ -84,33 +110,53 @@ async function put(
   const node = nodeOf(context, given);
   const { name } = given;
   const known = Object.keys(node.envView().siteSettings?.certificates ?? {});
-  if (reserved.includes(name)) throw invalid(`a certificate cannot be called ${name}, which means something else in \`tls\``);
-  if (!known.includes(name) && known.length >= uploadedMax) throw invalid(`there are ${uploadedMax} uploaded certificates already`);
+  if (reserved.includes(name))
+    throw invalid(`a certificate cannot be called ${name}, which means something else in \`tls\``);
+  if (!known.includes(name) && known.length >= uploadedMax)
+    throw invalid(`there are ${uploadedMax} uploaded certificates already`);
   const id = certificateId(name, '');
   const read = usable(`${given.chain}\n${given.key}`, context.clock.wallMs());
-  const lost = needsOf(node.committedPlan()?.inputs).get(id)?.domains.filter((domain) => !covers(read.names, domain)) ?? [];
-  if (lost.length > 0) throw invalid(`certificate ${name} serves ${listed(lost)}, and this one is for ${listed(read.names)}`);
+  const lost =
+    needsOf(node.committedPlan()?.inputs)
+      .get(id)
+      ?.domains.filter((domain) => !covers(read.names, domain)) ?? [];
+  if (lost.length > 0)
+    throw invalid(
+      `certificate ${name} serves ${listed(lost)}, and this one is for ${listed(read.names)}`,
+    );
   const edit = {
     message: `put certificate ${name}`,
-    puts: [{ object: 'settings' as const, pointer: certificatePointer(name), value: read.fingerprint }],
+    puts: [
+      { object: 'settings' as const, pointer: certificatePointer(name), value: read.fingerprint },
+    ],
   };
   tryDocument(context, edit);
   tools.certificates().upload(name, read);
   const receipt = await editDocument(context, edit);
   const certificate = await inForce(context, id, given.timeoutMs);
-  const warnings = read.lacksChain ? ['it comes without the certificates of its issuer, and many programs will refuse it: upload the full chain'] : [];
+  const warnings = read.lacksChain
+    ? [
+        'it comes without the certificates of its issuer, and many programs will refuse it: upload the full chain',
+      ]
+    : [];
   return { ...receipt, warnings, certificate };
 }
 
 function usable(text: string, nowMs: number): SiteCertificate {
   const read = readCertificate(text);
   if ('fault' in read) throw invalid(`the certificate is of no use: ${read.fault}`);
-  if (read.untilMs <= nowMs) throw invalid(`the certificate has run out at ${dateWords(read.untilMs)}`);
-  if (read.fromMs > nowMs + earlyMsMax) throw invalid(`the certificate holds only from ${dateWords(read.fromMs)}`);
+  if (read.untilMs <= nowMs)
+    throw invalid(`the certificate has run out at ${dateWords(read.untilMs)}`);
+  if (read.fromMs > nowMs + earlyMsMax)
+    throw invalid(`the certificate holds only from ${dateWords(read.fromMs)}`);
   return read;
 }
 
-function inForce(context: OperationContext, id: string, timeoutMs: number): Promise<CertificateRow> {
+function inForce(
+  context: OperationContext,
+  id: string,
+  timeoutMs: number,
+): Promise<CertificateRow> {
   const node = nodeOf(context);
   return until(context, {
     timeoutMs,
@@ -132,32 +178,56 @@ function remove(context: OperationContext, given: EditOptions & Named): Promise<
   const { name } = given;
   const { sites, siteSettings } = node.envView();
   if (needsOf(node.committedPlan()?.inputs).has(certificateId('acme', name)))
-    throw new ClusterError('CONFLICT', { reason: `the certificate of ${name} is ordered for a site`, todo: 'give the site `tls: off`, or remove it' });
+    throw new ClusterError('CONFLICT', {
+      reason: `the certificate of ${name} is ordered for a site`,
+      todo: 'give the site `tls: off`, or remove it',
+    });
   if (!Object.hasOwn(siteSettings?.certificates ?? {}, name))
     throw new ClusterError('NOT_FOUND', { kind: 'certificate', name, list: 'trellis cert ls' });
   const users = [...sites.values()].filter(({ tls }) => tls === name).map((site) => site.name);
   if (users.length > 0)
-    throw new ClusterError('CONFLICT', { reason: `certificate ${name} is used by ${listed(users)}`, todo: 'give those sites another one first' });
+    throw new ClusterError('CONFLICT', {
+      reason: `certificate ${name} is used by ${listed(users)}`,
+      todo: 'give those sites another one first',
+    });
   const puts = [{ object: 'settings' as const, pointer: certificatePointer(name), value: null }];
   const deeds = [`remove certificate ${name}; hosts delete its key an hour later`];
-  return editAndPlan(context, { ...given, deeds, noPlan: true }, { message: `remove certificate ${name}`, puts });
+  return editAndPlan(
+    context,
+    { ...given, deeds, noPlan: true },
+    { message: `remove certificate ${name}`, puts },
+  );
 }
 
 /** Runs on a balancer of the domain: the key is made where it is used. */
-async function renew(context: OperationContext, tools: HostTools, given: Named): Promise<CertificateRow> {
+async function renew(
+  context: OperationContext,
+  tools: HostTools,
+  given: Named,
+): Promise<CertificateRow> {
   const node = nodeOf(context, given);
   const name = readDomain(given.name) ?? given.name;
   const id = certificateId('acme', name);
   const need = needsOf(node.committedPlan()?.inputs).get(id);
-  if (need === undefined) throw new ClusterError('NOT_FOUND', { kind: 'ordered certificate', name, list: 'trellis cert ls' });
+  if (need === undefined)
+    throw new ClusterError('NOT_FOUND', {
+      kind: 'ordered certificate',
+      name,
+      list: 'trellis cert ls',
+    });
   context.progress(`ordering a certificate for ${name}`);
   if (need.hosts.includes(node.self.host)) {
     await tools.certificates().renew(id);
     return await inForce(context, id, given.timeoutMs);
   }
-  const balancer = node.hosts().find((host) => need.hosts.includes(host.id) && host.liveness === 'alive');
+  const balancer = node
+    .hosts()
+    .find((host) => need.hosts.includes(host.id) && host.liveness === 'alive');
   if (balancer === undefined)
-    throw new ClusterError('CONFLICT', { reason: `no balancer of ${name} answers`, todo: 'look with `trellis lb show`' });
+    throw new ClusterError('CONFLICT', {
+      reason: `no balancer of ${name} answers`,
+      todo: 'look with `trellis lb show`',
+    });
   const call = { group: 'cert', command: 'renew', params: { name, timeoutMs: given.timeoutMs } };
   return (await runOn(context, balancer, call)) as CertificateRow;
 }

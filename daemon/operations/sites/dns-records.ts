@@ -14,7 +14,14 @@ import type { DnsRecordRow, NameInDns } from './site-answers.ts';
 export const publicAddressKey = 'public-address';
 
 const unreachable = new BlockList();
-for (const network of ['10.0.0.0/8', '100.64.0.0/10', '127.0.0.0/8', '169.254.0.0/16', '172.16.0.0/12', '192.168.0.0/16']) {
+for (const network of [
+  '10.0.0.0/8',
+  '100.64.0.0/10',
+  '127.0.0.0/8',
+  '169.254.0.0/16',
+  '172.16.0.0/12',
+  '192.168.0.0/16',
+]) {
   const [address = '', bits] = network.split('/');
   unreachable.addSubnet(address, Number(bits));
 }
@@ -30,12 +37,16 @@ export async function namesInDns(
   balancers: readonly HostView[],
 ): Promise<readonly NameInDns[]> {
   const records = balancers.flatMap((host) => recordsOf(node, host));
-  const own = new Set([...records.map(({ value }) => value), ...balancers.flatMap((host) => addressesOfHost(node, host))]);
+  const own = new Set([
+    ...records.map(({ value }) => value),
+    ...balancers.flatMap((host) => addressesOfHost(node, host)),
+  ]);
   const names = domainsOf(one).filter((name) => !isAddressName(name));
   return await Promise.all(
     names.map(async (name) => {
       const leadsTo = await addressesOf(name.replace('*', 'any-name'));
-      const isRight = leadsTo !== null && leadsTo.length > 0 && leadsTo.every((address) => own.has(address));
+      const isRight =
+        leadsTo !== null && leadsTo.length > 0 && leadsTo.every((address) => own.has(address));
       return { name, leadsTo, isRight, records };
     }),
   );
@@ -43,17 +54,27 @@ export async function namesInDns(
 
 function addressesOfHost(node: NodeApi, host: HostView): readonly string[] {
   const said = (host.meta[publicAddressKey] ?? '').split(/[\s,]+/).filter(isAddress);
-  return [...said, ...(host.address === null ? [] : [host.address]), ...(hostFactOf(node, host)?.addresses ?? [])];
+  return [
+    ...said,
+    ...(host.address === null ? [] : [host.address]),
+    ...(hostFactOf(node, host)?.addresses ?? []),
+  ];
 }
 
 /** A public address of each kind; where the host has none of IPv4, the one at which members reach it. */
 function recordsOf(node: NodeApi, host: HostView): readonly DnsRecordRow[] {
   const all = addressesOfHost(node, host);
-  const [v4, v6] = [false, true].map((isV6) => all.filter((address) => address.includes(':') === isV6));
+  const [v4, v6] = [false, true].map((isV6) =>
+    all.filter((address) => address.includes(':') === isV6),
+  );
   const a = v4!.find((address) => !isPrivate(address)) ?? v4![0];
   const aaaa = v6!.find((address) => !isPrivate(address));
   return [
-    ...(a === undefined ? [] : [{ type: 'A' as const, value: a, host: host.name, isPrivate: isPrivate(a) }]),
-    ...(aaaa === undefined ? [] : [{ type: 'AAAA' as const, value: aaaa, host: host.name, isPrivate: false }]),
+    ...(a === undefined
+      ? []
+      : [{ type: 'A' as const, value: a, host: host.name, isPrivate: isPrivate(a) }]),
+    ...(aaaa === undefined
+      ? []
+      : [{ type: 'AAAA' as const, value: aaaa, host: host.name, isPrivate: false }]),
   ];
 }

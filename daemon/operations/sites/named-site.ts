@@ -7,13 +7,17 @@ import { ClusterError } from '../../errors.ts';
 export function siteName(typed: string): string {
   const read = readSiteName(typed);
   if ('name' in read) return read.name;
-  throw new ClusterError('INVALID', { reason: `the name of a site ${read.fault}; not ${JSON.stringify(typed.slice(0, 100))}` });
+  throw new ClusterError('INVALID', {
+    reason: `the name of a site ${read.fault}; not ${JSON.stringify(typed.slice(0, 100))}`,
+  });
 }
 
 /** Also by an alias. Throws INVALID, NOT_FOUND. */
 export function findSite<Found extends Site>(sites: readonly Found[], typed: string): Found {
   const name = siteName(typed);
-  const found = sites.find((site) => site.name === name) ?? sites.find(({ aliases }) => aliases?.includes(name));
+  const found =
+    sites.find((site) => site.name === name) ??
+    sites.find(({ aliases }) => aliases?.includes(name));
   if (found !== undefined) return found;
   throw new ClusterError('NOT_FOUND', { kind: 'site', name, list: 'trellis site ls' });
 }

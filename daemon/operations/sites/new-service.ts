@@ -31,7 +31,10 @@ export interface NewService {
 /** Of several that an image names, these speak HTTP as a rule. */
 const usualPorts = [80, 8080, 8000, 3000];
 
-export async function newService(context: OperationContext, wish: ServiceWish): Promise<NewService> {
+export async function newService(
+  context: OperationContext,
+  wish: ServiceWish,
+): Promise<NewService> {
   const hints = await hintsOf(context, wish);
   const { labels, volumes } = hints;
   const { port, why } = portOf(wish, hints);
@@ -55,7 +58,10 @@ export async function newService(context: OperationContext, wish: ServiceWish): 
 }
 
 /** An image that no host has is fetched only where its port is not given. */
-async function hintsOf(context: OperationContext, { image, port }: ServiceWish): Promise<ImageHints> {
+async function hintsOf(
+  context: OperationContext,
+  { image, port }: ServiceWish,
+): Promise<ImageHints> {
   const held = nodeOf(context).envView().images.get(image);
   const bare = { ports: held?.ports ?? [], volumes: [], labels: {} };
   try {
@@ -70,16 +76,27 @@ async function hintsOf(context: OperationContext, { image, port }: ServiceWish):
   }
 }
 
-function portOf({ port, image }: ServiceWish, { ports, labels }: ImageHints): { port: number; why: string } {
+function portOf(
+  { port, image }: ServiceWish,
+  { ports, labels }: ImageHints,
+): { port: number; why: string } {
   const said = port ?? labels['trellis.port'];
   if (said !== undefined && /^\d{1,5}$/.test(said))
     return { port: Number(said), why: port === undefined ? ' (as a label of the image says)' : '' };
   const tcp = ports.filter((one) => one.endsWith('/tcp')).map((one) => Number.parseInt(one, 10));
   const usual = usualPorts.filter((one) => tcp.includes(one));
-  if (port === undefined && tcp.length === 1) return { port: tcp[0]!, why: ' (the only one that the image names)' };
-  if (port === undefined && usual.length === 1) return { port: usual[0]!, why: ` (of ${tcp.join(', ')}, which the image names)` };
-  const has = port !== undefined ? `${port} is no number` : `${image} names ${tcp.length === 0 ? 'no port' : `the ports ${tcp.join(', ')}`}`;
-  throw new ClusterError('USAGE', { reason: `${has}: say with --port on which one the program listens`, command: 'site add' });
+  if (port === undefined && tcp.length === 1)
+    return { port: tcp[0]!, why: ' (the only one that the image names)' };
+  if (port === undefined && usual.length === 1)
+    return { port: usual[0]!, why: ` (of ${tcp.join(', ')}, which the image names)` };
+  const has =
+    port !== undefined
+      ? `${port} is no number`
+      : `${image} names ${tcp.length === 0 ? 'no port' : `the ports ${tcp.join(', ')}`}`;
+  throw new ClusterError('USAGE', {
+    reason: `${has}: say with --port on which one the program listens`,
+    command: 'site add',
+  });
 }
 
 function roleOf(node: NodeApi, preferred: string | undefined): string {
@@ -90,7 +107,10 @@ function roleOf(node: NodeApi, preferred: string | undefined): string {
   const only = others.length === 1 ? others[0] : all.length === 1 ? all[0] : undefined;
   const role = [preferred, 'web', firstRoleName].find((one) => all.includes(one ?? '')) ?? only;
   if (role !== undefined) return role;
-  const reason = all.length === 0 ? 'no host has a role: give one with `trellis role add web`' : `say with --role which hosts are to run it: ${all.join(', ')}`;
+  const reason =
+    all.length === 0
+      ? 'no host has a role: give one with `trellis role add web`'
+      : `say with --role which hosts are to run it: ${all.join(', ')}`;
   throw new ClusterError('USAGE', { reason, command: 'site add' });
 }
 
@@ -98,12 +118,23 @@ function roleOf(node: NodeApi, preferred: string | undefined): string {
 export function serviceNameFor(site: string, isTaken: (name: string) => boolean): string {
   const place = placeOfSite(site);
   const dashed = (text: string): string =>
-    text.toLowerCase().replaceAll(/[^a-z0-9]+/g, '-').slice(0, 63).replaceAll(/^-|-$/g, '');
+    text
+      .toLowerCase()
+      .replaceAll(/[^a-z0-9]+/g, '-')
+      .slice(0, 63)
+      .replaceAll(/^-|-$/g, '');
   const names =
     place.kind === 'tcp'
       ? [`port-${place.port}`]
-      : [place.path === '' ? place.domain.replace(/^(www|\*)\./, '').split('.')[0]! : place.path, site, `site-${site}`].map(dashed);
+      : [
+          place.path === '' ? place.domain.replace(/^(www|\*)\./, '').split('.')[0]! : place.path,
+          site,
+          `site-${site}`,
+        ].map(dashed);
   const name = names.find((one) => labelPattern.test(one) && /^[a-z]/.test(one) && !isTaken(one));
   if (name !== undefined) return name;
-  throw new ClusterError('USAGE', { reason: 'say with --service what its new service is called', command: 'site add' });
+  throw new ClusterError('USAGE', {
+    reason: 'say with --service what its new service is called',
+    command: 'site add',
+  });
 }

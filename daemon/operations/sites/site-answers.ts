@@ -103,7 +103,7 @@ export interface SiteAddAnswer extends EditAnswer {
   /** One line for what the site is. */
   readonly headline: string;
   /** The plan as people read it. */
-  readonly steps: readonly { readonly who: string; readonly what: string; readonly why: string }[];
+  readonly parts: readonly { readonly who: string; readonly what: string; readonly why: string }[];
   readonly names: readonly NameInDns[];
   /** As a file would say it. */
   readonly text: string;

@@ -20,20 +20,27 @@ const trialMsMax = 20_000;
 const askedMax = 3;
 
 /** Only what is new with `after`. Throws FILE_INVALID. */
-export async function refuseSiteFaults(context: OperationContext, after: PlanInputs, file: string): Promise<void> {
+export async function refuseSiteFaults(
+  context: OperationContext,
+  after: PlanInputs,
+  file: string,
+): Promise<void> {
   if (after.sites === undefined) return;
   const node = nodeOf(context);
   const before = node.committedPlan()?.inputs;
   const was = new Map(before?.sites?.map((site) => [site.name, site]));
   const changed = resolveSites(after).filter(({ site }) => !isSameValue(was.get(site.name), site));
   const known = new Set(before === undefined ? [] : portClashes(before));
-  const withLines = changed.filter(({ site }) => site.include !== undefined && site.include !== was.get(site.name)?.include);
+  const withLines = changed.filter(
+    ({ site }) => site.include !== undefined && site.include !== was.get(site.name)?.include,
+  );
   const faults = [
     ...portClashes(after).filter((words) => !known.has(words)),
     ...uncovered(node, changed),
     ...(await refusedLines(context, withLines, after)),
   ];
-  if (faults.length > 0) throw new ClusterError('FILE_INVALID', { file, reason: faults.slice(0, 5).join('; ') });
+  if (faults.length > 0)
+    throw new ClusterError('FILE_INVALID', { file, reason: faults.slice(0, 5).join('; ') });
 }
 
 function uncovered(node: NodeApi, sites: readonly ResolvedSite[]): readonly string[] {
@@ -43,7 +50,11 @@ function uncovered(node: NodeApi, sites: readonly ResolvedSite[]): readonly stri
     const names = standings?.get(certificateId(one.tls, ''))?.best?.names;
     if (names === undefined || names.length >= shownNamesMax) return [];
     const domain = domainsOf(one).find((name) => !covers(names, name));
-    return domain === undefined ? [] : [`site ${one.site.name}: certificate ${one.tls} is for ${names.join(', ')}, and not for ${domain}`];
+    return domain === undefined
+      ? []
+      : [
+          `site ${one.site.name}: certificate ${one.tls} is for ${names.join(', ')}, and not for ${domain}`,
+        ];
   });
 }
 
@@ -55,10 +66,19 @@ async function refusedLines(
 ): Promise<readonly string[]> {
   if (sites.length === 0) return [];
   const ids = new Set(sites.flatMap((one) => balancersOf(one, hosts).map(({ id }) => id)));
-  const asked = nodeOf(context).hosts().filter(({ id, liveness }) => ids.has(id) && liveness === 'alive');
+  const asked = nodeOf(context)
+    .hosts()
+    .filter(({ id, liveness }) => ids.has(id) && liveness === 'alive');
   const params = { sites: sites.map(({ site }) => ({ name: site.name, include: site.include })) };
   const call = { group: 'lb', command: 'try', params };
   const { answers } = await askHosts(context, asked.slice(0, askedMax), call, trialMsMax);
   const refusals = (answers as readonly BalancerTrial[]).flatMap((trial) => trial.refusals);
-  return [...new Set(refusals.map(({ site, reason }) => `haproxy refuses the include of ${site === null ? 'a site' : `site ${site}`}: ${reason}`))];
+  return [
+    ...new Set(
+      refusals.map(
+        ({ site, reason }) =>
+          `haproxy refuses the include of ${site === null ? 'a site' : `site ${site}`}: ${reason}`,
+      ),
+    ),
+  ];
 }

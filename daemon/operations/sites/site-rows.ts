@@ -42,10 +42,17 @@ export function siteStandings(node: NodeApi, nowMs: number): readonly SiteStandi
   const all = carryingHosts(node);
   const certificates = certificateRows(node, nowMs);
   return sites.map((one) => {
-    const balancers = balancersOf(one, committed.inputs.hosts).flatMap(({ id }) => all.get(id) ?? []);
-    const hosts = balancers.map((carrying) => ({ host: carrying.host.name, ...onHost(one, carrying) }));
+    const balancers = balancersOf(one, committed.inputs.hosts).flatMap(
+      ({ id }) => all.get(id) ?? [],
+    );
+    const hosts = balancers.map((carrying) => ({
+      host: carrying.host.name,
+      ...onHost(one, carrying),
+    }));
     const isSecure = one.place.kind === 'http' && one.tls !== 'off';
-    const certificate = isSecure ? (certificates.get(certificateId(one.tls, one.site.name.split('/')[0]!)) ?? null) : null;
+    const certificate = isSecure
+      ? (certificates.get(certificateId(one.tls, one.site.name.split('/')[0]!)) ?? null)
+      : null;
     const row: SiteRow = {
       name: one.site.name,
       service: one.site.service,
@@ -63,7 +70,9 @@ export function siteStandings(node: NodeApi, nowMs: number): readonly SiteStandi
 /** By id, all members. */
 export function carryingHosts(node: NodeApi): ReadonlyMap<string, Carrying> {
   const plan = node.committedPlan()?.pointerHash;
-  const members = node.hosts().filter(({ liveness, env }) => liveness !== 'left' && env === node.env);
+  const members = node
+    .hosts()
+    .filter(({ liveness, env }) => liveness !== 'left' && env === node.env);
   return new Map(
     members.map((host) => {
       const fact = readBalancerFact(node.fact(balancerTopic, host.node)?.value);
@@ -76,9 +85,14 @@ function onHost(one: ResolvedSite, { host, fact, isOfNow }: Carrying): Omit<Host
   const { name } = host;
   const down = (cause: HostStanding['cause'], reason: string, todo: string) =>
     ({ state: 'down', cause, reason, todo }) as const;
-  const coming = (reason: string) => ({ state: 'coming', cause: null, reason, todo: null }) as const;
+  const coming = (reason: string) =>
+    ({ state: 'coming', cause: null, reason, todo: null }) as const;
   if (host.liveness === 'dead')
-    return down('daemon', `${name} does not answer`, `if it is off, take ${host.address ?? 'its address'} out of DNS`);
+    return down(
+      'daemon',
+      `${name} does not answer`,
+      `if it is off, take ${host.address ?? 'its address'} out of DNS`,
+    );
   if (fact?.state === 'installing') return coming(`${name} installs haproxy`);
   if (fact !== null && fact.reason !== '' && (!isOfNow || fact.state === 'failed'))
     return down('balancer', `${name}: ${fact.reason}`, fact.todo);
@@ -88,26 +102,49 @@ function onHost(one: ResolvedSite, { host, fact, isOfNow }: Carrying): Omit<Host
   if (words !== null) return down('balancer', `${name}: ${words.reason}`, words.todo);
   const leftOut = fact.leftOut.find(({ site }) => site === one.site.name);
   if (leftOut !== undefined)
-    return down('balancer', `haproxy on ${name} refuses its include: ${leftOut.reason}`, 'correct it');
+    return down(
+      'balancer',
+      `haproxy on ${name} refuses its include: ${leftOut.reason}`,
+      'correct it',
+    );
   if (one.fault !== null) return down('balancer', one.fault, 'correct the site, or its service');
   const pool = poolKey(one);
-  if (!fact.empty.includes(pool ?? '')) return { state: 'serving', cause: null, reason: null, todo: null };
+  if (!fact.empty.includes(pool ?? ''))
+    return { state: 'serving', cause: null, reason: null, todo: null };
   const { service } = one.site;
   if (one.service?.isEnabled === false)
-    return down('service', `${service} is stopped`, `start it: \`trellis service start ${service}\``);
-  const answers = fact.down.filter((check) => check.pool === pool).map((check) => `${check.host}: ${check.answer}`);
+    return down(
+      'service',
+      `${service} is stopped`,
+      `start it: \`trellis service start ${service}\``,
+    );
+  const answers = fact.down
+    .filter((check) => check.pool === pool)
+    .map((check) => `${check.host}: ${check.answer}`);
   const said = answers.length === 0 ? '' : ` (${listed(answers)})`;
   const reason = `no instance of ${service} answers on port ${one.port?.container}${said}`;
-  return down('service', reason, `look at \`trellis ps ${service}\` and \`trellis logs ${service}\``);
+  return down(
+    'service',
+    reason,
+    `look at \`trellis ps ${service}\` and \`trellis logs ${service}\``,
+  );
 }
 
-function overall({ role }: ResolvedSite, hosts: readonly HostStanding[]): Pick<SiteRow, 'state' | 'reason' | 'todo'> {
+function overall(
+  { role }: ResolvedSite,
+  hosts: readonly HostStanding[],
+): Pick<SiteRow, 'state' | 'reason' | 'todo'> {
   if (hosts.length === 0)
-    return { state: 'down', reason: `no host has role ${role}`, todo: `give it to one: \`trellis role add ${role} --host HOST\`` };
+    return {
+      state: 'down',
+      reason: `no host has role ${role}`,
+      todo: `give it to one: \`trellis role add ${role} --host HOST\``,
+    };
   const others = hosts.filter(({ state }) => state !== 'serving');
   const worst = others.find(({ state }) => state === 'down') ?? others[0];
   if (worst === undefined) return { state: 'serving', reason: null, todo: null };
-  const state = others.length < hosts.length ? 'partly' : worst.state === 'down' ? 'down' : 'coming';
+  const state =
+    others.length < hosts.length ? 'partly' : worst.state === 'down' ? 'down' : 'coming';
   return { state, reason: worst.reason, todo: worst.todo };
 }
 

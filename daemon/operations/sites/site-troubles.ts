@@ -8,10 +8,14 @@ const holdMs = 30_000;
 
 export function siteTroubles(node: NodeApi, nowMs: number): readonly HostFault[] {
   if (node.committedPlan()?.inputs.sites === undefined) return [];
-  const alive = node.hosts().filter(({ env, liveness }) => env === node.env && liveness === 'alive');
+  const alive = node
+    .hosts()
+    .filter(({ env, liveness }) => env === node.env && liveness === 'alive');
   if (alive.some(({ id }) => id < node.self.host)) return [];
   return siteStandings(node, nowMs).flatMap(({ one, hosts, row, balancers }) => {
-    const isFailing = balancers.some(({ fact }) => fact?.down.some(({ pool }) => pool.startsWith(`${row.service}/`)));
+    const isFailing = balancers.some(({ fact }) =>
+      fact?.down.some(({ pool }) => pool.startsWith(`${row.service}/`)),
+    );
     const unchecked = isFailing ? hosts.find(({ cause }) => cause === 'service') : undefined;
     const { reason, todo } = unchecked ?? row;
     if (hosts.length > 0 && one.fault === null && unchecked === undefined) return [];

@@ -39,7 +39,9 @@ export function siteOperations(tools: HostTools): readonly Operation[] {
       isMutation: false,
       params: params(envParam),
       run: (context, given) =>
-        Promise.resolve(siteStandings(memberOf(context, given), context.clock.wallMs()).map(({ row }) => row)),
+        Promise.resolve(
+          siteStandings(memberOf(context, given), context.clock.wallMs()).map(({ row }) => row),
+        ),
     }),
     define({
       group: 'site',
@@ -73,18 +75,30 @@ async function show(
   const node = memberOf(context, given);
   const nowMs = context.clock.wallMs();
   const all = siteStandings(node, nowMs);
-  const { name } = findSite(all.map(({ one }) => one.site), given.site);
+  const { name } = findSite(
+    all.map(({ one }) => one.site),
+    given.site,
+  );
   const { one, balancers, hosts, row } = all.find((standing) => standing.row.name === name)!;
   const others = balancers.map(({ host }) => host).filter(({ id }) => id !== node.self.host);
   const [names, own, { answers, unheard }] = await Promise.all([
-    namesInDns(node, one, balancers.map(({ host }) => host)),
+    namesInDns(
+      node,
+      one,
+      balancers.map(({ host }) => host),
+    ),
     others.length === balancers.length ? [] : lookHere(node, tools, { site: name }),
     askHosts(context, others, { group: 'lb', command: 'look', params: { site: name } }, countMsMax),
   ]);
-  const counts = new Map(([own, ...answers].flat() as BalancerLook[]).map((look) => [look.host, look.counts[0]]));
-  const failing = balancers.flatMap(({ fact }) => fact?.down.filter(({ pool }) => pool === poolKey(one)) ?? []);
+  const counts = new Map(
+    ([own, ...answers].flat() as BalancerLook[]).map((look) => [look.host, look.counts[0]]),
+  );
+  const failing = balancers.flatMap(
+    ({ fact }) => fact?.down.filter(({ pool }) => pool === poolKey(one)) ?? [],
+  );
   const certificates = certificateRows(node, nowMs);
-  const ids = one.tls === 'off' ? [] : domainsOf(one).map((domain) => certificateId(one.tls, domain));
+  const ids =
+    one.tls === 'off' ? [] : domainsOf(one).map((domain) => certificateId(one.tls, domain));
   return {
     ...row,
     source: one.site.source,
@@ -103,7 +117,10 @@ async function show(
   };
 }
 
-async function remove(context: OperationContext, given: EditOptions & { readonly site: string }): Promise<EditAnswer> {
+async function remove(
+  context: OperationContext,
+  given: EditOptions & { readonly site: string },
+): Promise<EditAnswer> {
   const node = nodeOf(context, given);
   const { id, name, source, service } = findSite([...node.envView().sites.values()], given.site);
   if (name !== siteName(given.site))
@@ -116,8 +133,18 @@ async function remove(context: OperationContext, given: EditOptions & { readonly
     { object: 'names', pointer: pointerOf('site', name), value: null },
   ];
   const deeds = [`remove site ${name}; service ${service} goes on`];
-  const answer = await editAndPlan(context, { ...given, deeds }, { message: `remove site ${name}`, puts });
+  const answer = await editAndPlan(
+    context,
+    { ...given, deeds },
+    { message: `remove site ${name}`, puts },
+  );
   if (given.wait && given.dryRun !== true) await waitForBalancers(context, given.timeoutMs);
   if (source === commandSource) return answer;
-  return { ...answer, warnings: [...(answer.warnings ?? []), `${source} still has it, and brings it back when it is applied`] };
+  return {
+    ...answer,
+    warnings: [
+      ...(answer.warnings ?? []),
+      `${source} still has it, and brings it back when it is applied`,
+    ],
+  };
 }

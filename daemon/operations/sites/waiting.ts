@@ -38,7 +38,8 @@ export async function waitForSites(
       const forMs = clock.monotonicMs() - beganMs;
       const hopeless = missing.find(({ cause }) => cause === 'balancer');
       if (hopeless !== undefined && forMs >= certainAfterMs) throw failed(hopeless.site, hopeless);
-      const line = missing[0] === undefined ? '' : `site ${missing[0].site} waits: ${missing[0].reason}`;
+      const line =
+        missing[0] === undefined ? '' : `site ${missing[0].site} waits: ${missing[0].reason}`;
       if (line !== '' && forMs >= quietMs && !told.has(line) && told.size < toldMax) {
         told.add(line);
         context.progress(line);
@@ -54,6 +55,13 @@ export async function waitForSites(
   });
 }
 
-function failed(site: string, { reason, todo }: Pick<HostStanding, 'reason' | 'todo'>): ClusterError {
-  return new ClusterError('SERVICE_FAILED', { reason: `site ${site} is not served: ${reason}`, todo, sites: [site] });
+function failed(
+  site: string,
+  { reason, todo }: Pick<HostStanding, 'reason' | 'todo'>,
+): ClusterError {
+  return new ClusterError('SERVICE_FAILED', {
+    reason: `site ${site} is not served: ${reason}`,
+    todo,
+    sites: [site],
+  });
 }

@@ -2,6 +2,7 @@
 import { compareText } from '../../../crdt/codec.ts';
 import { readLeads } from '../../../crdt/facts/leads-fact.ts';
 import type { HostId } from '../../../crdt/ids.ts';
+import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service, ServicePort } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
@@ -81,7 +82,8 @@ function poolsOf(sites: readonly ResolvedSite[], around: HostSurroundings): read
       return [{ host: host.id, name: host.name, address, serving, leads }];
     });
     const check = isExclusive ? null : checkOf(service, port, around.committed.inputs);
-    pools.set(key, { key, number: route.number, isExclusive, check, candidates });
+    const { drainMs = updateDefaults.drainMs } = service.update ?? {};
+    pools.set(key, { key, number: route.number, isExclusive, drainMs, check, candidates });
   }
   return [...pools.values()].toSorted((a, b) => compareText(a.key, b.key));
 }

@@ -351,7 +351,7 @@ export interface SiteAddAnswer {
   /** One line for what the site is. */
   readonly headline: string;
   /** The plan as people read it. */
-  readonly steps: readonly {
+  readonly parts: readonly {
     readonly who: string;
     readonly what: string;
     readonly why: string;

@@ -65,7 +65,12 @@ function Considered({ deed }: { readonly deed: Deed }) {
             <Words text={line} />
           </p>
         ))}
-        <Look answer={look.value} effects={said.effects ?? []} isFailed={problem.value !== null} />
+        <Look
+          answer={look.value}
+          isInLines={deed.isToldInLines === true}
+          effects={said.effects ?? []}
+          isFailed={problem.value !== null}
+        />
         <Problem text={problem.value} />
         {deed.typed !== undefined && <Typed name={deed.typed} typed={typed} field={next} />}
         <div class="buttons">
@@ -135,18 +140,20 @@ function Look({
   answer,
   effects,
   isFailed,
+  isInLines,
 }: {
   readonly effects: readonly string[];
   readonly answer: DeedAnswer | null;
   readonly isFailed: boolean;
+  readonly isInLines: boolean;
 }) {
   if (answer === null) return isFailed ? null : <p class="muted">Looking what it would do…</p>;
   const plan = planIn(answer);
-  if (plan !== null) return <Plan plan={plan} effects={effects} />;
+  if (plan !== null && !isInLines) return <Plan plan={plan} effects={effects} />;
   const lines = Array.isArray(answer.plan) ? (answer.plan as readonly string[]) : [];
   return lines.length === 0 ? null : (
     <ul>
-      {lines.map((line) => (
+      {[...lines, ...(isInLines ? (answer.warnings ?? []) : [])].map((line) => (
         <li key={line}>{line}</li>
       ))}
     </ul>

@@ -17,6 +17,8 @@ export interface Deed {
   readonly ofChange?: { readonly service: string; words(change: ChangeAnswer): DeedWords };
   /** Nothing is planned, so that there is nothing to look at first but `about`. */
   readonly hasNoPlan?: true;
+  /** The lines of its answer say more than its plan, and are shown instead. */
+  readonly isToldInLines?: true;
   /** On the button: the deed and its size, 'Scale to 3', 'Remove h4'. Null: 'Apply 4 steps'. */
   readonly word: string | null;
   /** The name of something that goes for good: people type it first. */

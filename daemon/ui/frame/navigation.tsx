@@ -3,6 +3,7 @@ import activity from 'icon:activity';
 import boxes from 'icon:boxes';
 import ellipsis from 'icon:ellipsis';
 import fileText from 'icon:file-text';
+import globe from 'icon:globe';
 import hardDrive from 'icon:hard-drive';
 import keyRound from 'icon:key-round';
 import layoutDashboard from 'icon:layout-dashboard';
@@ -28,6 +29,7 @@ const sections: readonly Section[] = [
   { path: [], word: 'Overview', shapes: layoutDashboard, count: () => openFindings().length },
   { path: ['services'], word: 'Services', shapes: boxes },
   { path: ['hosts'], word: 'Hosts', shapes: server },
+  { path: ['sites'], word: 'Sites', shapes: globe, isSeldom: true },
   { path: ['storage'], word: 'Storage', shapes: hardDrive, isSeldom: true },
   { path: ['files'], word: 'Files', shapes: fileText, isSeldom: true },
   { path: ['firewall'], word: 'Firewall', shapes: shield, isSeldom: true },

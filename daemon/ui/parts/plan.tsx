@@ -31,7 +31,9 @@ export function Plan({ plan, effects = [] }: PlanProps & { readonly effects?: re
           <Sign tone="warn" word="Warning" /> <span>{effect}</span>
         </p>
       ))}
-      {steps.length + effects.length === 0 && <p>Nothing starts, stops or moves.</p>}
+      {steps.length + effects.length + (plan.services?.length ?? 0) === 0 && (
+        <p>Nothing starts, stops or moves.</p>
+      )}
       {steps.length > 0 && Boolean(summary) && <p>{summary}.</p>}
       {warnings.map((warning) => (
         <p key={warning} class="warning">
@@ -54,7 +56,7 @@ export function Plan({ plan, effects = [] }: PlanProps & { readonly effects?: re
 }
 
 function Changed({ plan: { steps, services, unchanged = 0, interrupts } }: PlanProps) {
-  if (steps.length === 0) return null;
+  if (steps.length + (services?.length ?? 0) === 0) return null;
   // A host that has gone back one release tells the steps alone.
   if (services === undefined) return <Steps steps={steps} />;
   const still = new Set(interrupts.flatMap((one) => (one.standsStill ? one.service : [])));
@@ -82,10 +84,12 @@ function Changed({ plan: { steps, services, unchanged = 0, interrupts } }: PlanP
           {unchanged === 1 ? '1 service stays as it is' : `${unchanged} services stay as they are`}.
         </p>
       )}
-      <details>
-        <summary>{stepsOf({ steps })}, host by host</summary>
-        <Steps steps={steps} />
-      </details>
+      {steps.length > 0 && (
+        <details>
+          <summary>{stepsOf({ steps })}, host by host</summary>
+          <Steps steps={steps} />
+        </details>
+      )}
     </>
   );
 }

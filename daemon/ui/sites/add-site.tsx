@@ -1,0 +1,101 @@
+/** A domain and what answers there. All else is in the plan that is shown first, with the DNS records to set. */
+import type { SiteAddAnswer } from '../../operations/sites/site-answers.ts';
+import { Field } from '../add/field.tsx';
+import { discard, draft } from '../data/drafts.ts';
+import { store } from '../data/store.ts';
+import { consider } from '../deeds/deed.ts';
+import { RightButton } from '../parts/right-button.tsx';
+import { at, go } from '../route.ts';
+
+const names = ['domain', 'service', 'image', 'port', 'role', 'tls', 'aliases', 'allow'] as const;
+
+function look(): void {
+  const typed = names.map((name) => [name, draft(`site.${name}`).value.trim()] as const);
+  const params = Object.fromEntries(
+    typed
+      .filter(([, text]) => text !== '')
+      .map(([name, text]) => [
+        name,
+        name === 'aliases' || name === 'allow' ? text.split(/[\s,]+/) : text,
+      ]),
+  );
+  const domain = String(params['domain']);
+  consider({
+    title: `Add site ${domain}`,
+    call: 'site/add',
+    params: { ...params, noWait: true },
+    isToldInLines: true,
+    word: 'Add site',
+    done: `${domain} is added`,
+    onDone: (answer) => {
+      discard('site.');
+      go(at(['sites'], { site: (answer as SiteAddAnswer).site?.name ?? domain }));
+    },
+  });
+}
+
+export function AddSite() {
+  const field = (name: (typeof names)[number]) => draft(`site.${name}`);
+  const isSaid = (name: (typeof names)[number]): boolean => field(name).value.trim() !== '';
+  return (
+    <form
+      class="form-wide"
+      onSubmit={(event) => {
+        event.preventDefault();
+        look();
+      }}
+    >
+      <h1>Add site</h1>
+      <section class="card fields">
+        <Field
+          label="Domain"
+          hint="also with a path, or :5432 for plain TCP"
+          placeholder="shop.example.com"
+          text={field('domain')}
+        />
+        <Field
+          label="Service"
+          hint="one that runs, or the name of the new one"
+          choices={store.services.all().map(({ name }) => name)}
+          text={field('service')}
+        />
+        <Field
+          label="Image"
+          hint="for a new service"
+          placeholder="nginx:1.29"
+          isCode
+          text={field('image')}
+        />
+        <Field
+          label="Port"
+          hint="on which the program listens, if it has several"
+          text={field('port')}
+        />
+        <Field label="Role" hint="hosts that run the new service" text={field('role')} />
+        <Field
+          label="Certificate"
+          hint="acme orders one; off is plain HTTP"
+          placeholder="acme"
+          choices={['acme', 'off']}
+          text={field('tls')}
+        />
+        <Field label="Aliases" hint="domains that are redirected to it" text={field('aliases')} />
+        <Field
+          label="Let in"
+          hint="networks; empty: everybody"
+          placeholder="192.0.2.0/24"
+          text={field('allow')}
+        />
+      </section>
+      <div class="buttons">
+        <RightButton
+          type="submit"
+          class="main"
+          disabled={!isSaid('domain') || !(isSaid('service') || isSaid('image'))}
+        >
+          Show plan
+        </RightButton>
+      </div>
+    </form>
+  );
+}

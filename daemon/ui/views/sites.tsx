@@ -1,0 +1,88 @@
+/** Sites: where visitors are led, by which balancers, and how old each certificate is. */
+import { useComputed } from '@preact/signals';
+import { certificateWords } from '../../operations/sites/certificate-words.ts';
+import type { SiteRow } from '../../operations/sites/site-answers.ts';
+import { useAnswer } from '../data/answer.ts';
+import { nowMs } from '../data/clock.ts';
+import { notice } from '../deeds/deed.ts';
+import { Filter } from '../parts/filter.tsx';
+import { matches } from '../parts/matches.ts';
+import { Problem } from '../parts/problem.tsx';
+import { Sign } from '../parts/sign.tsx';
+import { at, route } from '../route.ts';
+import { AddSite } from '../sites/add-site.tsx';
+import { SitePage } from '../sites/site-page.tsx';
+import { lookEveryMs, toneOf } from '../sites/site-tones.ts';
+
+const shownMax = 200;
+
+export default function Sites() {
+  const { path, query } = route.value;
+  const site = query.get('site');
+  if (path[1] === 'new') return <AddSite />;
+  return site === null ? <List /> : <SitePage key={site} name={site} />;
+}
+
+function List() {
+  const turn = useComputed(() => `${Math.floor(nowMs.value / lookEveryMs)} ${notice.value?.text}`);
+  const { answer, problem } = useAnswer<readonly SiteRow[]>('site/ls', {}, turn.value);
+  const rows = answer.value;
+  const wanted = route.value.query.get('find') ?? '';
+  const found = (rows ?? []).filter((row) =>
+    matches(wanted, [row.name, row.service, ...row.balancers]),
+  );
+  return (
+    <>
+      <div class="over-list">
+        <h1>Sites</h1>
+        {rows !== null && rows.length > 0 && (
+          <Filter label="Find sites" hint="name, service, host" />
+        )}
+        <a class="button main" href={at(['sites', 'new'])}>
+          Add site
+        </a>
+      </div>
+      <Problem text={problem.value} />
+      {rows === null && problem.value === null && <p class="muted">Reading…</p>}
+      {rows?.length === 0 && (
+        <section class="card empty">
+          <h2>There is no site yet</h2>
+          <p>
+            Name a domain and a service or an image: balancers and certificate follow by themselves.
+          </p>
+        </section>
+      )}
+      {found.slice(0, shownMax).map((row) => (
+        <Card key={row.name} row={row} isKnown={problem.value === null} />
+      ))}
+      {found.length > shownMax && (
+        <p class="muted">{found.length - shownMax} more: find them by name.</p>
+      )}
+      {rows !== null && rows.length > 0 && found.length === 0 && (
+        <p class="muted">No site is like that.</p>
+      )}
+    </>
+  );
+}
+
+function Card({ row, isKnown }: { readonly row: SiteRow; readonly isKnown: boolean }) {
+  const { name, service, state, reason, balancers, certificate } = row;
+  return (
+    <section class="card about" aria-label={name}>
+      <h2>
+        <a href={at(['sites'], { site: name })}>{name}</a>
+      </h2>
+      <p>
+        <Sign tone={isKnown ? toneOf(state) : 'unknown'} /> {state}
+        {reason !== null && `: ${reason}`} · <a href={at(['services', service])}>{service}</a>{' '}
+        through {balancers.length === 0 ? 'no host' : balancers.join(', ')}
+      </p>
+      {certificate !== null && (
+        <p>
+          <Sign tone={isKnown ? toneOf(certificate.state) : 'unknown'} /> certificate:{' '}
+          {certificateWords(certificate, nowMs.value)}
+        </p>
+      )}
+    </section>
+  );
+}

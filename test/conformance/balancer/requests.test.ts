@@ -1,0 +1,280 @@
+/** Requests through a real haproxy to real servers: who gets them, what they say of the visitor, and that a swap loses none. */
+import { once } from 'node:events';
+import { Agent, createServer } from 'node:http';
+import type { RequestListener, Server } from 'node:http';
+import type { Socket } from 'node:net';
+import { afterEach, expect, test } from 'vitest';
+import type { Candidate, DesiredPool, DesiredSite } from '../../../plugins/balancer-api.ts';
+import { entryCommands, writtenEntries } from '../../../plugins/balancer/entries.ts';
+import { checksOf } from '../../../plugins/balancer/figures.ts';
+import { eventually } from '../../await.ts';
+import { extent } from '../../run/extent.ts';
+import { candidate, freePort, site, startHaproxy } from './haproxy.ts';
+import type { Routes } from './haproxy.ts';
+
+const servers: Server[] = [];
+const soon = { withinMs: 30_000 };
+
+afterEach(() => {
+  for (const server of servers.splice(0)) server.close().closeAllConnections();
+});
+
+async function serve(host: number, port: number, answer: RequestListener): Promise<Server> {
+  const server = createServer({ keepAliveTimeout: 600_000 }, answer).listen(
+    port,
+    `127.0.0.${host}`,
+  );
+  servers.push(server);
+  await once(server, 'listening');
+  return server;
+}
+
+function routes(
+  number: number,
+  candidates: readonly Candidate[],
+  more: Partial<DesiredSite> = {},
+  pool: Partial<DesiredPool> = {},
+): Routes {
+  return {
+    sites: [site('a.test', { pool: 'web/http', ...more })],
+    pools: [
+      {
+        key: 'web/http',
+        number,
+        isExclusive: false,
+        drainMs: 30_000,
+        check: null,
+        candidates,
+        ...pool,
+      },
+    ],
+    trust: [],
+  };
+}
+
+test('swaps under load lose no request, and leave no connection to the instance before', async () => {
+  const port = await freePort();
+  // A connection stays with the version that had the host's rule when it was made.
+  let version = 0;
+  const versions = new Map<object, number>();
+  const server = await serve(1, port, (request, response) =>
+    response.end(String(versions.get(request.socket))),
+  );
+  server.on('connection', (socket) =>
+    versions.set(
+      socket.on('close', () => versions.delete(socket)),
+      version,
+    ),
+  );
+  const at = (leads: number): Routes => routes(port, [candidate(1, { leads: String(leads) })]);
+  await using haproxy = await startHaproxy(at(0));
+  let entries = writtenEntries(at(0));
+  const agent = new Agent({ keepAlive: true, maxSockets: 8 });
+  const statuses: number[] = [];
+  let isOver = false;
+  const visitors = Array.from({ length: 8 }, async (_, index) => {
+    while (!isOver)
+      statuses.push(
+        (await haproxy.ask('a.test', { agent, method: index === 0 ? 'POST' : 'GET' })).status,
+      );
+  });
+  const swaps = extent({ quick: 2, full: 20 });
+  while (version < swaps) {
+    await eventually(() => statuses.length >= 500 * (version + 1), soon);
+    const next = entryCommands(at(++version), entries, 0);
+    expect((await haproxy.control.send(next.commands)).trim()).toBe('');
+    entries = next.entries;
+    await eventually(() => [...versions.values()].every((one) => one === version), {
+      withinMs: 60_000,
+      what: 'no connection is left to the one before',
+    });
+  }
+  isOver = true;
+  await Promise.all(visitors);
+  agent.destroy();
+  expect(statuses.filter((status) => status !== 200)).toEqual([]);
+}, 900_000);
+
+test('a connection that carried a long request over two swaps is given up by a later one', async () => {
+  const port = await freePort();
+  const long = Promise.withResolvers<() => void>();
+  let old: Socket | null = null;
+  await serve(1, port, ({ url, socket }, response) => {
+    if (url !== '/long') return void response.end(socket === old ? 'old' : 'new');
+    old = socket;
+    long.resolve(() => response.end());
+  });
+  const at = (leads: string): Routes => routes(port, [candidate(1, { leads })]);
+  await using haproxy = await startHaproxy(at('first'));
+  let entries = writtenEntries(at('first'));
+  const follow = async (leads: string, nowMs: number): Promise<void> => {
+    const next = entryCommands(at(leads), entries, nowMs);
+    await haproxy.control.send(next.commands);
+    entries = next.entries;
+  };
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  const answer = haproxy.ask('a.test', { agent, path: '/long' });
+  const end = await long.promise;
+  await follow('second', 0);
+  await follow('third', 1_000);
+  end();
+  await answer;
+  expect((await haproxy.ask('a.test', { agent })).body).toBe('old');
+  await follow('third', 3_000);
+  expect((await haproxy.ask('a.test', { agent })).body).toBe('new');
+  agent.destroy();
+});
+
+test('a host that was switched off serves again by itself when no other does', async () => {
+  const port = await freePort();
+  const first = await serve(1, port, (_, response) => response.end('h1'));
+  await serve(2, port, (_, response) => response.end('h2'));
+  await using haproxy = await startHaproxy(
+    routes(port, [candidate(1), candidate(2, { serving: 0 })]),
+  );
+  for (let round = 0; round < 4; round++) expect((await haproxy.ask('a.test')).body).toBe('h1');
+  first.close().closeAllConnections();
+  await eventually(async () => (await haproxy.ask('a.test')).body === 'h2', soon);
+});
+
+test('hosts get requests by the number of their instances, and a sticky visitor stays until its host is switched off', async () => {
+  const port = await freePort();
+  for (const host of [1, 2]) await serve(host, port, (_, response) => response.end(`h${host}`));
+  const at = (serving: number): Routes =>
+    routes(port, [candidate(1, { serving }), candidate(2)], { isSticky: true });
+  await using haproxy = await startHaproxy(at(3));
+  const answers = [];
+  for (let round = 0; round < 8; round++) answers.push(await haproxy.ask('a.test'));
+  expect(answers.filter(({ body }) => body === 'h1')).toHaveLength(6);
+  const cookie = String(answers.find(({ body }) => body === 'h1')!.headers['set-cookie']).split(
+    ';',
+  )[0]!;
+  const again = async (): Promise<string> =>
+    (await haproxy.ask('a.test', { headers: { cookie } })).body;
+  for (let round = 0; round < 8; round++) expect(await again()).toBe('h1');
+  await haproxy.control.send(entryCommands(at(0), writtenEntries(at(3)), 0).commands);
+  expect(await again()).toBe('h2');
+});
+
+test('a GET whose instance dies is sent elsewhere, and a POST never twice', async () => {
+  const port = await freePort();
+  const seen: string[] = [];
+  await serve(1, port, (request) => request.socket.destroy());
+  await serve(2, port, (request, response) =>
+    response.end(String(seen.push(request.method ?? ''))),
+  );
+  await using haproxy = await startHaproxy(routes(port, [candidate(1), candidate(2)]));
+  const statuses = async (method: string): Promise<number[]> => {
+    const all = [];
+    for (let round = 0; round < 4; round++)
+      all.push((await haproxy.ask('a.test', { method })).status);
+    return all.toSorted((a, b) => a - b);
+  };
+  expect(await statuses('POST')).toEqual([200, 200, 502, 502]);
+  expect(await statuses('GET')).toEqual([200, 200, 200, 200]);
+  expect(seen.filter((method) => method === 'POST')).toHaveLength(2);
+});
+
+test("a visitor's word on who it is counts for nothing, and that of a trusted proxy does", async () => {
+  const port = await freePort();
+  await serve(1, port, ({ headers }, response) =>
+    response.end(
+      JSON.stringify(
+        ['x-forwarded-for', 'x-forwarded-proto', 'x-forwarded-user', 'forwarded'].map(
+          (name) => headers[name],
+        ),
+      ),
+    ),
+  );
+  const allow = ['127.0.0.5/32', '198.51.100.0/24'];
+  await using haproxy = await startHaproxy({
+    ...routes(port, [candidate(1)], { allow }),
+    trust: ['127.0.0.7/32'],
+  });
+  const headers = {
+    'x-forwarded-for': '1.1.1.1, 198.51.100.9',
+    'x-forwarded-proto': 'https',
+    'x-forwarded-user': 'root',
+    forwarded: 'for=1.1.1.1',
+  };
+  const from = (address: string) => haproxy.ask('a.test', { from: address, headers });
+  expect(JSON.parse((await from('127.0.0.5')).body)).toEqual(['127.0.0.5', 'http', null, null]);
+  expect((await from('127.0.0.6')).status).toBe(403);
+  expect(JSON.parse((await from('127.0.0.7')).body)).toEqual([
+    '198.51.100.9',
+    'https',
+    'root',
+    'for=1.1.1.1',
+  ]);
+});
+
+test.each([
+  '/admin',
+  '/admin/',
+  '//admin',
+  '/%61dmin/x',
+  '/x/../admin',
+  '/./admin',
+  '/admin%2fx',
+  '/admin?a',
+  '/admin/%zz',
+  '/admin;x',
+])('a closed path is closed also when it is written %s', async (path) => {
+  const open = ['http-request return status 200'];
+  const sites = [
+    site('a.test', { include: open }),
+    site('a.test/admin', { allow: ['192.0.2.0/24'], include: open }),
+  ];
+  await using haproxy = await startHaproxy({ sites, pools: [], trust: [] });
+  expect([400, 403]).toContain((await haproxy.ask('a.test', { path })).status);
+  expect((await haproxy.ask('a.test', { path: '/administration' })).status).toBe(200);
+});
+
+test("a host that fails the service's own check gets nothing, and its answer is known", async () => {
+  const port = await freePort();
+  await serve(1, port, ({ url }, response) => response.writeHead(url === '/up' ? 500 : 200).end());
+  const balancer = routes(
+    port,
+    [candidate(1), candidate(2, { serving: 0 })],
+    {},
+    { check: { path: '/up', timeoutMs: 1_000 } },
+  );
+  await using haproxy = await startHaproxy(balancer);
+  await eventually(async () => {
+    expect(await checksOf(haproxy.control, balancer.pools)).toEqual({
+      empty: ['web/http'],
+      down: [{ pool: 'web/http', host: 'h1', answer: 'status 500' }],
+    });
+    return true;
+  }, soon);
+  expect((await haproxy.ask('a.test')).status).toBe(503);
+});
+
+test("an administrator's rules and headers go on for all domains that are not ours", async () => {
+  const own = `defaults
+  mode http
+  timeout connect 1s
+  timeout client 5s
+  timeout server 5s
+frontend www # theirs
+  bind *:80
+  use_backend blog if { hdr(host) -i blog.test }
+  default_backend rest
+backend blog
+  http-request return status 200 content-type text/plain lf-string "blog %[req.hdr(x-forwarded-for)]"
+backend rest
+  http-request return status 200 content-type text/plain string rest
+`;
+  const ours = site('a.test', {
+    tls: 'acme',
+    include: ['http-request return status 200 content-type text/plain string ours'],
+  });
+  await using haproxy = await startHaproxy({ sites: [ours], pools: [], trust: [] }, own);
+  const body = async (host: string, path = '/'): Promise<string> =>
+    (await haproxy.ask(host, { path, headers: { 'x-forwarded-for': 'kept' } })).body;
+  expect([
+    await body('a.test'),
+    await body('blog.test'),
+    await body('c.test', '/.well-known/acme-challenge/x'),
+  ]).toEqual(['ours', 'blog kept', 'rest']);
+});
