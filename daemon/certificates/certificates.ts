@@ -13,6 +13,7 @@ import type { Clock, Log, Timer } from '../ports.ts';
 import { Copies } from './copies.ts';
 import { serveKeys } from './exchange.ts';
 import type { KeyStreams } from './exchange.ts';
+import { lookAt } from './look.ts';
 import { Orders } from './orders.ts';
 import type { SiteCertificate } from './pem.ts';
 import { standingsOf } from './standing.ts';
@@ -64,7 +65,14 @@ export class Certificates {
     const store = (this.store = new CertificateStore(options.dir));
     const self = node.self.host;
     const copies = (this.#copies = new Copies({ node, self, streams, store, log }));
-    this.#orders = new Orders({ ...options, self, store, copies, onChange: () => this.#tell() });
+    this.#orders = new Orders({
+      ...options,
+      self,
+      store,
+      copies,
+      look: lookAt,
+      onChange: () => this.#tell(),
+    });
     this.#stamp = store.stamp;
   }
 

@@ -18,8 +18,7 @@ import type { NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';
 import { newAccount } from './account.ts';
 import type { Copies } from './copies.ts';
-import { lookAt } from './look.ts';
-import type { Look } from './look.ts';
+import type { Look, lookAt } from './look.ts';
 import { readCertificate, covers } from './pem.ts';
 import { Refusal } from './refusal.ts';
 import { lookAgainMs, momentIn, orderDueMs, retryAfterMs, windowAgainMs } from './schedule.ts';
@@ -35,6 +34,7 @@ interface Parts {
   readonly store: CertificateStore;
   readonly copies: Pick<Copies, 'take'>;
   readonly withLease: WithLease;
+  readonly look: typeof lookAt;
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
   readonly log: Log;
   /** The store or a try has changed. */
@@ -214,7 +214,7 @@ export class Orders {
         doubt: null,
       });
     const thumbprint = this.#parts.store.account?.thumbprint ?? '';
-    return lookAt(domain, { thumbprint, hasProxy: this.#settings.trust !== undefined });
+    return this.#parts.look(domain, { thumbprint, hasProxy: this.#settings.trust !== undefined });
   }
 
   /** Returns why it came to nothing; null: there is a new certificate. */

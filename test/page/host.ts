@@ -17,6 +17,8 @@ import { leaseFactsByOwner, leaseFactsOf } from '../../daemon/exclusive/input.ts
 import { silentLog } from '../../daemon/logger.ts';
 import type { EditSession } from '../../daemon/node-api.ts';
 import type { TrellisNode } from '../../daemon/node.ts';
+import { balancerTopic } from '../../crdt/facts/balancer-fact.ts';
+import type { RunningBalancer } from '../../plugins/balancer/plugin.ts';
 import { allOperations } from '../../daemon/operations/all-operations.ts';
 import { holdersOf } from '../../daemon/plan/holders.ts';
 import { Bus } from '../../daemon/operations/bus.ts';
@@ -339,8 +341,13 @@ function toolsOf({ node, roster }: PageHost, logins: Logins, load: LoadHistory):
     freeBytes: () => 40 * 2 ** 30,
     dataDisks: async () => [],
     load: () => load,
-    plugin: () => {
-      throw new Error('plugins are not simulated');
+    plugin: (name) => {
+      if (name !== balancerTopic) throw new Error(`plugin ${name} is not simulated`);
+      const sites = [...node.envView().sites.keys()];
+      return {
+        readiness: async () => ({ isInstalled: true, taken: [] }),
+        counts: async () => sites.map((site) => ({ site, requests: 1_234, errors: 5, open: 0 })),
+      } as unknown as RunningBalancer;
     },
     certificates: () => ({ upload: () => {}, renew: notSimulated }),
     guardSocket: () => '',

@@ -105,6 +105,8 @@ export const views: readonly View[] = [
       await page.getByText('Waiting for the new host').waitFor();
     },
   },
+  { name: 'sites-none', path: 'sites' },
+  { name: 'site-new', path: 'sites/new' },
   { name: 'storage', path: 'storage' },
   {
     name: 'storage-discard',

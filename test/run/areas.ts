@@ -51,6 +51,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'bootstrap/local-cluster': ['dev', 'testbed', ...journeys],
   'bootstrap/sample': ['quick/readme-tour'],
   'daemon/api': ['hostile', 'page-failures', 'page-first-minutes', ...commands],
+  'daemon/certificates': ['certificates'],
   'daemon/cli': commands,
   'crdt/compose': ['bare-debian.guest', ...compose, 'quick/readme-tour'],
   'daemon/compose': ['bare-debian.guest', ...compose, 'quick/readme-tour'],
@@ -60,6 +61,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'daemon/exclusive': [...journeys, ...leases],
   'daemon/guard': [...journeys, ...leases],
   'daemon/lease': [...journeys, ...leases],
+  'plugins/balancer': ['certificates', 'sites'],
   'plugins/inventory': ['commands'],
   'plugins/names': [
     'addresses',

@@ -305,7 +305,7 @@ export class FakeNode implements NodeApi {
   planInputs({ view, without }: Supposed = { view: this.envView(), without: null }): PlanInputs {
     const hosts = this.hosts(view).filter(({ id }) => id !== without);
     const decided = decidedInputs(view, this.committed?.inputs ?? null);
-    const { services, storage, images = [] } = decided;
+    const { services, storage, images = [], ...others } = decided;
     const changes = changesAfter(decided, this.committed?.inputs ?? null, {
       sha256: (bytes) => systemCrypto.sha256(bytes),
       number: (this.committed?.pointer.seq ?? 0) + 1,
@@ -314,6 +314,7 @@ export class FakeNode implements NodeApi {
     return {
       v: 1,
       env: this.env,
+      ...others,
       roles: [...view.roles.values()],
       services,
       ...(images.length === 0 ? {} : { images }),

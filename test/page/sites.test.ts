@@ -1,0 +1,62 @@
+/** Sites on the page: added after their plan was shown, with their requests and the age of their certificate. */
+import type { Browser } from 'playwright-core';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { balancerTopic } from '../../crdt/facts/balancer-fact.ts';
+import { certificatesTopic } from '../../crdt/facts/certificates-fact.ts';
+import { originOf } from '../../daemon/certificates/standing.ts';
+import { launch, pageOf } from './browser.ts';
+import { hostile, smallWorld } from './small.ts';
+import type { PageWorld } from './world.ts';
+
+let world: PageWorld;
+let base: string;
+let browser: Browser;
+
+beforeAll(async () => {
+  [world, browser] = await Promise.all([smallWorld(), launch()]);
+  base = await world.open();
+});
+
+afterAll(async () => {
+  await browser?.close();
+  await world?.stop();
+});
+
+test('a site is added, shows its requests and its certificate, and is removed', async () => {
+  const { page, go, errors } = await pageOf(browser, { world, base });
+  await page.setViewportSize({ width: 360, height: 800 });
+  await go('sites');
+  await page.getByRole('link', { name: 'Add site' }).click();
+  // An address, so that no name server is asked.
+  await page.getByLabel('Domain').fill('192.0.2.7');
+  await page.getByLabel('Service').fill('site');
+  await page.getByRole('button', { name: 'Show plan' }).click();
+  const dialog = page.getByRole('dialog');
+  await dialog
+    .getByText(/order a certificate; Let's Encrypt; going on accepts its terms/)
+    .waitFor();
+  await dialog.getByRole('button', { name: 'Add site' }).click();
+  await page.getByRole('heading', { name: '192.0.2.7' }).waitFor();
+  const dayMs = 86_400_000;
+  const claim = { id: 'acme/192.0.2.7', print: 'ab', issuer: hostile, origin: originOf({}) };
+  for (const { node } of world.hosts) {
+    const life = { fromMs: world.wallMs - 10.5 * dayMs, untilMs: world.wallMs + 79.5 * dayMs };
+    node.publishFact(balancerTopic, {
+      state: 'running',
+      plan: world.hosts[0]!.node.committedPlan()?.pointerHash,
+    });
+    node.publishFact(certificatesTopic, { held: [{ ...claim, ...life }] });
+  }
+  await page.getByText(`valid for 79 days more, issued 10 days ago by ${hostile}`).waitFor();
+  await page
+    .getByText(/serving · 1,234 requests, 5 answered with 5xx/)
+    .first()
+    .waitFor();
+  const overhang = 'document.documentElement.scrollWidth - document.documentElement.clientWidth';
+  expect(await page.evaluate(overhang)).toBe(0);
+  await page.getByRole('button', { name: 'Remove' }).click();
+  await dialog.getByText('site 192.0.2.7').waitFor();
+  await dialog.getByRole('button', { name: 'Remove site' }).click();
+  await page.getByText('There is no site yet').waitFor();
+  expect(errors).toEqual([]);
+});

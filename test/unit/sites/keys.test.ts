@@ -1,0 +1,96 @@
+/** Certificates as people upload them, and who is given a key. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { newAccount } from '../../../daemon/certificates/account.ts';
+import { serveKeys } from '../../../daemon/certificates/exchange.ts';
+import type { KeyStreams } from '../../../daemon/certificates/exchange.ts';
+import { covers, readCertificate } from '../../../daemon/certificates/pem.ts';
+import type { SiteCertificate } from '../../../daemon/certificates/pem.ts';
+import { CertificateStore } from '../../../daemon/certificates/store.ts';
+import type { MessageStream } from '../../../daemon/net/peer-network.ts';
+import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
+import { issueCertificate, makeCertificateAuthority } from '../../../daemon/trust/certificates.ts';
+import { FakeNode, runOperation } from '../operations/fake-node.ts';
+
+const nowWallMs = Date.now();
+const authority = await makeCertificateAuthority({ clusterName: 'ca', clusterId: 'c', nowWallMs });
+const make = (name: string) =>
+  issueCertificate({ authority, dnsNames: [name], addresses: [], nowWallMs });
+const [{ certPem, keyPem }, other] = [await make('a.test'), await make('b.test')];
+const [leaf = '', issuer = ''] = certPem.split(/(?<=END CERTIFICATE-----\n)/);
+const good = readCertificate(certPem + keyPem) as SiteCertificate;
+const dir = mkdtempSync(join(tmpdir(), 'trellis-keys-'));
+afterAll(() => rmSync(dir, { recursive: true }));
+
+test.each([
+  ['with the key first', keyPem + certPem],
+  ['with its chain the wrong way round', issuer + leaf + keyPem],
+  ['saved on Windows', `\uFEFF${certPem}${keyPem}`.replaceAll('\n', '\r\n')],
+  [
+    'with notes between, and the leaf twice',
+    `Bag Attributes\n${leaf}\n\nsubject=x\n${certPem}${keyPem}`,
+  ],
+  ['indented, as from a file of YAML', (certPem + keyPem).replaceAll(/^/gm, '    ')],
+])('a certificate %s is the same', (_, text) => {
+  expect(good.names).toEqual(['a.test']);
+  expect(readCertificate(text)).toEqual(good);
+});
+
+test.each([
+  [certPem, 'there is no key with it'],
+  [keyPem, 'there is no certificate in it'],
+  [certPem + other.keyPem, 'the key belongs to another certificate'],
+  [certPem + keyPem.replaceAll('PRIVATE KEY', 'ENCRYPTED PRIVATE KEY'), 'its key has a passphrase'],
+  [certPem.replace(/\n.{20}/, '\n') + keyPem, 'is damaged'],
+])('what is of no use is refused with its cause (%#)', (text, words) => {
+  expect(readCertificate(text)).toEqual({ fault: expect.stringContaining(words) });
+});
+
+test('a wildcard covers one label', () => {
+  expect(
+    ['x.a.test', 'a.test', 'y.x.a.test', '*.a.test'].map((domain) => covers(['*.a.test'], domain)),
+  ).toEqual([true, false, false, true]);
+});
+
+test('a file that is damaged while no daemon runs is named, and the others are held', () => {
+  const store = new CertificateStore(join(dir, 'damaged'));
+  for (const id of ['acme/a.test', 'own/office']) store.put({ ...good, id, origin: '' });
+  writeFileSync(store.pathOf('own/office'), '');
+  const again = new CertificateStore(join(dir, 'damaged'));
+  expect([[...again.held.keys()], [...again.damaged.keys()]]).toEqual([
+    ['acme/a.test'],
+    [store.pathOf('own/office')],
+  ]);
+});
+
+test('a key is given to the balancers of its sites, and to no other member', async () => {
+  const node = new FakeNode(['h1', 'h2', 'h3', 'h4']);
+  for (const [name, role] of Object.entries({ h1: 'lb', h2: 'lb', h3: 'web', h4: 'edge' }))
+    node.host(name).roles = [role];
+  const text = `apiVersion: trellis/v1
+services: { shop: { role: web, image: "shop:1", ports: [80] } }
+sites: { a.test: { service: shop }, b.test: { service: shop, lb: edge, tls: off } }`;
+  await runOperation(applyOperations, 'desired/apply', { text }, { node });
+  const store = new CertificateStore(join(dir, 'served'));
+  for (const id of ['acme/a.test', 'own/unused']) store.put({ ...good, id, origin: '' });
+  store.putAccount(newAccount(nowWallMs));
+  let serve: Parameters<KeyStreams['onStream']>[0];
+  serveKeys({ onStream: (handle) => (serve = handle) } as KeyStreams, node, store);
+  const given = async (host: string): Promise<string[]> => {
+    const sent: string[] = [];
+    const messages = ReadableStream.from([
+      Buffer.from('account\nacme/a.test\nown/unused\n../account'),
+    ]);
+    const send = async (bytes: Uint8Array) =>
+      void sent.push(Buffer.from(bytes).toString().split(' ')[1]!);
+    await serve(node.host(host).node, { messages, send } as unknown as MessageStream);
+    return sent;
+  };
+  expect([await given('h2'), await given('h3'), await given('h4')]).toEqual([
+    ['account', 'acme/a.test'],
+    [],
+    [],
+  ]);
+});

@@ -1,0 +1,216 @@
+/** Sites in plans and answers, and what each host is to carry. */
+import { beforeEach, expect, test } from 'vitest';
+import { exportFile } from '../../../crdt/file/export-file.ts';
+import { balancerTopic } from '../../../crdt/facts/balancer-fact.ts';
+import { levelPut } from '../../../crdt/levels.ts';
+import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
+import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
+import { envOperations } from '../../../daemon/operations/environments/env.ts';
+import { isPlanStale } from '../../../daemon/operations/planning/planning.ts';
+import type { SiteAddAnswer, SiteRow } from '../../../daemon/operations/sites/site-answers.ts';
+import { siteTroubles } from '../../../daemon/operations/sites/site-troubles.ts';
+import { siteOperations } from '../../../daemon/operations/sites/site.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { FakeNode, runOperation, session } from '../operations/fake-node.ts';
+
+let node: FakeNode;
+const operations = [...applyOperations, ...envOperations, ...siteOperations({} as HostTools)];
+const run = <Answer>(name: string, given: object = {}, more: object = {}): Promise<Answer> =>
+  runOperation(operations, name, given, { node, ...more }) as Promise<Answer>;
+
+const shop = 'shop: { role: web, image: "shop:1", ports: [{ name: http, container: 8080 }] }';
+const apply = (sites: string, more: object = {}, services = shop): Promise<ApplyAnswer> =>
+  run('desired/apply', {
+    text: `apiVersion: trellis/v1\nservices: { ${services} }\nsites: { ${sites} }`,
+    source: 'shop.yaml',
+    ...more,
+  });
+const lines = ({ plan }: ApplyAnswer): string[] =>
+  (plan?.services ?? [])
+    .filter(({ name }) => name.startsWith('site '))
+    .map(({ name, what, how }) => `${name}: ${what} | ${how}`);
+const row = async (): Promise<SiteRow> => (await run<SiteRow[]>('site/ls'))[0]!;
+const says = (host: string, more: object = {}): void =>
+  node.setFact(balancerTopic, host, {
+    state: 'running',
+    plan: node.committed?.pointerHash,
+    ...more,
+  });
+
+beforeEach(() => {
+  node = new FakeNode(['h1', 'h2', 'h3']);
+  for (const host of node.hostList) host.roles = host.name === 'h3' ? [] : ['web'];
+});
+
+test('a plan has a line for a site that comes, changes, moves and goes, and a second apply has none', async () => {
+  expect(lines(await apply('a.test: { service: shop, tls: off }'))).toEqual([
+    'site a.test: leads to shop:8080, through h1 and h2 | plain HTTP',
+  ]);
+  expect(await apply('a.test: { service: shop, tls: off }')).toMatchObject({
+    hash: null,
+    plan: { summary: 'nothing changes' },
+  });
+  const changed = await apply('a.test: { service: shop, tls: off, allow: 10.0.0.0/8 }');
+  expect([lines(changed), changed.plan?.summary]).toEqual([
+    ['site a.test: who is let in | without a stop'],
+    'site a.test changes; nothing stands still',
+  ]);
+  expect(node.committed?.inputs.sites?.[0]?.allow).toEqual(['10.0.0.0/8']);
+  node.host('h3').roles = ['lb'];
+  expect(lines(await apply('a.test: { service: shop, tls: off, allow: 10.0.0.0/8 }'))).toEqual([
+    'site a.test: balancers h1 and h2 → h3 | visitors whom DNS still sends to h1 and h2 get no answer',
+  ]);
+  expect(lines(await apply('', { prune: true }))).toEqual([
+    'site a.test: is removed | its service goes on',
+  ]);
+});
+
+test('a site that nobody has planned makes the plan stale', async () => {
+  await apply('');
+  await apply('a.test: { service: shop }', { noPlan: true });
+  expect(isPlanStale(node)).toBe(true);
+});
+
+test('export gives the sites back', async () => {
+  await apply(
+    'a.test/api: { service: shop, timeout: 5m, sticky: true }, ":5432": { service: shop }',
+  );
+  expect(exportFile(node.envView())['sites']).toEqual({
+    ':5432': { service: 'shop' },
+    'a.test/api': { service: 'shop', sticky: true, timeout: '5m' },
+  });
+});
+
+test('below its level neither a site nor a setting for sites is written', async () => {
+  node.doc.edit(session.id, 'level', [levelPut(5)]);
+  await expect(apply('a.test: { service: shop }')).rejects.toMatchObject({ code: 'LEVEL_TOO_LOW' });
+});
+
+test('a service cannot take port 80 from the balancers, nor go while a site of another file leads to it', async () => {
+  await apply('a.test: { service: shop }');
+  const other = (text: string, more = {}) =>
+    run('desired/apply', {
+      text: `apiVersion: trellis/v1\n${text}`,
+      source: 'other.yaml',
+      ...more,
+    });
+  await expect(
+    other('services: { old: { role: web, image: "old:1", ports: ["80:80"] } }'),
+  ).rejects.toThrow('site a.test needs port 80 on h1, where service old has it');
+  await other('sites: { b.test: { service: shop } }');
+  await expect(apply('', { prune: true }, '')).rejects.toThrow(
+    'site b.test: there is no service named shop',
+  );
+});
+
+test('a site is said to serve only by balancers that have the plan, its ports and somebody to answer', async () => {
+  await apply('a.test: { service: shop, tls: off }');
+  expect(await row()).toMatchObject({ state: 'coming', url: 'http://a.test' });
+  says('h1');
+  says('h2', { taken: [{ port: 80, by: 'nginx (process 7)' }] });
+  expect(await row()).toMatchObject({
+    state: 'partly',
+    reason: 'h2: port 80 is in use by nginx (process 7), so no site is served there',
+  });
+  says('h2');
+  expect(await row()).toMatchObject({ state: 'serving', reason: null });
+  expect(siteTroubles(node, 0)).toEqual([]);
+  for (const host of ['h1', 'h2'])
+    says(host, {
+      empty: ['shop/http'],
+      down: [{ pool: 'shop/http', host: 'h1', answer: 'status 500' }],
+    });
+  expect(await row()).toMatchObject({
+    state: 'down',
+    reason: 'no instance of shop answers on port 8080 (h1: status 500)',
+  });
+  expect(siteTroubles(node, 0)).toMatchObject([{ subject: 'site a.test' }]);
+  says('h1');
+  node.host('h2').liveness = 'dead';
+  expect(await row()).toMatchObject({ state: 'partly', reason: 'h2 does not answer' });
+});
+
+test('a site without a balancer is warned of, and ends the wait for it', async () => {
+  const site = 'a.test: { service: shop, lb: edge }';
+  expect((await apply(site)).plan?.warnings).toContain(
+    'site a.test is served nowhere, because no host has role edge',
+  );
+  node.runEverything();
+  await expect(apply(site, { wait: true, watchMs: 0 })).rejects.toThrow(
+    'site a.test is not served: no host has role edge',
+  );
+});
+
+test.each([
+  [
+    { ports: ['8080/tcp'] },
+    {},
+    'port 8080 (the only one that the image names)',
+    'one on each, role web',
+  ],
+  [
+    { ports: ['80/tcp', '443/tcp'] },
+    { count: 3 },
+    'port 80 (of 80, 443, which the image names)',
+    '3 in all, role web',
+  ],
+  [
+    { ports: ['1/tcp'], labels: { 'trellis.port': '2' } },
+    {},
+    'port 2 (as a label of the image says)',
+    'one on each, role web',
+  ],
+  [
+    { volumes: ['/data'], labels: { 'trellis.port': '2' } },
+    { port: 3 },
+    'port 3',
+    '1 in all, since the image keeps data in /data, role web',
+  ],
+])(
+  'an image that says %j of itself fills in the plan of site add',
+  async (hints, given, port, place) => {
+    const runtime = {
+      imageHints: async () => ({ ports: [], volumes: [], labels: {}, ...hints }),
+      localImageId: async () => null,
+    };
+    const remote = async () => ({ host: 'h1', isInstalled: false, taken: [], counts: [] });
+    const answer = await run<SiteAddAnswer>(
+      'site/add',
+      { domain: ':5000', image: 'shop:1', dryRun: true, ...given },
+      { runtime, remote },
+    );
+    expect(answer.headline).toBe(`:5000: new service port-5000, ${port}`);
+    expect(answer.parts.slice(0, 2)).toMatchObject([
+      { what: 'run port-5000', why: place },
+      { what: 'install haproxy' },
+    ]);
+    expect(node.envView().sites.size).toBe(0);
+  },
+);
+
+test('site add changes of an existing site only what it is told', async () => {
+  await apply('":5000": { service: shop, allow: 10.0.0.0/8, timeout: 5m }');
+  const remote = async () => ({ host: 'h1', isInstalled: true, taken: [], counts: [] });
+  await run('site/add', { site: ':5000', allow: ['none'], sticky: true, noWait: true }, { remote });
+  expect(exportFile(node.envView())['sites']).toEqual({
+    ':5000': { service: 'shop', sticky: true, timeout: '5m' },
+  });
+});
+
+test('settings for certificates are checked, and taken away by off', async () => {
+  const set = (key: string, value: string) => run('env/set', { key, value });
+  await set('acme.directory', 'staging');
+  await set('lb.trust', '10.1.0.0/8, 2001:db8::/32');
+  await expect(set('acme.dnsHook', 'hook; rm -rf /')).rejects.toThrow(
+    'must be the absolute path of a program',
+  );
+  await expect(set('acme.directory', 'http://plain.example')).rejects.toMatchObject({
+    code: 'INVALID',
+  });
+  expect(node.envView().siteSettings).toEqual({
+    acmeDirectory: expect.stringContaining('acme-staging'),
+    trust: ['10.0.0.0/8', '2001:db8::/32'],
+  });
+  await set('acme.directory', 'off');
+  expect(node.envView().siteSettings?.acmeDirectory).toBeUndefined();
+});

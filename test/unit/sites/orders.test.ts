@@ -1,0 +1,186 @@
+/** Orders and renewals over months of a clock that the test moves, against an authority on loopback. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { balancerTopic } from '../../../crdt/facts/balancer-fact.ts';
+import { certificatesTopic } from '../../../crdt/facts/certificates-fact.ts';
+import { Orders } from '../../../daemon/certificates/orders.ts';
+import { standingsOf } from '../../../daemon/certificates/standing.ts';
+import { CertificateStore, claimOf } from '../../../daemon/certificates/store.ts';
+import { certificateTroubles } from '../../../daemon/certificates/troubles.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import type { WithLease } from '../../../daemon/exclusive/hold.ts';
+import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
+import { FakeNode, runOperation } from '../operations/fake-node.ts';
+import { StandIn, lifeMs } from './stand-in.ts';
+
+const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
+const id = 'acme/192.0.2.7';
+const log = { debug() {}, info() {}, warn() {}, error() {} };
+let [authority, node, dir, nowMs, hasMajority] = [new StandIn(), new FakeNode(['h1']), '', 0, true];
+let store: CertificateStore;
+let orders: Orders;
+
+const withLease: WithLease = (name, _options, work) => {
+  if (!hasMajority) throw new ClusterError('NO_QUORUM', { env: 'prod', reason: 'two are off' });
+  return work({ name, epoch: 1, signal: new AbortController().signal, assertHeld() {} });
+};
+
+/** As a daemon that starts on the same disk. */
+function start(): void {
+  store = new CertificateStore(dir);
+  const clock = { wallMs: () => nowMs, monotonicMs: () => nowMs };
+  const look = async () => ({ obstacle: null, doubt: null });
+  orders = new Orders({
+    node,
+    self: node.self.host,
+    store,
+    copies: { take: async () => {} },
+    withLease,
+    look,
+    clock,
+    log,
+    onChange: tell,
+  });
+  tell();
+}
+
+function tell(): void {
+  const held = [...store.held.values()]
+    .map(claimOf)
+    .map((claim) => ({ ...claim, renewMs: orders.suggestedMs(claim.print) }));
+  node.setFact(certificatesTopic, 'h1', {
+    stamp: store.stamp,
+    account: store.account,
+    held,
+    tries: orders.tries,
+  });
+  node.setFact(balancerTopic, 'h1', {
+    state: 'running',
+    plan: node.committed?.pointerHash,
+    certificates: store.stamp,
+  });
+}
+
+async function after(ms: number): Promise<number> {
+  nowMs += ms;
+  for (let round = 0; round < 2; round++) await orders.run(new AbortController().signal);
+  return authority.orders.length;
+}
+
+function alerts(): readonly string[] {
+  const moment = {
+    self: node.self.host,
+    nowMs,
+    settings: node.envView().siteSettings ?? {},
+    isAlive: () => true,
+  };
+  return certificateTroubles(standingsOf(node).values(), moment).map(
+    ({ text, todo }) => `${text}; ${todo}`,
+  );
+}
+
+beforeEach(async () => {
+  [authority, node, dir, nowMs, hasMajority] = [
+    await new StandIn().start(),
+    new FakeNode(['h1']),
+    mkdtempSync(join(tmpdir(), 'trellis-orders-')),
+    Date.now(),
+    true,
+  ];
+  authority.nowMs = () => nowMs;
+  node.host('h1').roles = ['web'];
+  const text =
+    'apiVersion: trellis/v1\nservices: { shop: { role: web, image: "shop:1", ports: [80] } }\nsites: { 192.0.2.7: { service: shop } }';
+  await runOperation(applyOperations, 'desired/apply', { text }, { node });
+  // No operator can name an authority without TLS.
+  const view = { ...node.envView(), siteSettings: { acmeDirectory: authority.directory } };
+  node.envView = () => view;
+  start();
+});
+
+afterEach(() => {
+  authority.stop();
+  rmSync(dir, { recursive: true });
+});
+
+test('an address is ordered with the profile that authorities have for it, and renewed when a third of its life is left', async () => {
+  expect(await after(0)).toBe(1);
+  expect(authority.orders[0]).toEqual({
+    identifiers: [{ type: 'ip', value: '192.0.2.7' }],
+    profile: 'shortlived',
+  });
+  expect(store.held.get(id)?.names).toEqual(['192.0.2.7']);
+  start();
+  expect(await after((lifeMs * 2) / 3 - hourMs)).toBe(1);
+  expect(await after(2 * hourMs)).toBe(2);
+});
+
+test("a renewal comes in the authority's window, which is asked for every six hours, and names the certificate before", async () => {
+  const iso = (days: number): string => new Date(nowMs + days * dayMs).toISOString();
+  authority.window = { start: iso(10), end: iso(11) };
+  await after(0);
+  await after(5 * hourMs);
+  expect(authority.windowsAsked).toEqual(['-_8.AIAB']);
+  expect(await after(9 * dayMs)).toBe(1);
+  expect(authority.windowsAsked).toHaveLength(2);
+  authority.window = null;
+  expect(await after(2 * dayMs)).toBe(2);
+  expect(authority.orders[1]).toMatchObject({ replaces: '-_8.AIAB' });
+});
+
+test('a renewal is ordered plainly where the one before was replaced already', async () => {
+  await after(0);
+  const before = store.held.get(id)?.fingerprint;
+  authority.refuse = ({ replaces }) =>
+    replaces === undefined ? null : { status: 409, detail: 'already replaced' };
+  expect(await after(70 * dayMs)).toBe(3);
+  expect(store.held.get(id)?.fingerprint).not.toBe(before);
+});
+
+test('a time that the authority names holds over restarts and against operators, and an alert says it at once', async () => {
+  authority.refuse = () => ({
+    status: 429,
+    detail: 'too many certificates',
+    retryAfter: new Date(nowMs + dayMs).toUTCString(),
+  });
+  expect(await after(0)).toBe(1);
+  expect(alerts()).toEqual([
+    expect.stringMatching(
+      /has no certificate: the authority says: too many certificates; wait: .* allows the next try at/,
+    ),
+  ]);
+  authority.refuse = () => null;
+  start();
+  expect(await after(dayMs - minuteMs)).toBe(1);
+  await expect(orders.renew(id, new AbortController().signal)).rejects.toThrow('wait until');
+  expect(await after(2 * minuteMs)).toBe(2);
+  expect(alerts()).toEqual([]);
+});
+
+test('a renewal that fails is tried after 15 minutes, an hour, six hours and then daily, and told of after a day', async () => {
+  await after(0);
+  authority.refuse = () => ({ status: 403, detail: 'CAA forbids it' });
+  const tried = async (ms: number): Promise<boolean> => {
+    const before = authority.orders.length;
+    return (await after(ms)) > before;
+  };
+  expect(await tried(70 * dayMs)).toBe(true);
+  for (const pauseMs of [15 * minuteMs, hourMs, 6 * hourMs])
+    expect([await tried(pauseMs - 1_000), await tried(1_000)]).toEqual([false, true]);
+  expect(alerts()).toEqual([]);
+  expect([await tried(dayMs - 1_000), await tried(1_000)]).toEqual([false, true]);
+  expect(alerts()).toEqual([
+    expect.stringMatching(/runs out at .* and is not renewed: the authority says: CAA forbids it/),
+  ]);
+});
+
+test('without a majority nobody orders', async () => {
+  hasMajority = false;
+  expect(await after(0)).toBe(0);
+  expect(await after(dayMs)).toBe(0);
+  expect(alerts()).toEqual([expect.stringContaining('no majority of voters')]);
+  hasMajority = true;
+  expect(await after(minuteMs)).toBe(1);
+});
