@@ -10,7 +10,7 @@ interface Items {
   readonly words: string;
   readonly countMax: number;
   /** As it is stored; null: it is none. */
-  read(text: string): string | null;
+  readonly read: (text: string) => string | null;
 }
 
 /** One item alone needs no brackets. An empty list is refused: it could mean all as well as none. */

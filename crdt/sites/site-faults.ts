@@ -70,11 +70,12 @@ export function siteProblems(
     image: (reference) => view.images.get(reference),
     settings: view.siteSettings ?? {},
   });
-  return faults.map(({ site, words }) => ({
-    kind: 'combined',
-    object: view.sites.get(site)?.id ?? null,
-    detail: `site ${site}: ${words}`,
-  }));
+  return faults.map(({ site, field, words }) => {
+    const { id = null, service = '' } = view.sites.get(site) ?? {};
+    const isLeft = field === 'service' && !view.services.has(service);
+    const way = isLeft ? `; remove the site with \`trellis site rm '${site}'\`` : '';
+    return { kind: 'combined', object: id, detail: `site ${site}: ${words}${way}` };
+  });
 }
 
 function serviceFault(site: Said, around: SiteSurroundings): readonly [string, string | null] {

@@ -11,6 +11,7 @@ import type { Entries } from './entries.ts';
 import { Counts } from './figures.ts';
 import type { Files, Generations } from './generations.ts';
 import { giveSecureParts } from './live-certificates.ts';
+import { cannotBind } from './process.ts';
 import type { BalancerProcess } from './process.ts';
 import { fault } from './program.ts';
 
@@ -18,6 +19,7 @@ import { fault } from './program.ts';
 const reloadGapMs = 2_000;
 const upMsMax = 30_000;
 const lookMs = 10;
+const looksPerLog = 50;
 /** Files of the current generation are read again so often. */
 const verifyMs = 30_000;
 
@@ -90,8 +92,11 @@ export class Carrier {
     const waitMs = this.#reloadedMs + reloadGapMs - this.#parts.context.clock.monotonicMs();
     if (running !== null && waitMs > 0) return { draft: wanted, changes: [], waitMs };
     const draft = await this.#write(wish);
-    await this.#load(running, draft, signal);
-    await this.#settle();
+    try {
+      await this.#load(running, draft, signal);
+    } finally {
+      await this.#settle();
+    }
     const sites = `${draft.balancer.sites.length} ${draft.balancer.sites.length === 1 ? 'site' : 'sites'}`;
     const change = `balancer ${running === null ? 'started' : 'reloaded'} with ${sites}`;
     return { draft, changes: [change], waitMs: null };
@@ -145,6 +150,7 @@ export class Carrier {
   async #load(before: Running | null, draft: Draft, signal: AbortSignal): Promise<void> {
     const { control, process, context } = this.#parts;
     const counted = before === null ? [] : await this.counts.of(control, draft.balancer.sites);
+    await process.markLog();
     await (before === null ? process.start() : control.reload());
     const { pid, description } = await this.#untilNew(before, signal);
     // One that was just starting by itself may have read the generation before.
@@ -166,6 +172,7 @@ export class Carrier {
       const running = await control.running();
       if (running !== null && running.pid !== before?.pid) return running;
       if (context.clock.monotonicMs() - beganMs > upMsMax) break;
+      if (looks % looksPerLog === 0 && (await process.lastAlert()).includes(cannotBind)) break;
       await pause(Math.min(250, lookMs * Math.ceil(looks / 20)), undefined, { signal });
     }
     const what = before === null ? 'does not start' : 'goes on with its former configuration';

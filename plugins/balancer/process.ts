@@ -9,6 +9,8 @@ import { dirname, join } from 'node:path';
 import { mustRunTool, runTool } from '../shared/tools.ts';
 import { alertsIn } from './generations.ts';
 
+/** In haproxy's words: no later try of the same configuration mends that. */
+export const cannotBind = 'cannot bind';
 export const unitName = 'trellis-lb.service';
 const unitFile = `/etc/systemd/system/${unitName}`;
 const unitRunDir = '/run/trellis/lb';
@@ -75,6 +77,7 @@ export class BalancerProcess {
   readonly #runDir: string;
   readonly #log: string;
   readonly #isUnit: boolean;
+  #marked = { bytes: 0, seconds: 0 };
 
   constructor({ stateDir, runDir }: { readonly stateDir: string; readonly runDir: string }) {
     this.#script = join(stateDir, 'start.sh');
@@ -134,21 +137,38 @@ export class BalancerProcess {
     await rm(this.#runDir, { recursive: true, force: true });
   }
 
-  /** The last thing that haproxy has complained of; '': nothing. */
+  async markLog(): Promise<void> {
+    this.#marked = { bytes: await this.#logBytes(), seconds: Math.floor(Date.now() / 1_000) };
+  }
+
+  /** The last thing that haproxy has complained of since the mark; '': nothing. */
   async lastAlert(): Promise<string> {
     const text = this.#isUnit
-      ? (await runTool('journalctl', ['-u', unitName, '-n', '30', '-o', 'cat'])).stdout
-      : await readFile(this.#log, 'utf8').catch(() => '');
+      ? (
+          await runTool('journalctl', [
+            '-u',
+            unitName,
+            '-n',
+            '30',
+            '-o',
+            'cat',
+            `--since=@${this.#marked.seconds}`,
+          ])
+        ).stdout
+      : (await readFile(this.#log, 'latin1').catch(() => '')).slice(this.#marked.bytes);
     const alerts = alertsIn(text.slice(-4_000));
-    return (alerts.findLast((one) => one.includes('cannot bind')) ?? alerts.at(-1) ?? '').slice(
+    return (alerts.findLast((one) => one.includes(cannotBind)) ?? alerts.at(-1) ?? '').slice(
       0,
       300,
     );
   }
 
   async limitLog(): Promise<void> {
-    const size = (await stat(this.#log).catch(() => null))?.size ?? 0;
-    if (size > logBytesMax) await truncate(this.#log);
+    if ((await this.#logBytes()) > logBytesMax) await truncate(this.#log);
+  }
+
+  async #logBytes(): Promise<number> {
+    return (await stat(this.#log).catch(() => null))?.size ?? 0;
   }
 
   /** Numbers are used again: a process is ours only while it names our directory. */

@@ -1,5 +1,5 @@
 /** Asks haproxy about something before it is wanted. Nothing that runs is touched. */
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtempDisposable } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { DesiredSite } from '../balancer-api.ts';
 import { inOwnLines } from './accepted.ts';
@@ -49,8 +49,8 @@ export async function tryOut(stateDir: string, trial: Trial): Promise<TrialOutco
   };
   const all = draftFiles(input, markOf(input));
   const config = all[files.config] ?? '';
-  const dir = await mkdtemp(join(stateDir, 'trial-'));
-  const said = await tryFiles(dir, all).finally(() => rm(dir, { recursive: true, force: true }));
+  await using dir = await mkdtempDisposable(join(stateDir, 'trial-'));
+  const said = await tryFiles(dir.path, all);
   const refusals = (said?.split('\n') ?? []).slice(0, refusalsMax).map((message) => {
     const blamed = blamedSite(message, config, sites);
     if (blamed !== null) return { site: blamed.site.name, reason: blamed.reason };

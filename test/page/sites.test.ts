@@ -39,11 +39,13 @@ test('a site is added, shows its requests and its certificate, and is removed', 
   await page.getByRole('heading', { name: '192.0.2.7' }).waitFor();
   const dayMs = 86_400_000;
   const claim = { id: 'acme/192.0.2.7', print: 'ab', issuer: hostile, origin: originOf({}) };
-  for (const { node } of world.hosts) {
-    const life = { fromMs: world.wallMs - 10.5 * dayMs, untilMs: world.wallMs + 79.5 * dayMs };
+  const nowMs = world.clock.wallMs();
+  for (const index of world.host(0).node.hosts().keys()) {
+    const { node } = world.host(index);
+    const life = { fromMs: nowMs - 10.5 * dayMs, untilMs: nowMs + 79.5 * dayMs };
     node.publishFact(balancerTopic, {
       state: 'running',
-      plan: world.hosts[0]!.node.committedPlan()?.pointerHash,
+      plan: world.host(0).node.committedPlan()?.pointerHash,
     });
     node.publishFact(certificatesTopic, { held: [{ ...claim, ...life }] });
   }
