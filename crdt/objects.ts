@@ -4,6 +4,7 @@
  */
 import type { HostAddress } from './addresses/host-address.ts';
 import type { ContainerSettings } from './containers/container-settings.ts';
+import type { FileMount, Given } from './files/model.ts';
 import type { HostId, ObjectId } from './ids.ts';
 
 export interface Service extends ContainerSettings {
@@ -20,8 +21,13 @@ export interface Service extends ContainerSettings {
   readonly ports: readonly ServicePort[];
   /** How far fixed ports reach, by port name. Absent: each is found on the host where the service runs. */
   readonly publish?: Readonly<Record<string, PortReach>>;
-  /** May contain {{services.X.host}}, {{services.X.ports.P}}, {{services.X.address}}. */
+  /** May contain {{services.X.host}}, {{services.X.ports.P}}, {{services.X.address}}, {{config.X}}. */
   readonly env: Readonly<Record<string, string>>;
+  readonly files?: readonly FileMount[];
+  /** A signal such as 'USR1', or a command. Absent: 'HUP'. */
+  readonly reload?: string | readonly string[];
+  /** Only in plans, and only where the service uses values or files. */
+  readonly given?: Given;
   readonly resources: { readonly cpu?: number; readonly memoryBytes?: number };
   readonly health?: HealthCheck;
   readonly dependsOn: readonly Dependency[];

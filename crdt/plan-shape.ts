@@ -90,6 +90,7 @@ const inputs = z.looseObject({
   ...objects,
   changes: z.array(change).optional(),
   files: z.array(files).optional(),
+  lacking: texts.optional(),
   voters: texts.optional(),
   hosts: z.array(host),
   images: z.array(image).optional(),

@@ -58,6 +58,8 @@ export interface PlanInputs extends ObjectLists {
    * level is lower, or nobody changed anything.
    */
   readonly changes?: readonly ServiceChange[];
+  /** For people: services that stay as they were, or out, for lack of a value or a file; no part of the hash. Absent: none. */
+  readonly lacking?: readonly string[];
 }
 
 export interface ServiceChange {

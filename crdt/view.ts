@@ -28,6 +28,7 @@ import { firstLevel, narrowPortsLevel, serviceAddressLevel } from './levels.ts';
 import { chosenNumber, freeNumber, resolveNumbers } from './addresses/numbers.ts';
 import { pointerOf } from './document/pointer.ts';
 import { addressPlaces } from './addresses/service-address.ts';
+import { fileProblems } from './files/problems.ts';
 import { siteProblems } from './sites/site-faults.ts';
 import { readSettings } from './settings.ts';
 import type { Settings } from './settings.ts';
@@ -142,7 +143,7 @@ export class EnvViewCache {
     checkCircles(services, problems);
     checkExclusive(services, storage, problems);
     checkContainers(services, problems);
-    problems.push(...siteProblems({ ...this.#settings, ...objects }));
+    problems.push(...siteProblems({ ...this.#settings, ...objects }), ...fileProblems(objects));
     problems.sort(
       (a, b) =>
         compareText(a.kind, b.kind) ||

@@ -10,7 +10,7 @@ import type { FileError, FileNode, MapEntry } from './file-tree.ts';
 import { compareText } from '../codec.ts';
 import { containerFaults, isConcerned } from '../containers/container-faults.ts';
 import type { ObjectId } from '../ids.ts';
-import { kinds, objectKinds, tableOf, listsOf } from '../kinds/kinds.ts';
+import { objectKinds, sectionInFile, tableOf, listsOf } from '../kinds/kinds.ts';
 import type { SaidLists } from '../kinds/kinds.ts';
 import { isProblem, objectFromLeaves, objectToLeaves, readObject } from '../kinds/object.ts';
 import { numberMax, numberMin } from '../addresses/numbers.ts';
@@ -18,8 +18,11 @@ import type { ServiceSpec } from '../kinds/service.ts';
 import type { Storage } from '../objects.ts';
 import { circleWords, neededToStart, startCircles } from '../containers/start-circles.ts';
 import type { StartNeeds } from '../containers/start-circles.ts';
+import { checkFiles } from './check-files.ts';
+import type { AroundFiles } from './check-files.ts';
 import { checkSites } from './check-sites.ts';
 import type { AroundSites } from './check-sites.ts';
+import { withSentFiles } from './from-files.ts';
 import { keysIn, locate, pathOf } from './locate.ts';
 import type { Where } from './locate.ts';
 import { topNames } from './other-names.ts';
@@ -36,7 +39,7 @@ export interface DesiredFile extends SaidLists {
 }
 
 /** Services of the cluster, which a file may refer to besides its own; an `EnvView` fits. */
-export interface ExistingServices extends AroundSites {
+export interface ExistingServices extends AroundSites, AroundFiles {
   readonly services: ReadonlyMap<
     string,
     StartNeeds & { readonly ports: readonly { readonly name: string }[] }
@@ -48,12 +51,8 @@ export interface ExistingServices extends AroundSites {
   isTimeZone?(zone: string): boolean;
 }
 
-const topFields = ['apiVersion', ...objectKinds.map((kind) => kinds[kind].section)];
-const topUnsupported = {
-  files: 'files (rendered files)',
-  config: 'config (configuration values)',
-  secrets: 'secrets',
-};
+const topFields = ['apiVersion', ...objectKinds.map(sectionInFile)];
+const topUnsupported = { secrets: 'secrets' };
 
 /**
  * All errors at once, sorted by line. `existing` gives the services that the environment has already, so that a file may
@@ -65,8 +64,9 @@ export function parseDesiredFile(
   existing?: ExistingServices,
 ): { ok: DesiredFile } | { errors: FileError[] } {
   const errors = new FileErrors(fileName);
-  const tree = parseTree(text, errors);
-  if (tree === null) return { errors: errors.sorted() };
+  const written = parseTree(text, errors);
+  if (written === null) return { errors: errors.sorted() };
+  const tree = withSentFiles(written, existing?.sent ?? [], errors);
   const foreign = foreignFormat(tree);
   if (foreign !== null) {
     errors.add(tree, '', foreign);
@@ -80,7 +80,7 @@ export function parseDesiredFile(
   if (top === null) return { errors: errors.sorted() };
   checkVersion(tree, top.get('apiVersion'), errors);
   const lists = listsOf((kind) => {
-    const { section, countMax } = tableOf(kind);
+    const [section, { countMax }] = [sectionInFile(kind), tableOf(kind)];
     const read = (name: string, entry: MapEntry) => readObject(kind, name, entry, errors);
     return readAll(top.get(section), { path: section, max: countMax }, errors, read);
   });
@@ -91,6 +91,7 @@ export function parseDesiredFile(
   checkHostPorts(file, tree, errors, existing);
   checkWindows(file, tree, errors, existing);
   checkSites(file, tree, errors, existing);
+  checkFiles(file, { tree, errors }, existing ?? {}, portsByService(file, existing));
   return errors.count > 0 ? { errors: errors.sorted() } : { ok: file };
 }
 

@@ -2,7 +2,7 @@
  * The environment as a desired-state file: a plain object for the caller to print as YAML or JSON. Read back it gives the
  * same objects; what has its default is left out. Hosts, numbers and what commands set are not part of a file.
  */
-import { objectKinds, objectsOf, tableOf } from '../kinds/kinds.ts';
+import { objectKinds, objectsOf, sectionInFile } from '../kinds/kinds.ts';
 import { objectInFile } from '../kinds/object.ts';
 import type { EnvView } from '../model.ts';
 
@@ -10,7 +10,7 @@ export function exportFile(view: EnvView): Record<string, unknown> {
   const sections = objectKinds.flatMap((kind) => {
     const objects = [...objectsOf(view, kind).values()];
     const shown = objects.map((object) => [object.name, objectInFile(kind, object)] as const);
-    return shown.length === 0 ? [] : [[tableOf(kind).section, Object.fromEntries(shown)] as const];
+    return shown.length === 0 ? [] : [[sectionInFile(kind), Object.fromEntries(shown)] as const];
   });
   return { apiVersion: 'trellis/v1', ...Object.fromEntries(sections) };
 }

@@ -30,6 +30,8 @@ export interface FileError {
   /** NOT_SUPPORTED: the format knows it, this release does not. */
   readonly code: 'FILE_INVALID' | 'NOT_SUPPORTED';
   readonly message: string;
+  /** A value that is required and not set: whoever is at a terminal can be asked for it. */
+  readonly missing?: { readonly name: string; readonly description?: string };
 }
 
 export interface Place {
@@ -89,6 +91,12 @@ export class FileErrors {
   /** `todo`: what people can do instead. */
   notSupported(at: Place, path: string, feature: string, todo = 'remove it'): void {
     this.#push(at, path, 'NOT_SUPPORTED', `${feature} is not supported yet; ${todo}`);
+  }
+
+  missingValue(at: Place, missing: NonNullable<FileError['missing']>, message: string): void {
+    const { line, column, file = this.#file } = at;
+    const path = `config.${missing.name}`;
+    this.#errors.push({ file, line, column, path, code: 'FILE_INVALID', message, missing });
   }
 
   sorted(): FileError[] {

@@ -2,12 +2,15 @@
  * `{{…}}` in environment values and command arguments. Only what starts with a letter is a template, so that
  * `{{.Names}}` of other tools passes through untouched.
  */
+import { valueNameFault } from '../files/names.ts';
+
 export type TemplateRef =
   | { readonly kind: 'service-host'; readonly service: string }
   | { readonly kind: 'service-address'; readonly service: string }
   | { readonly kind: 'service-port'; readonly service: string; readonly port: string }
   | { readonly kind: 'host-name' }
   | { readonly kind: 'host-meta'; readonly key: string }
+  | { readonly kind: 'value'; readonly name: string }
   /** Two braces that begin no template, see `literal`. */
   | { readonly kind: 'braces' }
   /** Known to the format, not honoured by this release. */
@@ -73,14 +76,25 @@ export function referencesOf(texts: Iterable<string>): TemplateRef[] {
   return refs;
 }
 
+/** Names of the values that the texts use. */
+export function valuesIn(texts: Iterable<string>): string[] {
+  return referencesOf(texts).flatMap((ref) => (ref.kind === 'value' ? ref.name : []));
+}
+
+function valueReference(inner: string): TemplateRef | string {
+  const name = inner.slice('config.'.length);
+  if (valueNameFault(name) === null) return { kind: 'value', name };
+  return `{{${inner}}} names no value; filters and conditions are for the templates of files`;
+}
+
 function parseReference(inner: string): TemplateRef | string {
   const [group, name, field, port, ...rest] = inner.split('.');
   if (inner === 'braces') return { kind: 'braces' };
-  const later = /^(config|secret)\b/.exec(inner)?.[1];
-  if (later !== undefined) return { kind: 'unsupported', feature: `{{${later}…}}` };
+  if (/^secret\b/.test(inner)) return { kind: 'unsupported', feature: '{{secret…}}' };
+  if (group === 'config') return valueReference(inner);
   if (group === 'host') return hostReference(inner);
   if (group !== 'services') {
-    return `{{${inner}}} is unknown; there are services.NAME.host, services.NAME.ports.PORT, services.NAME.address, host.name and host.meta.KEY`;
+    return `{{${inner}}} is unknown; there are config.NAME, services.NAME.host, services.NAME.ports.PORT, services.NAME.address, host.name and host.meta.KEY`;
   }
   if (name === undefined || name === '' || rest.length > 0) return `{{${inner}}} names no service`;
   if (field === 'host' && port === undefined) return { kind: 'service-host', service: name };

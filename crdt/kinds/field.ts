@@ -107,6 +107,8 @@ export interface Kind<
 > {
   /** Where files, views and plans keep its objects. */
   readonly section: Section;
+  /** Name of its section in files, where that is another one. */
+  readonly inFile?: string;
   /** One sentence. */
   readonly about: string;
   /** In one file. */

@@ -8,6 +8,7 @@ import {
   labelPattern,
   labelWords,
   wholeNumber,
+  wrong,
 } from '../file/field-reader.ts';
 import type { Reader } from '../file/field-reader.ts';
 import type { LeafValue } from '../document/leaves.ts';
@@ -68,6 +69,21 @@ export function nameOf(what: string): Form<string> {
     read: label,
     isGood: isText,
     fault: (text) => (labelPattern.test(text) ? null : labelWords),
+  });
+}
+
+/** A text that passes a check, in files and in leaves alike. */
+export function checkedText(type: string, fault: (text: string) => string | null): Form<string> {
+  return oneLeaf({
+    type,
+    schema: { type: ['string', 'integer'] },
+    read: (node, path, errors) => {
+      const text = node.kind === 'scalar' ? node.text.trim() : '';
+      const words = fault(text);
+      return words === null ? text : wrong(node, path, errors, words);
+    },
+    isGood: isText,
+    fault,
   });
 }
 

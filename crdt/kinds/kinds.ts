@@ -1,9 +1,11 @@
 /** The kinds of objects that files describe. A further one is its table, and one line here. */
 import type { AnyKind, Kind } from './field.ts';
+import { fileKind } from './file.ts';
 import { roleKind } from './role.ts';
 import { serviceKind } from './service.ts';
 import { siteKind } from './site.ts';
 import { storageKind } from './storage.ts';
+import { valueKind } from './value.ts';
 
 /** Under the name that the leaf /kind of their objects holds. */
 export const kinds = {
@@ -11,6 +13,8 @@ export const kinds = {
   service: serviceKind,
   storage: storageKind,
   site: siteKind,
+  value: valueKind,
+  file: fileKind,
 } as const;
 
 type Kinds = typeof kinds;
@@ -46,6 +50,12 @@ export const objectKinds = Object.keys(kinds) as readonly ObjectKind[];
 /** The table of a kind, for what is the same with all of them. */
 export function tableOf(kind: ObjectKind): AnyKind {
   return kinds[kind];
+}
+
+/** As files name the objects of a kind. */
+export function sectionInFile(kind: ObjectKind): string {
+  const { inFile, section } = tableOf(kind);
+  return inFile ?? section;
 }
 
 /** By name. */

@@ -18,7 +18,7 @@ import {
   readParts,
   storeParts,
 } from './group.ts';
-import { objectKinds, tableOf } from './kinds.ts';
+import { objectKinds, sectionInFile, tableOf } from './kinds.ts';
 import type { ConfigObject, ObjectKind, ObjectOf, SaidOf } from './kinds.ts';
 
 /** Source of objects that a command made and no file owns: the first file that names one takes it over. */
@@ -32,7 +32,7 @@ export function readObject<K extends ObjectKind>(
   errors: FileErrors,
 ): SaidOf<K> | null {
   const kind = tableOf(of);
-  const path = `${kind.section}.${typed}`;
+  const path = `${sectionInFile(of)}.${typed}`;
   const read = readName(kind, typed);
   if ('fault' in read) errors.add(entry.at, path, `${of} name ${read.fault}`);
   const name = 'name' in read ? read.name : typed;
@@ -43,7 +43,7 @@ export function readObject<K extends ObjectKind>(
     known: namesInFile(kind.fields),
     unsupported: kind.later ?? {},
     otherNames: kind.otherNames ?? {},
-    allIn: `trellis help file ${kind.section}`,
+    allIn: `trellis help file ${sectionInFile(of)}`,
   });
   if (fields === null) return null;
   const file = new FieldReader(fields, path, errors);

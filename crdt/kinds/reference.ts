@@ -4,7 +4,7 @@ import { labelPattern } from '../file/field-reader.ts';
 import { knownLevel } from '../levels.ts';
 import type { AnyKind, Described, Field, Form, Schema, Shape } from './field.ts';
 import { mapSchema, nameInFile } from './group.ts';
-import { objectKinds, tableOf } from './kinds.ts';
+import { objectKinds, sectionInFile, tableOf } from './kinds.ts';
 
 export interface KindReference {
   /** As files name it: 'services'. */
@@ -36,7 +36,8 @@ export interface FieldReference {
 
 export function fileReference(): readonly KindReference[] {
   return objectKinds.map((kind) => {
-    const { section, about, fields, level = 1 } = tableOf(kind);
+    const { about, fields, level = 1 } = tableOf(kind);
+    const section = sectionInFile(kind);
     return { name: section, about, fields: referencesOf(fields, section, level) };
   });
 }
@@ -112,9 +113,9 @@ export function composeReference(): {
 export function fileSchema(): Schema {
   const names = { pattern: labelPattern.source };
   const sections = objectKinds.map((kind) => {
-    const { section, about, fields, ...table } = tableOf(kind);
+    const { about, fields, ...table } = tableOf(kind);
     return [
-      section,
+      sectionInFile(kind),
       {
         description: about,
         type: ['object', 'null'],

@@ -14,6 +14,7 @@ import {
 import { join } from '../file/file-tree.ts';
 import type { FieldReader } from '../file/field-reader.ts';
 import type { FileErrors, FileNode } from '../file/file-tree.ts';
+import { filesLevel } from '../files/model.ts';
 import { imageNameFault } from '../containers/image-name.ts';
 import type { Dependency, Service } from '../objects.ts';
 import { serviceNames } from '../file/other-names.ts';
@@ -46,6 +47,7 @@ import { portsForm, publishForm } from './ports.ts';
 import type { PortSpec } from './ports.ts';
 import { settingFields } from './settings.ts';
 import { runForm, timeZoneForm } from './run.ts';
+import { givenForm, mountsForm, reloadForm } from './service-files.ts';
 import { updateForm } from './update.ts';
 import { windowForm } from './window.ts';
 
@@ -245,9 +247,8 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
   countMax: 10_000,
   otherNames: serviceNames,
   later: {
-    files: 'files (rendered files)',
     storage: 'storage (use follows)',
-    config: 'config (configuration values)',
+    config: 'config of a service (use {{config.NAME}} in env)',
     secrets: 'secrets',
   },
   storedLast: [...settingNames, 'isEnabled', 'restarts'],
@@ -438,6 +439,32 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       form: networksForm,
       level: 6,
       change: 'nothing',
+    },
+    files: {
+      title: 'files',
+      about: 'Files of the section `files` that its containers have.',
+      example: '[{ file: shop.ini, mount: /etc/shop.ini }]',
+      form: mountsForm,
+      level: filesLevel,
+      change: 'restart',
+    },
+    reload: {
+      title: 'how it reloads',
+      about:
+        'Tells the program that a file with `onChange: reload` has new content: a signal, or a command that runs in the container. Absent: HUP.',
+      example: '[nginx, -s, reload]',
+      form: reloadForm,
+      level: filesLevel,
+      change: 'nothing',
+      isFreeText: true,
+    },
+    given: {
+      title: 'values and files that it uses',
+      inFile: null,
+      about: 'Set by plans.',
+      form: givenForm,
+      level: filesLevel,
+      change: 'restart',
     },
     onIsolation: {
       title: 'what it does when its host is cut off',

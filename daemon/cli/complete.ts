@@ -106,6 +106,8 @@ const objectNames = {
   role: 'role',
   storage: 'storage',
   site: 'site',
+  value: 'value',
+  file: 'config-file',
   image: 'image',
   setting: ['voters', 'frozen', 'autoApply', 'needs', 'window'],
 } as const satisfies Readonly<Record<string, Completer>>;
@@ -169,6 +171,8 @@ const sources: Readonly<
 > = {
   instance: { call: 'service/ps', field: 'instance' },
   edit: { call: 'history/ls', field: 'hash', meaning: 'message' },
+  value: { call: 'config/ls', field: 'name', meaning: 'description' },
+  'config-file': { call: 'file/ls', field: 'name' },
   invite: { field: 'id' },
   conflict: { call: 'conflicts/ls', field: 'id' },
   image: { field: 'reference' },

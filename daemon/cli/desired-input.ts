@@ -62,7 +62,20 @@ export async function desiredInput(
     throw new ClusterError('USAGE', { reason, command });
   }
   const source = first.isPipe ? first.fileName : sourceOf(path.resolve(found));
-  return plain({ source, ...params, fileName: first.fileName, text: first.text });
+  return await withNamedFiles(run, first, { source, ...params });
+}
+
+/** Adds the files that the text names by `{ from: FILE }`. Those of a pipe are looked for here. */
+async function withNamedFiles(run: Run, file: FileText, given: Params): Promise<DesiredInput> {
+  const { text, fileName, isPipe } = file;
+  const params = { ...given, fileName, text };
+  if (!/\bfrom["']?\s*:/.test(text) || !/\bfiles["']?\s*:/.test(text)) return plain(params);
+  const { namedFiles } = await import('../compose/named-files.ts');
+  const directory = isPipe ? process.cwd() : path.dirname(file.path);
+  const named = namedFiles({ text, fileName, directory });
+  const { sent, notes } = named;
+  if (sent.length === 0) return plain(params);
+  return { params: { ...params, sent }, notes, send: () => named.send(run) };
 }
 
 interface FileText {

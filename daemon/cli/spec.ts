@@ -14,6 +14,7 @@ export type Completer =
   | 'display'
   | 'invite'
   | 'cert'
+  | 'config-file'
   | 'conflict'
   | 'image'
   | 'volume'

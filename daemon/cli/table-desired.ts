@@ -76,6 +76,12 @@ const overwriteFlag: Flag = {
   kind: 'boolean',
   summary: 'also write fields that were changed elsewhere since the last apply',
 };
+const setFlag: Flag = {
+  name: 'set',
+  kind: 'pairs',
+  value: 'NAME=VALUE',
+  summary: "this environment's own value for one that is declared under `config`",
+};
 const beginOnFlag: Flag = {
   name: 'begin-on',
   kind: 'string',
@@ -132,6 +138,7 @@ export const desiredCommands: readonly Command[] = [
         kind: 'boolean',
         summary: 'every host replaces its instances at once, and not one after the other',
       },
+      setFlag,
       beginOnFlag,
       {
         name: 'empty',
@@ -230,6 +237,7 @@ export const desiredCommands: readonly Command[] = [
       sourceFlag,
       pruneFlag,
       overwriteFlag,
+      setFlag,
       beginOnFlag,
       {
         name: 'without',

@@ -1,4 +1,90 @@
-/** Views of files. */
+/** Views of values and files. */
+import type { EditAnswer } from '../operations/edit-answers.ts';
+import type {
+  FileDetails,
+  FileRow,
+  FileText,
+  ValueRow,
+} from '../operations/files/files-answers.ts';
+import { table, when } from './layout.ts';
+import { editedText, planLines } from './view-parts.ts';
 import type { Views } from './view.ts';
 
-export const filesViews: Views = {};
+const valueCharsMax = 40;
+
+export const filesViews: Views = {
+  configLs: (rows: readonly ValueRow[], { style }) => {
+    const lines = rows.map((row) => [
+      row.name,
+      inOneLine(row.value ?? ''),
+      row.from === 'missing' ? style.bad(row.from) : row.from,
+      row.usedBy.join(', '),
+      inOneLine(row.description, Number.POSITIVE_INFINITY),
+    ]);
+    return (
+      table(['NAME', 'VALUE', 'FROM', 'USED BY', ''], lines, style) ||
+      'no value is declared; see `trellis help file config`'
+    );
+  },
+  configGet: (row: ValueRow, { style }) =>
+    [...(row.value === null ? [] : [row.value]), style.dim(originWords(row))].join('\n'),
+  givenChanged: (data: EditAnswer, { style }) => {
+    const { planned = null, dryRun } = data;
+    const lines = planned === null || data.changed === 0 ? [] : planLines(planned, style);
+    const told = lines.length === 0 ? [] : (planned?.warnings ?? []);
+    const last = dryRun === true ? 'dry run: nothing was changed' : editedText(data, style, told);
+    return [...lines, last].join('\n');
+  },
+  fileLs: (rows: readonly FileRow[], { style }) => {
+    const lines = rows.map((row) => [row.name, kindWords(row), row.onChange, placeWords(row)]);
+    return (
+      table(['NAME', 'KIND', 'ON CHANGE', 'WHERE'], lines, style) ||
+      'there is no file; see `trellis help file files`'
+    );
+  },
+  fileShow: (file: FileDetails, { style }) => {
+    if (file.filled !== undefined) return textOf(file.filled);
+    const texts = file.texts.map((one) => {
+      const pairs = Object.entries(one.when ?? {}).map(([key, text]) => `${key}=${text}`);
+      const rest = file.texts.length > 1 ? ' for all other hosts' : '';
+      const hosts = one.when === null ? rest : ` for hosts with ${pairs.join(', ')}`;
+      return `\n${style.bold(`${one.kind}${hosts}`)}\n${textOf(one).replace(/\n$/, '')}`;
+    });
+    return [
+      `${style.bold(file.name)}: ${placeWords(file)}`,
+      `mode ${file.mode}, owner ${file.owner}, on change ${file.onChange}, drift ${file.drift}`,
+      ...texts,
+    ].join('\n');
+  },
+};
+
+function inOneLine(text: string, charsMax = valueCharsMax): string {
+  const line = text.replaceAll(/\s+/g, ' ');
+  return line.length > charsMax ? `${line.slice(0, charsMax)}…` : line;
+}
+
+function originWords({ name, from, setBy, source, default: text }: ValueRow): string {
+  const set = `\`trellis config set ${name} VALUE\``;
+  const by = setBy === null ? '' : `, set by ${setBy.operator} ${when(setBy.at)}`;
+  if (from === 'missing') return `required, and not set: ${set}`;
+  if (from === 'unset') return `optional, and not set: ${set}`;
+  if (from === 'default') return `the default of ${source}${by}`;
+  return `this environment's own${by}${text === null ? '' : `; the default is ${inOneLine(text)}`}`;
+}
+
+function kindWords({ kind, variants }: FileRow): string {
+  const more = variants === 0 ? [] : [`${variants} ${variants === 1 ? 'variant' : 'variants'}`];
+  return [...(kind === null ? [] : [kind]), ...more].join(', ');
+}
+
+function placeWords({ mounts, onHosts }: FileRow): string {
+  const places = [
+    ...mounts.map(({ service, mount }) => `${mount} in ${service}`),
+    ...(onHosts === null ? [] : [`${onHosts.path} on hosts of role ${onHosts.role}`]),
+  ];
+  return places.join(', ') || 'nothing uses it';
+}
+
+function textOf({ text, blob }: Omit<FileText, 'kind'>): string {
+  return text ?? `(large, or no text: SHA-256 ${blob})`;
+}

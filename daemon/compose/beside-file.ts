@@ -8,11 +8,11 @@ import { ClusterError, reasonOf } from '../errors.ts';
 import type { Run } from '../cli/spec.ts';
 import { Salting } from './salt.ts';
 import type { ProjectSalt } from './salt.ts';
+import { sendBlob } from './send-blob.ts';
 import { tarOf } from './tar.ts';
 
 /** Of all that travels. */
 const packedBytesMax = 16 << 20;
-const chunkBytes = 1 << 20;
 
 interface Beside extends ProjectFiles {
   /** From now on files are named as the project has them. */
@@ -74,7 +74,8 @@ export function besideFile(directory: string): Beside {
     },
     packText: (text, rights) => keep(tarOf([{ path: '', bytes: Buffer.from(text), rights }])),
     send: async (run, text) => {
-      for (const [hash, archive] of bytes) if (text.includes(hash)) await put(run, hash, archive);
+      for (const [hash, archive] of bytes)
+        if (text.includes(hash)) await sendBlob(run, hash, archive);
     },
   };
 }
@@ -142,21 +143,4 @@ function archiveOf(file: string, bytesMax: number): Buffer | PackRefusal {
       refusal: `cannot be read: ${error?.message ?? made.stderr.toString().trim().slice(0, 200)}`,
     };
   return made.stdout;
-}
-
-async function put(run: Run, hash: string, archive: Uint8Array): Promise<void> {
-  const link = await run.client.open('file/put', { hash });
-  try {
-    for (let from = 0; from < archive.length; from += chunkBytes) {
-      const piece = Buffer.from(archive.subarray(from, from + chunkBytes)).toString('base64');
-      if (!link.send({ type: 'input', bytes: piece })) await link.drained();
-    }
-    link.send({ type: 'end' });
-    for await (const line of link.lines) if (line.type === 'result') return;
-    throw new ClusterError('INTERNAL', {
-      reason: 'a file was sent, and nobody said that it is there',
-    });
-  } finally {
-    link.close();
-  }
 }

@@ -38,10 +38,11 @@ export function containerHash(
  */
 export function workHash(
   container: Parameters<typeof containerHash>[0],
-  { command, env, restarts }: Pick<Service, 'command' | 'env' | 'restarts'>,
+  { command, env, restarts, given }: Pick<Service, 'command' | 'env' | 'restarts' | 'given'>,
   sha256: (bytes: Uint8Array) => Uint8Array,
 ): string {
-  return containerHash({ ...container, command, env }, null, restarts, sha256);
+  const work = { ...container, command, env, ...(given === undefined ? {} : { given }) };
+  return containerHash(work, null, restarts, sha256);
 }
 
 function portOf({ name, container, host, protocol, expose }: ServicePort): object {

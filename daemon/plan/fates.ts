@@ -248,7 +248,8 @@ function around({ numbers, hosts }: PlanInputs): readonly unknown[] {
   return [numbers, hosts.map(({ id, name, meta }) => [id, name, meta])];
 }
 
-function looksAround({ command, env }: Service): boolean {
+function looksAround({ command, env, files }: Service): boolean {
+  if (files !== undefined) return true;
   const refs = referencesOf([...command, ...Object.values(env)]);
   return refs.some(({ kind }) => ['service-port', 'host-name', 'host-meta'].includes(kind));
 }

@@ -10,21 +10,28 @@ import type { EnvView, ImageEntry } from '../../crdt/model.ts';
 import type { Service, Storage } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { withPartsOf } from '../../crdt/shared-parts.ts';
+import { withGiven } from './files/given.ts';
 
 /** The document as a plan takes it. `committed`: decisions of the plan in force, null when there is none. */
 export function decidedInputs(view: EnvView, committed: DecidedInputs | null): DecidedInputs {
   const said = <K extends ObjectKind>(kind: K): readonly ObjectOf<K>[] =>
     objectsToPlan(objectsOf(view, kind), view.problems, listedIn(committed ?? {}, kind));
   const held = leasesToPlan(view, said('service'), committed);
+  const numbers = numbersOf(held.services, view, committed?.numbers ?? []);
+  const { services, ...lacking } = withGiven(
+    { services: held.services, values: said('value'), configFiles: said('file'), numbers },
+    committed?.services ?? [],
+  );
   const objects = listsOf((kind) => {
-    const own = kind === 'service' ? held.services : kind === 'storage' ? held.storage : said(kind);
+    const own = kind === 'service' ? services : kind === 'storage' ? held.storage : said(kind);
     return withUnknownFields(kind, own, listedIn(committed ?? {}, kind));
   });
   const decided = {
     ...unknownLists(committed),
     ...(objects as ObjectLists),
-    images: imagesOf(held.services, view),
-    numbers: numbersOf(held.services, view, committed?.numbers ?? []),
+    images: imagesOf(services, view),
+    numbers,
+    ...lacking,
   };
   return withPartsOf<DecidedInputs>(decided, committed);
 }
@@ -33,7 +40,12 @@ export function decidedInputs(view: EnvView, committed: DecidedInputs | null): D
  * Lists that this release knows. One that was missing here would be copied from the plan before, with everything that operators
  * have removed since.
  */
-const lists = new Set(['numbers', 'images', ...objectKinds.map((kind) => tableOf(kind).section)]);
+const lists = new Set([
+  'numbers',
+  'images',
+  'lacking',
+  ...objectKinds.map((kind) => tableOf(kind).section),
+]);
 
 /** Lists that a later release has put into plans: a host that does not know them copies them from the plan in force. */
 function unknownLists(committed: DecidedInputs | null): object {

@@ -5,6 +5,7 @@ import { updateDefaults } from '../../crdt/kinds/update.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs, PlanStep, StepEffect } from '../../crdt/plan.ts';
 import type { Planned } from './fates.ts';
+import { givenNews } from './files/given-words.ts';
 import { isInTurn, missingMax, orderOf } from './replacement.ts';
 import { isJob } from './render-settings.ts';
 import { describedAs } from './revisions.ts';
@@ -121,13 +122,14 @@ function placesOf(steps: readonly PlanStep[]): string {
   return hosts.length === 0 ? `the host that takes ${steps[0]?.lease ?? 'it'}` : listed(hosts);
 }
 
-function howOf({ steps, is, after, window, isFrozen }: Change): string {
+function howOf(change: Change): string {
+  const { steps, is, after, window, isFrozen } = change;
   if (is?.service.run !== undefined && steps.every(isOfRuns)) return runWords(is.service, steps);
   const anew = steps.filter(({ effect }) => effect === 'anew');
   const staying = steps.filter(({ effect }) => effect === 'change').length;
   const stay =
     anew.length === 0
-      ? 'without a stop'
+      ? (reloadWords(change) ?? 'without a stop')
       : `${staying} ${staying === 1 ? 'stays as it is' : 'stay as they are'}`;
   const reasons = steps
     .filter(
@@ -141,6 +143,22 @@ function howOf({ steps, is, after, window, isFrozen }: Change): string {
     ...(staying > 0 && reasons.length === 0 ? [stay] : []),
     ...new Set(reasons),
   ].join('; ');
+}
+
+/** Null: no running container gets other content. */
+function reloadWords({ was, is, after }: Change): string | null {
+  if (was === null || is === null || givenNews(was.service.given, is.service.given).length === 0)
+    return null;
+  const { service } = is;
+  const ways = new Set(service.given?.files.map(({ onChange }) => onChange));
+  if (!ways.has('reload') && !ways.has('none')) return null;
+  const placed = after.plan.placements.filter((one) => one.service === service.id).length;
+  const most = missingMax(service, placed);
+  const turns = isInTurn(service, after.inputs)
+    ? `${most === 1 ? 'one' : most} at a time`
+    : 'all at once';
+  const deed = ways.has('reload') ? 'reloaded' : 'new content, of which the program is not told';
+  return `without a stop: ${deed}${placed > 1 ? `, ${turns}` : ''}`;
 }
 
 function isOfRuns({ effect }: PlanStep): boolean {

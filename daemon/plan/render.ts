@@ -16,6 +16,7 @@ import { virtualAddressOf } from '../../crdt/addresses/virtual-address.ts';
 import type { LeaseName } from '../lease/model.ts';
 import { imageOf } from './changes.ts';
 import { containerHash, workHash } from './container-hash.ts';
+import { containerFiles, hostFiles, lastingFiles } from './files/render-files.ts';
 import { holderOf } from './holders.ts';
 import { gateOf, leaseNameOf, leaseNameOfService, leaseSubjects, storageOf } from './leases.ts';
 import { namesInNetworks } from './network-names.ts';
@@ -78,6 +79,7 @@ export function renderView(given: RenderInput): DesiredView {
       ? {}
       : { leaving: input.leaving }),
     ...(input.storage.length === 0 ? {} : { storage: renderStorage(input) }),
+    ...hostFiles(input),
     routes,
   };
 }
@@ -258,11 +260,14 @@ function renderInstance(
   const sha256 = (bytes: Uint8Array): Uint8Array => input.sha256(bytes);
   const turn = jobTurnOf(service, input.jobTurns);
   const ofRun = turn.run === undefined ? {} : { number: turn.run.number };
-  const spec = containerHash({ ...shaping, ...ofRun }, lease, service.restarts, sha256);
+  const given = containerFiles(service, input);
+  const made = { ...shaping, ...ofRun, ...lastingFiles(given.files) };
+  const spec = containerHash(made, lease, service.restarts, sha256);
   // Where ports are published is no part of the container.
   const applied = {
     isEnabled: service.isEnabled,
     ...(service.publish === undefined ? {} : { publish: service.publish }),
+    ...given,
     ...turnsOf(service),
     ...turn,
     ...(isJob(service) && turn.run === undefined
@@ -310,6 +315,8 @@ function resolveRef(
       return input.self.name;
     case 'host-meta':
       return input.self.meta[ref.key] ?? '';
+    case 'value':
+      return service.given?.values.find(([name]) => name === ref.name)?.[1] ?? '';
     case 'braces':
       return '{{';
     case 'unsupported':

@@ -6,6 +6,7 @@ import { firstOf } from '../../crdt/listed.ts';
 import type { ImageEntry } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
+import { givenNews } from './files/given-words.ts';
 
 /** A description, with the image as the cluster holds it. */
 export interface Version {
@@ -27,12 +28,13 @@ const aroundIt: ReadonlySet<string> = new Set(
 /** Each completes 'site: '. Empty: both are made of the same. */
 export function versionNews(before: Version, after: Version): readonly string[] {
   const fields = changedFields(before.service, after.service).filter(
-    (field) => !aroundIt.has(field) && !['image', 'env', 'restarts'].includes(field),
+    (field) => !aroundIt.has(field) && !['image', 'env', 'restarts', 'given'].includes(field),
   );
   const variables = changedFields(before.service.env, after.service.env);
   return [
     ...imageNews(before, after),
     ...(variables.length === 0 ? [] : [`env ${firstOf(variables, variablesNamedMax)}`]),
+    ...givenNews(before.service.given, after.service.given),
     ...(fields.length === 0 ? [] : [fieldWords('service', fields)]),
     ...(before.service.restarts === after.service.restarts ? [] : ['restart']),
   ];

@@ -149,7 +149,8 @@ export class ContainerActions {
     const fault = this.#situations.faultOf(name);
     const isAgain = this.#situations.isTriedAgain(instance);
     if (!isAgain) this.#situations.settle(name, { state: 'pulling' });
-    // The image first: an old container runs on until it can be replaced.
+    // Files and image first: an old container runs on until it can be replaced.
+    await this.#surroundings.given.fetch(instance);
     const imageId = await this.#images.pulls.resolve(instance, () => {
       if (isAgain && !isForSpace(fault)) this.#situations.settle(name, { state: 'pulling' });
     });

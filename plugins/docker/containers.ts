@@ -32,6 +32,7 @@ import { Exclusive } from './exclusive.ts';
 import type { FormerLife } from './former-life.ts';
 import type { Gates } from './gates.ts';
 import { Limiter } from './files.ts';
+import type { GivenFiles } from './given-files.ts';
 import type { HostsFiles } from './hosts-files.ts';
 import type { Images } from './images.ts';
 import { InPlace } from './in-place.ts';
@@ -43,6 +44,7 @@ import type { LastEnds } from './last-ends.ts';
 import type { Network } from './network.ts';
 import type { Past } from './past.ts';
 import { Places, servingNameOf } from './places.ts';
+import { Reloads } from './reloads.ts';
 import { Replacement, type SeenState } from './replacement.ts';
 import type { Surroundings } from './surroundings.ts';
 import { unpublishedPorts } from './port-faults.ts';
@@ -116,6 +118,8 @@ export class Containers {
   readonly #replacement: Replacement;
   readonly #before: Before;
   readonly #drains: Drains;
+  readonly #reloads: Reloads;
+  readonly given: GivenFiles;
 
   constructor(parts: Parts) {
     this.#engine = parts.engine;
@@ -158,6 +162,8 @@ export class Containers {
     this.inPlace = new InPlace(replacing);
     this.#replacement = new Replacement(replacing);
     this.#drains = new Drains(replacing);
+    this.#reloads = new Reloads(replacing);
+    this.given = parts.surroundings.given;
     this.#before = new Before(replacing);
     this.arrivals = new Arrivals(replacing);
     this.departures = new Departures(replacing);
@@ -199,7 +205,7 @@ export class Containers {
       if (!signal.aborted) batch.failures.push(this.#faults.toFailure('engine', error));
     }
     this.#tasks.close(batch);
-    const pending = [...this.#tasks.busy(), ...this.#postponed];
+    const pending = [...this.#tasks.busy(), ...this.#postponed, ...this.#reloads.pending()];
     const outcome = { changes: [...batch.changes], failures: [...batch.failures] };
     return pending.length === 0 ? outcome : { ...outcome, pending };
   }
@@ -216,6 +222,7 @@ export class Containers {
     this.inPlace.stop();
     this.#before.stop();
     this.#drains.stop();
+    this.#reloads.stop();
     this.arrivals.stop();
     this.departures.stop();
   }
@@ -232,6 +239,7 @@ export class Containers {
       ours.map((container) => this.#lifecycle.remove(container, null, signal)),
     );
     for (const result of results) if (result.status === 'rejected') throw result.reason;
+    await this.given.purge();
   }
 
   /** Removes commands that have ended, and that nobody waits for. */
@@ -285,7 +293,9 @@ export class Containers {
     const work = this.#begin({ view, containers, busy, batch, hosts }).then(() =>
       this.#finishHosts(hosts, batch),
     );
-    await Promise.race([work, pause(this.#config.reconcileWaitMs, signal)]);
+    const isBusy = (name: string): boolean => busy.has(name) || this.#tasks.isBusy(name);
+    const files = this.#reloads.look({ view, containers }, batch, isBusy);
+    await Promise.race([Promise.all([work, files]), pause(this.#config.reconcileWaitMs, signal)]);
   }
 
   /**

@@ -25,6 +25,10 @@ export interface Known {
   isBusy(container: string): boolean;
   /** Description that a container was made from, by its labels; null: nobody knows it any more. */
   descriptionOf(labels: Seen['labels']): Description | null;
+  /** Has the container that fits this description other content in its files? Absent: no container has files. */
+  hasOtherFiles?(desired: DesiredInstance): boolean;
+  /** Revision of the content that a container has, by its labels: it changes while the container runs. */
+  revisionOfFiles?(labels: Seen['labels']): string | undefined;
   /** Revision of an instance that was tried last and did not serve; null: none. */
   refusalOf(instance: string): Refusal | null;
   /** Is the instance about to end, so that others should get its traffic? */
@@ -92,7 +96,7 @@ function factOf(
   known: Known,
 ): InstanceFact {
   const service = seen.labels[label.service] ?? '';
-  const isDue = desired !== undefined && desired.spec !== seen.labels[label.spec];
+  const isDue = desired !== undefined && isOtherThan(desired, seen, known);
   const situation = seen.isRunning && !isDue ? null : known.situationOf(instance);
   const isUnknown = known.engineFault !== null;
   const isStopped = desired?.isEnabled === false;
@@ -115,7 +119,9 @@ function factOf(
   const probe = seen.isRunning ? known.probeOf(seen.id) : null;
   const idlePort = seen.isRunning ? known.idlePortOf(instance) : null;
   const made = known.descriptionOf(seen.labels);
-  const revision = isDue ? made?.revision : desired?.revision;
+  const revision = isDue
+    ? (known.revisionOfFiles?.(seen.labels) ?? made?.revision)
+    : desired?.revision;
   const refused = known.refusalOf(instance);
   const answer = seen.isRunning ? (probe === null ? seen.engineAnswer : probe.answer) : null;
   return {
@@ -154,6 +160,10 @@ function factOf(
     ...runIn(seen),
     ...(isWorkOver && desired?.work !== undefined ? { endedWork: desired.work } : {}),
   };
+}
+
+function isOtherThan(desired: DesiredInstance, { labels }: Seen, known: Known): boolean {
+  return desired.spec !== labels[label.spec] || known.hasOtherFiles?.(desired) === true;
 }
 
 /** Of a job that has not been due here yet, all is as it should be. */

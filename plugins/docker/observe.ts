@@ -19,6 +19,7 @@ import type { Network } from './network.ts';
 import type { LastEnds } from './last-ends.ts';
 import type { Past } from './past.ts';
 import { besideOf } from './places.ts';
+import { describedBy } from './reloads.ts';
 import { SeenContainers } from './seen-containers.ts';
 import type { Volumes } from './volumes.ts';
 import { WatchedHealth } from './watched-health.ts';
@@ -323,6 +324,9 @@ export class Observer {
         this.#containers.departures.isLeaving(instance),
       probeOf: (containerId) => this.#health.prober.of(containerId),
       descriptionOf: (labels) => this.#descriptions.of(labels),
+      hasOtherFiles: (desired) => this.#containers.given.isDue(desired),
+      revisionOfFiles: (labels) =>
+        this.#containers.given.takenBy(describedBy({ labels }))?.revision,
       refusalOf: (instance) => this.#containers.tries.refusalOf(instance),
       idlePortOf: (instance) => this.#health.listeners.faultOf(instance),
       lastEndOf: (containerId) => this.#lastEnds.of(containerId),

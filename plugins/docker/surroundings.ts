@@ -6,6 +6,7 @@ import type { ContainerCreateOptions } from 'dockerode';
 import type { DesiredInstance, DesiredMount, DesiredView, PluginContext } from '../api.ts';
 import { CarriedFiles } from './carried-files.ts';
 import type { Engine } from './engine.ts';
+import { GivenFiles } from './given-files.ts';
 import { detourIn, hostMounts, lacking } from './host-parts.ts';
 import type { HostsFiles } from './hosts-files.ts';
 import type { Images } from './images.ts';
@@ -18,6 +19,7 @@ import type { Volumes } from './volumes.ts';
 export class Surroundings {
   readonly networks: SharedNetworks;
   readonly carried: CarriedFiles;
+  readonly given: GivenFiles;
   readonly #images: Pick<Images, 'pulls'>;
   readonly #volumes: Volumes;
   readonly #parts: StorageParts;
@@ -42,6 +44,7 @@ export class Surroundings {
     this.#volumes = parts.volumes;
     this.networks = new SharedNetworks(parts);
     this.carried = new CarriedFiles(parts.context);
+    this.given = new GivenFiles(parts.context);
     this.#parts = new StorageParts({ ...parts, carried: this.carried });
   }
 
@@ -58,9 +61,17 @@ export class Surroundings {
     const inStorage = volumeParts(instance, await this.#volumes.declaredBy(imageId));
     const travelling = await this.carried.mounts(instance);
     const carried = travelling.filter(({ target }) => !mounts.some((one) => one.target === target));
-    const complete = { ...instance, mounts: [...mounts, ...carried, ...inStorage] };
+    await this.#giveFiles(instance);
+    const given = this.given.mounts(instance);
+    const complete = { ...instance, mounts: [...mounts, ...carried, ...inStorage, ...given] };
     this.#complete.set(instance.instance, complete);
     return complete;
+  }
+
+  /** Content that is being tried stays, also when the program ends with it: whoever tries it decides. */
+  async #giveFiles(instance: DesiredInstance): Promise<void> {
+    if (instance.files !== undefined && this.given.takenBy(instance)?.isTrying !== true)
+      await this.given.give(instance);
   }
 
   /** Call when a container is made, and not started yet. */
@@ -92,6 +103,7 @@ export class Surroundings {
     const complete =
       known?.spec === instance.spec ? known : await this.complete(instance, await imageId());
     const { mounts = [] } = complete;
+    await this.#giveFiles(instance);
     await this.#parts.prepare(mounts, {
       imageId,
       user: instance.settings?.user,
@@ -102,6 +114,7 @@ export class Surroundings {
 }
 
 /** Without storage and what it carries there is nothing but what the engine keeps by itself. */
-function mayHaveMore({ mounts = [], imageVolumes, settings }: DesiredInstance): boolean {
+function mayHaveMore({ mounts = [], imageVolumes, settings, files }: DesiredInstance): boolean {
+  if (files !== undefined) return true;
   return mounts.length > 0 || imageVolumes !== undefined || settings?.carries !== undefined;
 }

@@ -1,23 +1,152 @@
-/** The plugin `files`. */
-import { pluginApiVersion } from '../api.ts';
-import type { Plugin, RunningPlugin } from '../api.ts';
+/**
+ * The plugin `files`: files that lie on the hosts of a role. It writes only under paths that it has recorded as its own; a file that
+ * somebody else has put there is a failure, and stays.
+ */
+import { mkdir, readFile, realpath, rm } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { PluginError, pluginApiVersion } from '../api.ts';
+import type { DesiredView, ItemFailure, Plugin, PluginContext, ReconcileOutcome } from '../api.ts';
+import type { DesiredFile, HostFile } from '../files-api.ts';
+import { Verified, driftOf, statOf, writableOf, writeByRename } from '../shared/placed-file.ts';
+import { reasonOf } from '../shared/reason.ts';
 
-export interface RunningFiles extends RunningPlugin {}
+interface Placed {
+  /** The path without links, when the file was made: a directory that leads elsewhere later is not followed. */
+  readonly real: string;
+  /** Of what was written last; '' while the first content is being written. */
+  readonly hash: string;
+}
 
-export interface FilesPorts {}
-
-export function filesPlugin(_ports: FilesPorts): Plugin {
+export function filesPlugin(): Plugin {
   return {
     name: 'files',
     apiVersion: pluginApiVersion,
     provides: [],
     requires: [],
     parseConfig: () => undefined,
-    start: () =>
-      Promise.resolve({
-        reconcile: () => Promise.resolve({ changes: [], failures: [] }),
+    start: async (context) => {
+      const files = new HostFiles(context, await recordsIn(context.stateDir));
+      return {
+        reconcile: (view) => files.reconcile(view),
         stop: () => Promise.resolve(),
-        purge: () => Promise.resolve(),
-      }),
+        purge: async () => {
+          const [failure] = (await files.reconcile({})).failures;
+          if (failure !== undefined) throw new Error(failure.message);
+        },
+      };
+    },
   };
+}
+
+const recordsFile = 'placed.json';
+
+async function recordsIn(stateDir: string): Promise<Map<string, Placed>> {
+  const path = join(stateDir, recordsFile);
+  if ((await statOf(path)) === null) return new Map();
+  const { placed } = JSON.parse(await readFile(path, 'utf8')) as { placed: [string, Placed][] };
+  return new Map(placed);
+}
+
+class HostFiles {
+  readonly #context: PluginContext;
+  readonly #placed: Map<string, Placed>;
+  readonly #verified = new Verified();
+
+  constructor(context: PluginContext, placed: Map<string, Placed>) {
+    this.#context = context;
+    this.#placed = placed;
+  }
+
+  async reconcile({ hostFiles = [] }: Pick<DesiredView, 'hostFiles'>): Promise<ReconcileOutcome> {
+    const changes: string[] = [];
+    const failures: ItemFailure[] = [];
+    const wanted = Map.groupBy(hostFiles, ({ path }) => path);
+    for (const path of new Set([...this.#placed.keys(), ...wanted.keys()])) {
+      try {
+        const change = await this.#follow(path, wanted.get(path) ?? []);
+        if (change !== null) changes.push(change);
+      } catch (error) {
+        const reason = `${path} cannot be written: ${reasonOf(error)}`;
+        const { code, details, message } =
+          error instanceof PluginError ? error : conflict(reason, 'look at its directory and disk');
+        failures.push({ item: path, code, details, message, isTransient: code !== 'CONFLICT' });
+      }
+    }
+    return { changes, failures };
+  }
+
+  /** Returns what was done, for people; null: nothing. */
+  async #follow(path: string, [file, other]: readonly HostFile[]): Promise<string | null> {
+    if (file === undefined) return await this.#remove(path);
+    if (other !== undefined)
+      throw conflict(
+        `files ${file.name} and ${other.name} both lie at ${path}`,
+        'move one of them',
+      );
+    if ('fault' in file)
+      throw conflict(`${path} stays as it is: ${file.fault}`, 'see `trellis plan`');
+    return await this.#place(path, file);
+  }
+
+  async #place(path: string, file: DesiredFile): Promise<string | null> {
+    const known = this.#placed.get(path);
+    const found = await statOf(path);
+    if (found !== null && (known === undefined || found.isDirectory()))
+      throw conflict(
+        `${path} is there already, and not from Trellis, so file ${file.name} is not written`,
+        `move it away: \`mv ${path} ${path}.before\``,
+      );
+    const isSame = known?.hash === file.hash;
+    if (isSame && file.isKept && found !== null) return null;
+    const drift = await this.#verified.drift(path, file.hash, async () => {
+      const wanted = await writableOf(file, this.#context.blobs);
+      const differs = await driftOf(path, wanted);
+      if (differs === null) return null;
+      await mkdir(dirname(path), { recursive: true, mode: 0o755 });
+      const real = await realOf(path);
+      if (found !== null && real !== known?.real)
+        throw conflict(`${path} leads to ${real} now, which is not from Trellis`, 'move it away');
+      if (real !== known?.real) await this.#record(path, { real, hash: '' });
+      await writeByRename(real, wanted);
+      return differs;
+    });
+    const placed = this.#placed.get(path);
+    if (placed !== undefined && placed.hash !== file.hash)
+      await this.#record(path, { ...placed, hash: file.hash });
+    if (drift === null) return null;
+    return isSame ? `restored file ${file.name} at ${path}: it ${drift}` : `wrote ${path}`;
+  }
+
+  async #remove(path: string): Promise<string | null> {
+    const isFile = (await statOf(path))?.isFile() === true;
+    const isOurs = isFile && (await realOf(path)) === this.#placed.get(path)?.real;
+    if (isOurs) await rm(path);
+    this.#verified.forget(path);
+    await this.#record(path, null);
+    return isOurs ? `removed ${path}` : null;
+  }
+
+  async #record(path: string, placed: Placed | null): Promise<void> {
+    const next = new Map(this.#placed);
+    if (placed === null) next.delete(path);
+    else next.set(path, placed);
+    const { stateDir } = this.#context;
+    await mkdir(stateDir, { recursive: true, mode: 0o700 });
+    await writeByRename(join(stateDir, recordsFile), {
+      bytes: Buffer.from(JSON.stringify({ v: 1, placed: [...next] })),
+      mode: 0o600,
+      uid: process.getuid?.() ?? 0,
+      gid: process.getgid?.() ?? 0,
+    });
+    if (placed === null) this.#placed.delete(path);
+    else this.#placed.set(path, placed);
+  }
+}
+
+async function realOf(path: string): Promise<string> {
+  return join(await realpath(dirname(path)), basename(path));
+}
+
+function conflict(reason: string, todo: string): PluginError {
+  return new PluginError('CONFLICT', { reason, todo }, reason);
 }

@@ -1,6 +1,7 @@
 /** `trellis apply`: what --prune would delete, and what came from elsewhere, is shown first and confirmed. */
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { doAsSeen } from '../as-seen.ts';
+import { withAskedValues } from '../ask-values.ts';
 import { askFirst } from '../confirm.ts';
 import { desiredInput } from '../desired-input.ts';
 import type { DesiredInput } from '../../compose/file-input.ts';
@@ -12,14 +13,24 @@ import type { Run } from '../spec.ts';
 
 export async function run(run: Run): Promise<number> {
   const input = await desiredInput(run, { isNeeded: true });
-  const { params: file, notes, project, send } = input;
+  for (const note of input.notes) run.terminal.note(`note: ${plainText(note)}`);
+  try {
+    return await applyInput(run, input);
+  } catch (error) {
+    const params = await withAskedValues(run, input.params, error);
+    if (params === null) throw error;
+    return await applyInput(run, { ...input, params });
+  }
+}
+
+async function applyInput(run: Run, input: DesiredInput): Promise<number> {
+  const { params: file, project, send } = input;
   const directory = project?.directory ?? null;
   const plain: Params = {
     ...file,
     ...(directory === null ? {} : { directory }),
     ...(project?.profiles === undefined ? {} : { profiles: project.profiles }),
   };
-  for (const note of notes) run.terminal.note(`note: ${plainText(note)}`);
   const { call = '' } = run.command;
   const isDry = plain['dryRun'] === true;
   const isPruning = plain['prune'] === true;

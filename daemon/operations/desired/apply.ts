@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { diffFile } from '../../../crdt/file/apply-file.ts';
 import { textBytesMax } from '../../../crdt/file/file-tree.ts';
+import { inlineBytesMax } from '../../../crdt/files/model.ts';
 import { nameSchema } from '../../../crdt/records.ts';
 import { ClusterError } from '../../errors.ts';
 import type { DiffAnswer } from './desired-answers.ts';
@@ -17,6 +18,7 @@ import {
   watchMsParam,
 } from '../define.ts';
 import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
+import { valueParam } from '../files/file-edits.ts';
 import { findHost } from '../find-host.ts';
 import { withRoom } from '../storage/copy-room.ts';
 import { imageLooks, imagesOf } from '../images/apply-images.ts';
@@ -38,11 +40,30 @@ import { compare, sourcesOf, parse } from './compare-file.ts';
 
 const runTimeLimitMs = 3_700_000;
 
+const namedFilesMax = 2_000;
+
+/** Files that the text names by `{ from: FILE }`: as text, or as a blob that `file/put` has brought. */
+const sentParam = z
+  .array(
+    z.strictObject({
+      from: z.string().max(4_096),
+      isExact: z.boolean().optional(),
+      text: z.string().max(inlineBytesMax).optional(),
+      blob: z.string().max(64).optional(),
+    }),
+  )
+  .max(namedFilesMax)
+  .optional();
+
+/** The environment's own values, by name. */
+const setParam = z.record(z.string().max(128), valueParam).default({});
+
 const fileShape = {
   text: z.string().max(textBytesMax),
   fileName: z.string().min(1).max(200).default('file'),
   /** Source that the objects of the file belong to; by custom the file's path. `prune` needs it. */
   source: z.string().min(1).max(200).optional(),
+  sent: sentParam,
 };
 
 const directoryCharsMax = 4_096;
@@ -62,6 +83,7 @@ export const applyOperations: readonly Operation[] = [
       ...envParam,
       ...fileShape,
       was: fileShape.text.optional(),
+      set: setParam,
       dryRun: flag,
       seenPlan: seenPlanParam,
       noPlan: flag,
@@ -101,6 +123,8 @@ export const applyOperations: readonly Operation[] = [
       text: fileShape.text.optional(),
       fileName: fileShape.fileName,
       source: fileShape.source,
+      sent: sentParam,
+      set: setParam,
       looks: imageLooks,
       prune: flag,
       overwrite: flag,
@@ -115,6 +139,11 @@ export const applyOperations: readonly Operation[] = [
         const without = findHost(node, given.without).id;
         const inputs = node.planInputs({ view: node.envView(), without });
         return propose(node, inputs, { lost: without }).answer;
+      }
+      if (text === undefined && Object.keys(given.set).length > 0) {
+        const reason =
+          '--set goes with a file; `trellis config set NAME VALUE --dry-run` needs none';
+        throw new ClusterError('USAGE', { reason, command: 'plan' });
       }
       if (text === undefined) return presentPlan(node, context.clock.wallMs());
       const file = await parse(context, node, { ...given, text });

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { stringify } from 'yaml';
 import { shortSource } from '../../../crdt/file/edit-message.ts';
 import { exportFile } from '../../../crdt/file/export-file.ts';
+import { objectKinds, objectsOf, tableOf } from '../../../crdt/kinds/kinds.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { ExportedText } from './desired-answers.ts';
 import { define, envParam, params } from '../define.ts';
@@ -44,10 +45,8 @@ function ofSource(view: EnvView, source: string | undefined): EnvView {
     new Map(
       [...objects].filter(([, { source: own }]) => own === source || shortSource(own) === source),
     );
-  return {
-    ...view,
-    roles: keep(view.roles),
-    services: keep(view.services),
-    storage: keep(view.storage),
-  };
+  const own = objectKinds.map(
+    (kind) => [tableOf(kind).section, keep(objectsOf(view, kind))] as const,
+  );
+  return { ...view, ...Object.fromEntries(own) };
 }

@@ -1,6 +1,6 @@
 /** Changes that a file makes, as answers tell of them. */
 import type { ChangeSummary } from '../../../crdt/file/apply-result.ts';
-import { tableOf } from '../../../crdt/kinds/kinds.ts';
+import { sectionInFile } from '../../../crdt/kinds/kinds.ts';
 import type { ObjectKind } from '../../../crdt/kinds/kinds.ts';
 import { segmentsOf } from '../../../crdt/document/pointer.ts';
 import type { ApplyAnswer, ForeignFields } from './desired-answers.ts';
@@ -36,5 +36,5 @@ export function namesOf(summary: readonly ChangeSummary[], kind: ChangeSummary['
 
 /** 'services/site/ports/http/container'. */
 export function pathOf(object: ObjectKind, name: string, pointer: string): string {
-  return [tableOf(object).section, name, ...segmentsOf(pointer)].join('/');
+  return [sectionInFile(object), name, ...segmentsOf(pointer)].join('/');
 }

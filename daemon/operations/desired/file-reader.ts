@@ -73,8 +73,12 @@ function withoutRest(given: Reading): Reading {
       ],
     ),
   );
-  const { storage } = given.existing;
-  return { ...given, existing: { services, ...(storage === undefined ? {} : { storage }) } };
+  const { storage, values = new Map(), configFiles = new Map(), set, sent } = given.existing;
+  const ofFiles = { values, configFiles, set, sent };
+  return {
+    ...given,
+    existing: { services, ...(storage === undefined ? {} : { storage }), ...ofFiles },
+  };
 }
 
 function failure(file: string, error: unknown): ClusterError {

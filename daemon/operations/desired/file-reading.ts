@@ -3,6 +3,7 @@ import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { DesiredFile, ExistingServices } from '../../../crdt/file/desired-file.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import type { ClusterError } from '../../errors.ts';
+import { namesIn } from '../../plan/files/liquid.ts';
 import { isTimeZone } from '../../time-zones.ts';
 
 /** Ports that Trellis itself has on one host. */
@@ -17,7 +18,10 @@ export interface Reading {
   readonly text: string;
   readonly fileName: string;
   /** Services and storage of the environment, which the file may refer to. */
-  readonly existing: Pick<ExistingServices, 'services' | 'storage' | 'images' | 'siteSettings'>;
+  readonly existing: Pick<
+    ExistingServices,
+    'services' | 'storage' | 'images' | 'siteSettings' | 'values' | 'configFiles' | 'set' | 'sent'
+  >;
   readonly ownPorts: readonly OwnPorts[];
 }
 
@@ -32,6 +36,7 @@ export function readHere({ text, fileName, existing, ownPorts }: Reading): ReadR
     ...existing,
     portOwner: ownerAmong(ownPorts),
     isTimeZone,
+    namesIn,
   });
 }
 

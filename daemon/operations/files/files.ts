@@ -1,7 +1,195 @@
-/** Operations about files. */
-import type { Operation } from '../operation.ts';
-import type { HostTools } from '../tools.ts';
+/** `trellis file …`: the files of this environment, each as a host gets it, and new content by command. */
+import { z } from 'zod';
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { hasBody } from '../../../crdt/files/model.ts';
+import type { ConfigFile, FileBody } from '../../../crdt/files/model.ts';
+import { fileNameFault } from '../../../crdt/files/names.ts';
+import { meantBy } from '../../../crdt/files/references.ts';
+import type { Hash } from '../../../crdt/ids.ts';
+import { inlineFault } from '../../../crdt/kinds/file-body.ts';
+import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
+import { ClusterError } from '../../errors.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { contentOf } from '../../plan/files/fill-files.ts';
+import { Supply } from '../../plan/files/given.ts';
+import { namesIn } from '../../plan/files/liquid.ts';
+import { define, envParam, params } from '../define.ts';
+import { findHost } from '../find-host.ts';
+import { nodeOf } from '../member-access.ts';
+import { objectIds } from '../object-ids.ts';
+import type { Operation, OperationContext } from '../operation.ts';
+import { changeCommon, changeShape, nowParam } from '../services/service-change.ts';
+import { configOperations } from './config.ts';
+import { editGiven } from './file-edits.ts';
+import type { FileDetails, FileRow, FileText } from './files-answers.ts';
 
-export function filesOperations(_tools: HostTools): readonly Operation[] {
-  return [];
+const nameParam = z.string().min(1).max(63);
+
+export const filesOperations: readonly Operation[] = [
+  ...configOperations,
+  define({
+    group: 'file',
+    command: 'ls',
+    summary: 'files, and the services and hosts that have them',
+    access: 'viewer',
+    isMutation: false,
+    params: params(envParam),
+    run: (context, given) => {
+      const node = nodeOf(context, given);
+      return Promise.resolve(rowsOf(node, [...node.envView().configFiles.values()]));
+    },
+  }),
+  define({
+    group: 'file',
+    command: 'show',
+    summary: 'a file with its texts, and filled in as one host gets it',
+    access: 'viewer',
+    isMutation: false,
+    params: params({ ...envParam, name: nameParam, host: z.string().min(1).max(64).optional() }),
+    run: (context, given) => Promise.resolve(detailsOf(nodeOf(context, given), given)),
+  }),
+  define({
+    group: 'file',
+    ...changeCommon,
+    command: 'set',
+    summary: 'give a file new content, or make one; services that use it follow',
+    params: params({
+      name: nameParam,
+      text: z.string().optional(),
+      /** In the place of `text`: content that `file/put` has brought into the cluster. */
+      blob: z
+        .string()
+        .regex(/^[0-9a-f]{64}$/)
+        .optional(),
+      /** Absent: as the file is; a new one is `content`. */
+      as: z.enum(['template', 'content']).optional(),
+      ...changeShape,
+      now: nowParam,
+    }),
+    run: (context, given) => {
+      const { name } = given;
+      const puts = bodyPuts(context, name, bodyOf(nodeOf(context, given), given));
+      const of = { configFiles: [{ name }] };
+      return editGiven(context, given, { message: `put file ${name}`, puts, of });
+    },
+  }),
+];
+
+function rowsOf(node: NodeApi, files: readonly ConfigFile[]): FileRow[] {
+  const mounts = Map.groupBy(
+    [...node.envView().services.values()].flatMap(({ name: service, files: own = [] }) =>
+      own.map((one) => ({ ...one, service })),
+    ),
+    ({ file }) => file,
+  );
+  return files.map((file) => {
+    const { name, variants = [], onChange, drift, mode, owner, path, role = '', source } = file;
+    return {
+      name,
+      kind: hasBody(file) ? textOf(file).kind : null,
+      variants: variants.length,
+      onChange,
+      drift,
+      mode,
+      owner,
+      mounts: (mounts.get(name) ?? []).map(({ service, mount }) => ({ service, mount })),
+      onHosts: path === undefined ? null : { path, role },
+      source,
+    };
+  });
+}
+
+function textOf({ template, content, blob }: FileBody): FileText {
+  const kind = template === undefined ? 'content' : 'template';
+  return { kind, text: template ?? content ?? null, blob: blob ?? null };
+}
+
+/** Fails with NOT_FOUND, and with CONFLICT where the host could not make it. */
+function detailsOf(
+  node: NodeApi,
+  { name, host }: { readonly name: string; readonly host?: string | undefined },
+): FileDetails {
+  const file = node.envView().configFiles.get(name);
+  if (file === undefined)
+    throw new ClusterError('NOT_FOUND', { kind: 'file', name, list: 'trellis file ls' });
+  const texts = [
+    ...(file.variants ?? []).map((one) => ({ ...textOf(one), when: one.when })),
+    ...(hasBody(file) ? [{ ...textOf(file), when: null }] : []),
+  ];
+  const details = { ...rowsOf(node, [file])[0]!, texts };
+  if (host === undefined) return details;
+  const { name: hostName, meta } = findHost(node, host);
+  const given = new Supply(node.planInputs()).forFile(name);
+  const content =
+    'lack' in given
+      ? { fault: given.lack }
+      : contentOf(file, given, { env: node.env, name: hostName, meta });
+  if ('fault' in content)
+    throw new ClusterError('CONFLICT', {
+      reason: content.fault,
+      todo: `look at its text with \`trellis file show ${name}\``,
+    });
+  return { ...details, filled: { host: hostName, text: null, blob: null, ...content } };
+}
+
+interface NewBody {
+  readonly name: string;
+  readonly text?: string | undefined;
+  readonly blob?: string | undefined;
+  readonly as?: FileText['kind'] | undefined;
+}
+
+/** Fails with INVALID. */
+function bodyOf(node: NodeApi, { name, text, blob, as }: NewBody): FileBody {
+  const refuse = (reason: string): never => {
+    throw new ClusterError('INVALID', { reason });
+  };
+  const nameFault = fileNameFault(name);
+  if (nameFault !== null) refuse(`the name of a file ${nameFault}`);
+  if ((text === undefined) === (blob === undefined)) refuse('either text or blob is needed');
+  const known = node.envView().configFiles.get(name);
+  const isTemplate = as === undefined ? known?.template !== undefined : as === 'template';
+  if (text === undefined)
+    return isTemplate
+      ? refuse(`${name} is a template, which is a text of at most 64 kB; or add --as content`)
+      : { blob: blob as Hash };
+  const fault = inlineFault(text);
+  if (fault !== null) refuse(`the text ${fault}`);
+  if (!isTemplate) return { content: text };
+  const wrong = templateFault(node, text);
+  return wrong === null ? { template: text } : refuse(`template ${name}, ${wrong}`);
+}
+
+/** Also of a file that nothing uses yet. */
+function templateFault(node: NodeApi, template: string): string | null {
+  const found = namesIn(template);
+  if ('fault' in found) return found.fault;
+  const { values, services } = node.envView();
+  const known = {
+    values: [...values.keys()],
+    services: new Map(
+      [...services].map(([name, { ports }]) => [name, ports.map((one) => one.name)]),
+    ),
+  };
+  for (const { parts, line } of found.names) {
+    const meant = meantBy(parts, known);
+    if ('fault' in meant) return `in its line ${line}: ${meant.fault}`;
+  }
+  return null;
+}
+
+function bodyPuts(context: OperationContext, name: string, body: FileBody): readonly LeafPut[] {
+  const node = nodeOf(context);
+  const known = node.envView().configFiles.get(name);
+  if (known !== undefined)
+    return (['template', 'content', 'blob'] as const)
+      .filter((field) => known[field] !== body[field])
+      .map((field) => ({ object: known.id, pointer: `/${field}`, value: body[field] ?? null }));
+  const object = objectIds(context, node)('file', name);
+  const leaves = objectToLeaves('file', { name, source: commandSource, ...body });
+  return [
+    ...[...leaves].map(([pointer, value]) => ({ object, pointer, value })),
+    { object: 'names', pointer: pointerOf('file', name), value: object },
+  ];
 }

@@ -1,7 +1,7 @@
 /** `trellis history [OBJECT]`: who changed what, newest first, and with `values` from which value to which. */
 import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { objectKinds, tableOf } from '../../../crdt/kinds/kinds.ts';
+import { objectKinds, sectionInFile } from '../../../crdt/kinds/kinds.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi, PastEdit } from '../../node-api.ts';
@@ -131,7 +131,7 @@ function prefixOf(node: NodeApi, path: string): string {
   if ((kind === 'hosts' || kind === 'host') && name !== '') {
     return pointerOf('hosts', findHost(node, name).id, ...rest);
   }
-  const isKind = objectKinds.some((one) => [one, tableOf(one).section].includes(kind));
+  const isKind = objectKinds.some((one) => [one, sectionInFile(one)].includes(kind));
   if (isKind && name !== '') return pointerOf(name, ...rest);
   return path.startsWith('/') ? path : `/${path}`;
 }

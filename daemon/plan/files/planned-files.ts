@@ -1,14 +1,96 @@
-/** Values and files in a plan as people read it. Pure. */
+/** Values and files in a plan as people read it: one line for each that comes, goes or changes. Pure. */
+import { compareText } from '../../../crdt/codec.ts';
+import { bodiesOf, textOfValue } from '../../../crdt/files/model.ts';
+import type { ConfigFile, ConfigValue, Given } from '../../../crdt/files/model.ts';
+import { missingWords } from '../../../crdt/files/problems.ts';
+import { fieldWords } from '../../../crdt/kinds/object.ts';
+import { listed } from '../../../crdt/listed.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import type { PlannedService } from '../planned-services.ts';
+import { changedFields } from '../version-words.ts';
+import { fileFaults } from './file-faults.ts';
+import { lineNews, quoted } from './given-words.ts';
+import { givenToHosts } from './render-files.ts';
+
+type Line = Omit<PlannedService, 'name'> | null;
 
 export function plannedFiles(
-  _before: PlanInputs | null,
-  _after: PlanInputs,
+  before: PlanInputs | null,
+  after: PlanInputs,
 ): readonly PlannedService[] {
-  return [];
+  return [
+    ...linesOf('value', [before?.values, after.values], (was, is) => valueLine(was, is, after)),
+    ...linesOf('file', [before?.configFiles, after.configFiles], fileLine),
+  ];
 }
 
-export function fileWarnings(_inputs: PlanInputs): readonly string[] {
-  return [];
+export function fileWarnings(inputs: PlanInputs): readonly string[] {
+  const faults = fileFaults(inputs);
+  const missing = (inputs.values ?? []).flatMap((value) => missingWords(value) ?? []);
+  return [...faults, ...missing.filter((words) => !faults.some((one) => one.endsWith(words)))];
+}
+
+/** Services, and files on hosts as 'file NAME', whose copy has a certain thing. */
+export function usersOf(inputs: PlanInputs, has: (given: Given) => boolean): readonly string[] {
+  const services = inputs.services.filter(({ given }) => given !== undefined && has(given));
+  const onHosts = [...givenToHosts(inputs)].filter(([, one]) => !('lack' in one) && has(one));
+  return [
+    ...services.map(({ name }) => name).toSorted(compareText),
+    ...onHosts.map(([name]) => `file ${name}`),
+  ];
+}
+
+function linesOf<T extends { readonly name: string }>(
+  kind: string,
+  lists: readonly (readonly T[] | undefined)[],
+  lineOf: (was: T | undefined, is: T | undefined) => Line,
+): readonly PlannedService[] {
+  const [was, is] = lists.map((list) => new Map(list?.map((one) => [one.name, one])));
+  const names = new Set(lists.flatMap((list) => list?.map(({ name }) => name) ?? []));
+  return [...names].toSorted(compareText).flatMap((name) => {
+    const line = lineOf(was?.get(name), is?.get(name));
+    return line === null ? [] : [{ name: `${kind} ${name}`, ...line }];
+  });
+}
+
+function valueLine(
+  was: ConfigValue | undefined,
+  is: ConfigValue | undefined,
+  after: PlanInputs,
+): Line {
+  if (is === undefined) return { what: 'is removed', how: '' };
+  const users = usersOf(after, ({ values }) => values.some(([name]) => name === is.name));
+  const how = users.length === 0 ? 'nothing uses it' : `for ${listed(users)}`;
+  if (was === undefined) return { what: valueWords(is), how };
+  if (textOfValue(was) !== textOfValue(is))
+    return { what: `${valueWords(was)} → ${valueWords(is)}`, how };
+  const fields = changedFields(was, is).filter((field) => !['id', 'source'].includes(field));
+  if (fields.length === 0) return null;
+  return { what: fieldWords('value', fields), how: `it stays ${valueWords(is)}` };
+}
+
+function valueWords(value: ConfigValue): string {
+  const text = textOfValue(value);
+  if (text === undefined || text === null) return 'not set';
+  return `${quoted(text)}${value.own === undefined ? ' (default)' : ''}`;
+}
+
+function fileLine(was: ConfigFile | undefined, is: ConfigFile | undefined): Line {
+  const placeOf = (file: ConfigFile | undefined): string[] =>
+    file?.path === undefined ? [] : [`${file.path} on hosts of role ${file.role}`];
+  if (is === undefined) return { what: 'is removed', how: placeOf(was).join() };
+  if (was === undefined) return { what: 'is new', how: placeOf(is).join() };
+  const fields = changedFields(was, is).filter((field) => !['id', 'source'].includes(field));
+  if (fields.length === 0) return null;
+  const words = new Set(fieldWords('file', fields).split(', '));
+  return {
+    what: [...words].join(', '),
+    how: [...lineNews(linesIn(was), linesIn(is)), ...placeOf(is)].join('; '),
+  };
+}
+
+function linesIn(file: ConfigFile): string {
+  return bodiesOf(file)
+    .map(({ template, content, blob = '' }) => template ?? content ?? `blob ${blob.slice(0, 12)}`)
+    .join('\n');
 }

@@ -1,4 +1,239 @@
-/** The view of files. */
+/** Values and files: where each value comes from, which services and hosts have a file, and what a host makes of it. */
+import { useComputed, useSignal } from '@preact/signals';
+import type { FileDetails, FileRow, ValueRow } from '../../operations/files/files-answers.ts';
+import { useAnswer } from '../data/answer.ts';
+import { nowMs } from '../data/clock.ts';
+import { whyNot } from '../data/rights.ts';
+import { store } from '../data/store.ts';
+import { consider, notice } from '../deeds/deed.ts';
+import { Dialog } from '../parts/dialog.tsx';
+import { Filter } from '../parts/filter.tsx';
+import { matches } from '../parts/matches.ts';
+import { Problem } from '../parts/problem.tsx';
+import { at, route } from '../route.ts';
+
+/** The stream does not tell of edits that others make. */
+const lookEveryMs = 10_000;
+
 export default function Files() {
-  return null;
+  const turn = useComputed(
+    () => `${Math.floor(nowMs.value / lookEveryMs)} ${notice.value?.hash ?? ''}`,
+  );
+  const values = useAnswer<readonly ValueRow[]>('config/ls', {}, turn.value);
+  const files = useAnswer<readonly FileRow[]>('file/ls', {}, turn.value);
+  const problem = values.problem.value ?? files.problem.value;
+  const isRead = values.answer.value !== null && files.answer.value !== null;
+  const count = (values.answer.value?.length ?? 0) + (files.answer.value?.length ?? 0);
+  const wanted = route.value.query.get('find') ?? '';
+  const shownValues = (values.answer.value ?? []).filter((row) =>
+    matches(wanted, [row.name, row.description, ...row.usedBy]),
+  );
+  const shownFiles = (files.answer.value ?? []).filter((row) =>
+    matches(wanted, [row.name, ...row.mounts.flatMap(({ service, mount }) => [service, mount])]),
+  );
+  return (
+    <>
+      <div class="over-list">
+        <h1>Values and files</h1>
+        {count > 0 && <Filter label="Find a value or a file" hint="name, service, path" />}
+      </div>
+      <Problem text={problem} />
+      {!isRead && problem === null && <p class="muted">Reading…</p>}
+      {isRead && count === 0 && <None />}
+      {shownValues.length > 0 && (
+        <section class="card" aria-labelledby="values">
+          <h2 id="values">Values</h2>
+          <ul class="choices">
+            {shownValues.map((row) => (
+              <Value key={row.name} row={row} />
+            ))}
+          </ul>
+        </section>
+      )}
+      {shownFiles.map((row) => (
+        <File key={row.name} row={row} turn={turn.value} />
+      ))}
+      {count > 0 && shownValues.length + shownFiles.length === 0 && (
+        <p class="muted">No value and no file is like that.</p>
+      )}
+    </>
+  );
+}
+
+function None() {
+  return (
+    <section class="card empty">
+      <h2>No values and no files yet</h2>
+      <p>
+        A desired-state file declares values under <code>config</code>, and files under{' '}
+        <code>files</code>. Each environment sets its own values, and services get the files filled
+        in.
+      </p>
+    </section>
+  );
+}
+
+const origins = {
+  environment: "this environment's own",
+  default: 'the default',
+  missing: 'required, and not set',
+  unset: 'optional, and not set',
+} as const;
+
+function Value({ row }: { readonly row: ValueRow }) {
+  const { name, value, from, setBy, usedBy, description } = row;
+  const isOpen = useSignal(false);
+  const not = whyNot('operator');
+  const unset = (): void =>
+    consider({
+      title: `Give ${name} its default`,
+      call: 'config/unset',
+      params: { name },
+      word: 'Use default',
+      done: `${name} has its default`,
+    });
+  return (
+    <li>
+      <span>
+        <b>{name}</b> {value !== null && <code>{value}</code>}{' '}
+        <span class="muted">
+          {[
+            `${origins[from]}${setBy === null ? '' : `, set by ${setBy.operator}`}`,
+            usedBy.length === 0 ? 'nothing uses it' : `used by ${usedBy.join(', ')}`,
+            ...(description === '' ? [] : [description]),
+          ].join(' · ')}
+        </span>
+      </span>
+      <span class="buttons">
+        <button
+          type="button"
+          aria-label={`Set ${name}`}
+          disabled={not !== undefined}
+          title={not}
+          onClick={() => (isOpen.value = true)}
+        >
+          Set
+        </button>
+        {from === 'environment' && row.default !== null && (
+          <button type="button" disabled={not !== undefined} title={not} onClick={unset}>
+            Use default
+          </button>
+        )}
+      </span>
+      {isOpen.value && <SetDialog row={row} onClose={() => (isOpen.value = false)} />}
+    </li>
+  );
+}
+
+function SetDialog({ row, onClose }: { readonly row: ValueRow; readonly onClose: () => void }) {
+  const { name, value } = row;
+  const text = useSignal(value ?? '');
+  const go = (event: Event): void => {
+    event.preventDefault();
+    onClose();
+    consider({
+      title: `Set ${name}`,
+      call: 'config/set',
+      params: { name, text: text.value },
+      word: 'Set value',
+      done: `${name} is set`,
+    });
+  };
+  // A field of one line would drop the line feeds of a value that has some.
+  const Field = value?.includes('\n') === true ? 'textarea' : 'input';
+  return (
+    <Dialog title={`Set ${name}`} onClose={onClose}>
+      <form onSubmit={go}>
+        <label>
+          Value
+          <Field
+            autofocus
+            value={text.value}
+            onInput={(event: Event) => (text.value = (event.target as HTMLInputElement).value)}
+          />
+        </label>
+        <p class="muted">Every host and every viewer can read it.</p>
+        <div class="buttons">
+          <button type="submit" class="main">
+            Show plan
+          </button>
+        </div>
+      </form>
+    </Dialog>
+  );
+}
+
+const changes = {
+  restart: 'a change makes new containers',
+  reload: 'a change is reloaded',
+  none: 'programs are not told of a change',
+} as const;
+
+function File({ row, turn }: { readonly row: FileRow; readonly turn: string }) {
+  const { name, mode, owner, onChange, mounts, onHosts } = row;
+  const isOpen = useSignal(false);
+  const heading = `file-${name}`;
+  return (
+    <section class="card" aria-labelledby={heading}>
+      <div class="over-list">
+        <h2 id={heading}>{name}</h2>
+        <span class="muted">
+          mode {mode} · owner {owner} · {changes[onChange]}
+        </span>
+      </div>
+      <ul>
+        {mounts.map(({ service, mount }) => (
+          <li key={`${service} ${mount}`}>
+            <code>{mount}</code> in <a href={at(['services', service])}>{service}</a>
+          </li>
+        ))}
+        {onHosts !== null && (
+          <li>
+            <code>{onHosts.path}</code> on hosts of role {onHosts.role}
+          </li>
+        )}
+        {mounts.length === 0 && onHosts === null && <li class="muted">Nothing uses it.</li>}
+      </ul>
+      <details onToggle={(event) => (isOpen.value = event.currentTarget.open)}>
+        <summary>Text of {name}</summary>
+        {isOpen.value && <Texts name={name} turn={turn} />}
+      </details>
+    </section>
+  );
+}
+
+function Texts({ name, turn }: { readonly name: string; readonly turn: string }) {
+  const host = useSignal('');
+  const params = host.value === '' ? { name } : { name, host: host.value };
+  const { answer, problem } = useAnswer<FileDetails>('file/show', params, turn);
+  const { texts = [], filled } = answer.value ?? {};
+  const shown = filled === undefined ? texts : [{ ...filled, when: null }];
+  return (
+    <>
+      <label>
+        Shown{' '}
+        <select value={host} onChange={(event) => (host.value = event.currentTarget.value)}>
+          <option value="">as it is written</option>
+          {store.hosts.all().map((one) => (
+            <option key={one.name} value={one.name}>
+              as {one.name} gets it
+            </option>
+          ))}
+        </select>
+      </label>
+      <Problem text={problem.value} />
+      {shown.map(({ when, text }, index) => (
+        <div key={index}>
+          {shown.length > 1 && <p class="muted">{hostWords(when)}</p>}
+          {text === null ? <p>Large, or no text.</p> : <pre tabIndex={0}>{text}</pre>}
+        </div>
+      ))}
+    </>
+  );
+}
+
+function hostWords(when: Readonly<Record<string, string>> | null): string {
+  if (when === null) return 'For all other hosts';
+  const pairs = Object.entries(when).map(([key, text]) => `${key}=${text}`);
+  return `For hosts with ${pairs.join(', ')}`;
 }

@@ -1,0 +1,117 @@
+/** The values and files of a desired-state file against each other, its services, and what is there already. */
+import { hasBody, textOfValue } from '../files/model.ts';
+import type { ConfigValue } from '../files/model.ts';
+import { meantBy, undeclaredWords } from '../files/references.ts';
+import type { Known, TemplateNames } from '../files/references.ts';
+import type { SaidLists } from '../kinds/kinds.ts';
+import type { ServiceSpec } from '../kinds/service.ts';
+import { nearest } from './file-tree.ts';
+import type { FileErrors, FileNode } from './file-tree.ts';
+import type { SentFile } from './from-files.ts';
+import { keysIn, locate, pathOf } from './locate.ts';
+import type { Where } from './locate.ts';
+import { valuesIn } from './templates.ts';
+
+/** An `EnvView` fits. */
+export interface AroundFiles {
+  readonly values?: ReadonlyMap<string, Pick<ConfigValue, 'own'>>;
+  readonly configFiles?: ReadonlyMap<string, unknown>;
+  /** Values that are set together with the file. Absent: nobody asks which ones are missing. */
+  readonly set?: Readonly<Record<string, string>> | undefined;
+  readonly sent?: readonly SentFile[] | undefined;
+  /** Absent: templates of files are not looked into. */
+  namesIn?(template: string): TemplateNames;
+}
+
+interface Checking {
+  readonly tree: FileNode;
+  readonly errors: FileErrors;
+  readonly around: AroundFiles;
+  readonly known: Known;
+  report(where: Where, words: string): void;
+}
+
+/** `ports`: of all services, those of the file and those that are there. */
+export function checkFiles(
+  file: SaidLists,
+  { tree, errors }: Pick<Checking, 'tree' | 'errors'>,
+  around: AroundFiles,
+  ports: ReadonlyMap<string, ReadonlySet<string>>,
+): void {
+  // An object with errors is not in `file`; what refers to it must not be called wrong for that.
+  const values = [...new Set([...(around.values?.keys() ?? []), ...keysIn(tree, 'config')])];
+  const files = new Set([...(around.configFiles?.keys() ?? []), ...keysIn(tree, 'files')]);
+  const services = new Map([...ports].map(([name, own]) => [name, [...own]]));
+  const report = (where: Where, words: string): void =>
+    errors.add(locate(tree, where), pathOf(where), `${pathOf(where)}: ${words}`);
+  const checking = { tree, errors, around, known: { values, services }, report };
+  for (const service of file.services) checkService(service, files, checking);
+  for (const one of file.configFiles ?? []) {
+    const where = ['files', one.name];
+    if (!hasBody(one) && one.variants === undefined && errors.count === 0)
+      report(where, 'template or content is missing');
+    checkText(one.template, [...where, 'template'], checking);
+    for (const [index, { template }] of (one.variants ?? []).entries())
+      checkText(template, [...where, 'variants', index, 'template'], checking);
+  }
+  checkMissing(file, checking);
+}
+
+function checkService(
+  { name, env = {}, command = [], update, files: mounts = [] }: ServiceSpec,
+  files: ReadonlySet<string>,
+  { known, errors, report }: Checking,
+): void {
+  const texts: readonly (readonly [Where, readonly string[]])[] = [
+    ...Object.entries(env).map(([key, text]) => [['env', key], [text]] as const),
+    [['command'], command],
+    [['update', 'before'], update?.before ?? []],
+  ];
+  for (const [where, own] of texts)
+    for (const value of valuesIn(own))
+      if (!known.values.includes(value))
+        report(
+          ['services', name, ...where],
+          undeclaredWords(value, errors.count < 20 ? known.values : []),
+        );
+  for (const [index, { file }] of mounts.entries()) {
+    if (files.has(file)) continue;
+    const near = errors.count < 20 ? nearest(file, files) : null;
+    const todo = near === null ? 'declare it under files' : `did you mean ${near}?`;
+    report(['services', name, 'files', index], `there is no file named ${file}; ${todo}`);
+  }
+}
+
+function checkText(template: string | undefined, where: Where, checking: Checking): void {
+  const { tree, errors, around, known, report } = checking;
+  const found = template === undefined ? undefined : around.namesIn?.(template);
+  if (found === undefined) return;
+  if ('fault' in found) return report(where, found.fault);
+  const broken = keysIn(tree, 'services').filter((name) => !known.services.has(name));
+  for (const { parts, line } of found.names) {
+    if (parts[0] === 'services' && broken.includes(parts[1] ?? '')) continue;
+    const meant = meantBy(parts, known);
+    if (parts[0] === 'secret')
+      errors.notSupported(locate(tree, where), pathOf(where), '{{secret…}}');
+    else if ('fault' in meant) report(where, `in its line ${line}: ${meant.fault}`);
+  }
+}
+
+function checkMissing(file: SaidLists, { tree, errors, around, known }: Checking): void {
+  if (around.set === undefined) return;
+  const set = new Map(Object.entries(around.set));
+  for (const name of set.keys())
+    if (!known.values.includes(name))
+      errors.add({ line: 0, column: 0 }, 'config', `--set: ${undeclaredWords(name, known.values)}`);
+  for (const value of file.values ?? []) {
+    const { name, description } = value;
+    const own = set.get(name) ?? around.values?.get(name)?.own;
+    if (own !== undefined || textOfValue(value) !== undefined) continue;
+    const about = description === undefined ? '' : ` (${description.slice(0, 200)})`;
+    errors.missingValue(
+      locate(tree, ['config', name]),
+      { name, ...(description === undefined ? {} : { description }) },
+      `config.${name}${about} has no value here: add \`--set ${name}=VALUE\`, or give it a default`,
+    );
+  }
+}

@@ -1,0 +1,71 @@
+/**
+ * `{ from: FILE }` in the section `files`. Whoever sends a desired-state file sends those files along: no daemon opens a path that a
+ * text names. Pure.
+ */
+import { flagOf, valueOf } from './field-reader.ts';
+import type { FileErrors, FileNode, MapEntry } from './file-tree.ts';
+
+/** A file that came with the text: as text, or as the name of a blob. */
+export interface SentFile {
+  /** As the text names it. */
+  readonly from: string;
+  /** For `{ from: FILE, exact: true }`. */
+  readonly isExact?: boolean | undefined;
+  readonly text?: string | undefined;
+  readonly blob?: string | undefined;
+}
+
+export interface FromFile {
+  readonly from: string;
+  readonly isExact: boolean;
+  readonly isTemplate: boolean;
+  readonly node: FileNode;
+}
+
+/** The same tree with what `replace` gives in the place of each `{ from: FILE }`. */
+export function mapFromFiles(tree: FileNode, replace: (named: FromFile) => FileNode): FileNode {
+  const body = (node: FileNode): FileNode =>
+    mapEntries(node, ({ key, value }) => {
+      if (key === 'variants' && value.kind === 'list')
+        return { ...value, items: value.items.map(body) };
+      const named = key === 'template' || key === 'content' ? fromIn(value) : null;
+      return named === null ? value : replace({ ...named, isTemplate: key === 'template' });
+    });
+  return mapEntries(tree, ({ key, value }) =>
+    key === 'files' ? mapEntries(value, (file) => body(file.value)) : value,
+  );
+}
+
+function mapEntries(node: FileNode, change: (entry: MapEntry) => FileNode): FileNode {
+  if (node.kind !== 'map') return node;
+  return { ...node, entries: node.entries.map((entry) => ({ ...entry, value: change(entry) })) };
+}
+
+function fromIn(node: FileNode): Omit<FromFile, 'isTemplate'> | null {
+  if (node.kind !== 'map') return null;
+  const { from, exact, ...rest } = Object.fromEntries(node.entries.map((e) => [e.key, e.value]));
+  const isExact = exact === undefined ? false : flagOf(valueOf(exact));
+  if (from?.kind !== 'scalar' || isExact === null || Object.keys(rest).length > 0) return null;
+  return { from: from.text, isExact, node };
+}
+
+export function withSentFiles(
+  tree: FileNode,
+  sent: readonly SentFile[],
+  errors: FileErrors,
+): FileNode {
+  return mapFromFiles(tree, ({ from, isExact, isTemplate, node }) => {
+    const at = { line: node.line, column: node.column };
+    const scalar = (text: string): FileNode => ({ ...at, kind: 'scalar', value: text, text });
+    const found = sent.find((one) => one.from === from && (one.isExact ?? false) === isExact);
+    if (found?.text !== undefined) return scalar(found.text);
+    if (found?.blob !== undefined && !isTemplate)
+      return { ...at, kind: 'map', entries: [{ key: 'blob', at, value: scalar(found.blob) }] };
+    const words =
+      found === undefined
+        ? 'was not sent along; use `trellis apply -f`, or write its text here'
+        : 'is no text of at most 64 kB, as a template must be; name it under content';
+    errors.add(at, 'files', `files: ${JSON.stringify(from.slice(0, 200))} ${words}`);
+    return scalar('');
+  });
+}

@@ -1,0 +1,58 @@
+/** Names and paths of values and files. Each passes one strict pattern, so that nothing has to be escaped later. Faults complete a sentence. */
+
+const valueNameCharsMax = 128;
+const pathCharsMax = 512;
+const partCharsMax = 200;
+
+export function valueNameFault(name: string): string | null {
+  const isName = /^[A-Za-z][\w-]*(\.[A-Za-z][\w-]*)*$/.test(name);
+  return isName && name.length <= valueNameCharsMax
+    ? null
+    : `must be words of letters, digits, _ and -, each beginning with a letter, joined by dots as in shop.currency; at most ${valueNameCharsMax} characters`;
+}
+
+export function fileNameFault(name: string): string | null {
+  return /^[A-Za-z0-9][\w.-]{0,62}$/.test(name)
+    ? null
+    : 'must be 1 to 63 letters, digits and . _ -, and begin with a letter or digit';
+}
+
+function pathFault(path: string, taken: readonly string[]): string | null {
+  if (!path.startsWith('/')) return 'must be absolute, such as /etc/shop.ini';
+  const parts = path.split('/').slice(1);
+  if (path.length > pathCharsMax || parts.some((part) => part.length > partCharsMax))
+    return `is longer than ${pathCharsMax} characters, or a part of it than ${partCharsMax}`;
+  if (!parts.every((part) => /^[\w.@+-]+$/.test(part)))
+    return 'must be made of letters, digits and . _ @ + - between single slashes';
+  if (parts.some((part) => part === '.' || part === '..')) return 'must not hold . or .. as a part';
+  const other = taken.find((one) => isAtOrBelow(path, one) || isAtOrBelow(one, path));
+  return other === undefined
+    ? null
+    : `is in the way of ${other}, which belongs to the system or to us`;
+}
+
+export function isAtOrBelow(path: string, directory: string): boolean {
+  return path === directory || path.startsWith(`${directory}/`);
+}
+
+const ofKernel = ['/dev', '/proc', '/sys'];
+
+export function mountFault(mount: string): string | null {
+  const path = mount.length > 1 ? mount.replace(/\/$/, '') : mount;
+  return pathFault(path, [...ofKernel, '/etc/hosts', '/run/trellis']);
+}
+
+export function hostPathFault(path: string): string | null {
+  const ours = ['/run/trellis', '/var/lib/containerd', '/var/lib/docker', '/var/lib/trellis'];
+  return pathFault(path, [...ofKernel, ...ours]);
+}
+
+/** Two names of which one is a group of the other, as shop and shop.currency: a template could reach only one. */
+export function nameClashes(names: Iterable<string>): readonly (readonly [string, string])[] {
+  const all = new Set(names);
+  return [...all].flatMap((name) => {
+    const parts = name.split('.');
+    const groups = parts.slice(1).map((_, index) => parts.slice(0, index + 1).join('.'));
+    return groups.filter((group) => all.has(group)).map((group) => [group, name] as const);
+  });
+}

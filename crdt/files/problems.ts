@@ -1,0 +1,35 @@
+/** Values and files that are each valid, and cannot be used as they are together. Pure. */
+import type { Problem } from '../document/problem.ts';
+import { textOfValue } from './model.ts';
+import type { ConfigFile, ConfigValue } from './model.ts';
+import { nameClashes } from './names.ts';
+
+export function fileProblems({
+  values,
+  configFiles,
+}: {
+  readonly values: ReadonlyMap<string, ConfigValue>;
+  readonly configFiles: ReadonlyMap<string, ConfigFile>;
+}): readonly Problem[] {
+  const problems: Problem[] = [];
+  const add = (object: Problem['object'] | undefined, detail: string): void => {
+    problems.push({ kind: 'combined', object: object ?? null, detail });
+  };
+  for (const [group, name] of nameClashes(values.keys()))
+    add(values.get(name)?.id, `values ${group} and ${name} cannot both be there: rename ${group}`);
+  const places = new Map<string, string>();
+  for (const { id, name, path, role } of configFiles.values()) {
+    if (path === undefined) continue;
+    const place = `${path} on hosts of role ${role}`;
+    const other = places.get(place);
+    if (other === undefined) places.set(place, name);
+    else add(id, `files ${other} and ${name} both lie at ${place}`);
+  }
+  return problems;
+}
+
+/** Null: the value is there, or need not be. */
+export function missingWords(value: ConfigValue): string | null {
+  if (textOfValue(value) !== undefined) return null;
+  return `value ${value.name} is not set: \`trellis config set ${value.name} VALUE\``;
+}

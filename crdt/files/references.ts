@@ -1,0 +1,63 @@
+/** The names that a template uses, against the values and services that there are. Pure. */
+import { nearest } from '../file/file-tree.ts';
+
+/** A name as far as it is written out: ['config', 'shop'] of `config.shop[key]`. */
+export interface TemplateName {
+  readonly parts: readonly string[];
+  /** In the template, from 1. */
+  readonly line: number;
+}
+
+export type TemplateNames =
+  | { readonly names: readonly TemplateName[] }
+  | { readonly fault: string };
+
+export interface Known {
+  readonly values: readonly string[];
+  /** Names of ports by service. */
+  readonly services: ReadonlyMap<string, readonly string[]>;
+}
+
+export type Meant =
+  | { readonly values: readonly string[]; readonly services: readonly string[] }
+  | { readonly fault: string };
+
+export function meantBy(parts: readonly string[], known: Known): Meant {
+  const [root = '', ...rest] = parts;
+  if (root === 'config') return valuesMeant(rest, known.values);
+  if (root === 'services') return servicesMeant(rest, known.services);
+  if (root === 'host' && [undefined, 'name', 'meta'].includes(rest[0]))
+    return { values: [], services: [] };
+  if (root === 'host') return { fault: 'of the host there are name and meta.KEY' };
+  return {
+    fault: `${root.slice(0, 60)} is unknown: there are config, services and host. Text with braces of another program goes under content`,
+  };
+}
+
+/** A group of values stands for all that are in it. */
+function valuesMeant(parts: readonly string[], names: readonly string[]): Meant {
+  const name = parts.join('.');
+  const values = names.filter(
+    (one) => name === '' || one === name || one.startsWith(`${name}.`) || name === `${one}.size`,
+  );
+  if (values.length > 0 || name === '') return { values, services: [] };
+  return { fault: undeclaredWords(name, names) };
+}
+
+export function undeclaredWords(name: string, names: Iterable<string>): string {
+  const near = nearest(name, names);
+  const todo = near === null ? 'declare it under config' : `did you mean ${near}?`;
+  return `there is no value named ${name.slice(0, 128)}; ${todo}`;
+}
+
+function servicesMeant([name, field, port]: readonly string[], all: Known['services']): Meant {
+  if (name === undefined) return { values: [], services: [...all.keys()] };
+  const ports = all.get(name);
+  if (ports === undefined) return { fault: `there is no service named ${name.slice(0, 63)}` };
+  if (![undefined, 'host', 'address', 'ports'].includes(field))
+    return { fault: 'of a service there are host, ports.PORT and address' };
+  if (field !== 'ports' || port === undefined || ports.includes(port))
+    return { values: [], services: [name] };
+  const has = ports.length === 0 ? 'it has none' : `it has ${ports.join(', ')}`;
+  return { fault: `service ${name} has no port named ${port.slice(0, 63)}; ${has}` };
+}

@@ -1,0 +1,188 @@
+/** Forms of the text of a file, and of its variants. */
+import { compareText } from '../codec.ts';
+import { listOf, scalarText, wrong } from '../file/field-reader.ts';
+import type { FieldReader } from '../file/field-reader.ts';
+import { join } from '../file/file-tree.ts';
+import type { FileErrors, FileNode } from '../file/file-tree.ts';
+import { inlineBytesMax } from '../files/model.ts';
+import type { FileBody, FileVariant } from '../files/model.ts';
+import type { Hash } from '../ids.ts';
+import type { Form, PartsOf } from './field.ts';
+import { isText, isTexts, oneLeaf, textMap } from './forms.ts';
+import { group } from './group.ts';
+
+const variantsMax = 16;
+const conditionsMax = 16;
+
+/** Why a text cannot be kept in a document; completes 'it …'. */
+export function inlineFault(text: string): string | null {
+  if (text.includes('\0')) return 'holds a zero byte';
+  if (!text.isWellFormed()) return 'holds half of a character';
+  const isSmall = new TextEncoder().encode(text).length <= inlineBytesMax;
+  return isSmall
+    ? null
+    : `is larger than ${inlineBytesMax >> 10} kB; only \`content: { from: FILE }\` may be`;
+}
+
+const textWords = 'a text, or { from: FILE }';
+
+function readText(node: FileNode, path: string, errors: FileErrors): string | undefined {
+  if (node.kind !== 'scalar')
+    return wrong(
+      node,
+      path,
+      errors,
+      `must be ${textWords}; put a text that begins with { in quotes`,
+    );
+  const fault = inlineFault(node.text);
+  return fault === null ? node.text : wrong(node, path, errors, fault);
+}
+
+const text: Form<string> = oneLeaf({
+  type: textWords,
+  schema: { type: ['string', 'object'] },
+  read: readText,
+  isGood: isText,
+  fault: inlineFault,
+});
+
+export const isBlobName = (value: unknown): value is Hash =>
+  isText(value) && /^[0-9a-f]{64}$/.test(value);
+
+/** `{ blob: HASH }`, as `export` writes content that the cluster holds. */
+function blobIn(node: FileNode): FileNode | undefined {
+  const [only, ...more] = node.kind === 'map' ? node.entries : [];
+  return only?.key === 'blob' && more.length === 0 ? only.value : undefined;
+}
+
+const blob: Form<Hash> = oneLeaf<Hash>({
+  type: '{ blob: HASH }',
+  schema: { type: 'object' },
+  read: (node, path, errors) => {
+    const name = blobIn(node);
+    if (name === undefined) return undefined;
+    if (name.kind === 'scalar' && isBlobName(name.text)) return name.text;
+    return wrong(
+      name,
+      join(path, 'blob'),
+      errors,
+      'must be a SHA-256, as `trellis export` writes it',
+    );
+  },
+  isGood: isBlobName,
+  print: (hash) => ({ blob: hash }),
+});
+
+export const bodyParts = {
+  template: {
+    title: 'template',
+    about:
+      'Text in the language Liquid, which is filled in on each host with `config`, `services` and `host`. At most 64 kB.',
+    example: "'money = {{ config.shop.currency }}'",
+    form: text,
+    isFreeText: true,
+  },
+  content: {
+    title: 'content',
+    about: 'Text that is taken as it is. From a file it may be anything, of up to 32 MB.',
+    example: "'User-agent: *'",
+    form: {
+      ...text,
+      read: (node, path, errors) =>
+        blobIn(node) === undefined ? readText(node, path, errors) : undefined,
+    } satisfies Form<string>,
+    isFreeText: true,
+  },
+  blob: {
+    title: 'content',
+    inFile: 'content',
+    about: 'Content that is large, or no text.',
+    form: blob,
+  },
+} as const;
+
+export function bodiesIn({ template, content, blob: hash }: FileBody): number {
+  return [template, content, hash].filter((one) => one !== undefined).length;
+}
+
+/** `isNeeded`: nothing else gives the file a text. */
+export function checkBody(
+  { fields, path, errors }: FieldReader,
+  at: Parameters<FileErrors['add']>[0],
+  isNeeded: boolean,
+): void {
+  const count = ['template', 'content'].filter((name) => fields.has(name)).length;
+  if (count > 1) errors.add(at, path, `${path} has both template and content; keep one`);
+  if (count === 0 && isNeeded) errors.add(at, path, `${path} needs template or content`);
+}
+
+function readWhen(
+  node: FileNode,
+  path: string,
+  errors: FileErrors,
+): Record<string, string> | undefined {
+  if (node.kind !== 'map' || node.entries.length === 0 || node.entries.length > conditionsMax)
+    return wrong(node, path, errors, `must be a map of 1 to ${conditionsMax} KEY: value`);
+  const pairs = node.entries.map(
+    ({ key, value }) => [key, scalarText(value, join(path, key), errors) ?? ''] as const,
+  );
+  return Object.fromEntries(pairs.toSorted(([a], [b]) => compareText(a, b)));
+}
+
+const variantParts: PartsOf<FileVariant> = {
+  when: {
+    about: 'Metadata that a host must have, all of it.',
+    example: '{ dc: west }',
+    form: textMap(readWhen),
+    isRequired: true,
+  },
+  ...bodyParts,
+};
+
+const variant = group<FileVariant, FileVariant>(variantParts, {
+  check: (_said, file, node) => checkBody(file, node, true),
+});
+
+const isVariant = (one: unknown): boolean => variant.fits(one) && bodiesIn(one as FileBody) === 1;
+
+function areVariants(value: unknown): value is readonly FileVariant[] {
+  return Array.isArray(value) && value.length <= variantsMax && value.every(isVariant);
+}
+
+function parsed(json: string): unknown {
+  try {
+    return JSON.parse(json);
+  } catch {
+    // The caller refuses whatever is no variant.
+    return null;
+  }
+}
+
+/** One leaf, because their order decides: a list with each variant as JSON. */
+export const variantsForm: Form<readonly FileVariant[]> = {
+  type: `a list of at most ${variantsMax} maps`,
+  schema: { type: 'array', maxItems: variantsMax, items: variant.schema },
+  parts: variantParts,
+  isList: true,
+  leaves: '',
+  read: (node, path, errors) => {
+    const items = listOf(node, path, errors, variantsMax)?.items ?? [];
+    const all = items.flatMap((item, i) => variant.read(item, `${path}[${i}]`, errors) ?? []);
+    return all.length === 0 ? undefined : all;
+  },
+  store: (leaves, at, said) =>
+    leaves.set(
+      at,
+      said.map(({ when, template, content, blob: hash }) => {
+        const sorted = Object.entries(when).toSorted(([a], [b]) => compareText(a, b));
+        return JSON.stringify({ when: Object.fromEntries(sorted), template, content, blob: hash });
+      }),
+    ),
+  find: (leaves, at) => {
+    const isGood = (value: unknown): boolean => isTexts(value) && areVariants(value.map(parsed));
+    const found = leaves.value(at, isGood) as readonly string[] | undefined;
+    return found?.map(parsed) as readonly FileVariant[] | undefined;
+  },
+  print: (all) => all.map((one) => variant.print(one)),
+  fits: areVariants,
+};

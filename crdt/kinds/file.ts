@@ -1,0 +1,121 @@
+/** Files: texts that services get into their containers, and that may lie on the hosts of a role. */
+import { wrong } from '../file/field-reader.ts';
+import { join } from '../file/file-tree.ts';
+import { filesLevel } from '../files/model.ts';
+import type { ConfigFile } from '../files/model.ts';
+import { fileNameFault, hostPathFault } from '../files/names.ts';
+import type { Form, Kind, Named, SaidObject } from './field.ts';
+import { bodiesIn, bodyParts, checkBody, variantsForm } from './file-body.ts';
+import { checkedText, isText, nameOf, oneLeaf, oneOf } from './forms.ts';
+
+export interface FileSpec extends SaidObject, Partial<Omit<ConfigFile, keyof Named>> {}
+
+const modeWords = 'must be three octal digits, such as 644 or 0600';
+
+/** By its text: YAML would read 644 and 0644 as numbers that nobody means. */
+const mode: Form<string> = oneLeaf({
+  type: 'three octal digits, with or without a 0 in front',
+  schema: { type: ['string', 'integer'] },
+  read: (node, path, errors) => {
+    const digits = /^(?:0o?)?([0-7]{3})$/.exec(node.kind === 'scalar' ? node.text.trim() : '')?.[1];
+    return digits === undefined ? wrong(node, path, errors, modeWords) : `0${digits}`;
+  },
+  isGood: isText,
+  fault: (text) => (/^0[0-7]{3}$/.test(text) ? null : modeWords),
+});
+
+const ownerWords = 'USER or USER:GROUP, by number or name';
+
+function ownerFault(text: string): string | null {
+  const parts = text.split(':');
+  const isGood = parts.every((part) => /^(\d{1,9}|[A-Za-z_][\w.-]{0,31})$/.test(part));
+  return isGood && parts.length <= 2 ? null : `must be ${ownerWords}`;
+}
+
+export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
+  section: 'configFiles',
+  inFile: 'files',
+  about: 'Files that services get into their containers, or that lie on the hosts of a role.',
+  countMax: 1_000,
+  level: filesLevel,
+  readName: (name) => {
+    const fault = fileNameFault(name);
+    return fault === null ? { name } : { fault };
+  },
+  otherNames: { data: 'content', text: 'content', user: 'owner', permissions: 'mode' },
+  fields: {
+    ...bodyParts,
+    variants: {
+      title: 'variants',
+      about:
+        "Other texts for hosts with certain metadata. The first that fits counts, else the file's own text.",
+      example: "[{ when: { dc: west }, content: 'west' }]",
+      form: variantsForm,
+      isFreeText: true,
+    },
+    onChange: {
+      title: 'what a change does',
+      about:
+        'How instances get new content, one after the other. `restart`: in a new container. `reload`: in the running one, which is then told as `reload` of its service says. `none`: in the running one, untold.',
+      example: 'reload',
+      form: oneOf(['restart', 'reload', 'none']),
+      default: 'restart',
+    },
+    mode: {
+      title: 'mode',
+      about: 'Permissions of the file.',
+      example: '0600',
+      form: mode,
+      default: '0644',
+    },
+    owner: {
+      title: 'owner',
+      about:
+        'Owner of the file, and perhaps its group. Names other than root are those of the host, and not for containers.',
+      example: "'1000:1000'",
+      form: checkedText(ownerWords, ownerFault),
+      default: 'root',
+    },
+    drift: {
+      title: 'what becomes of changes by hand',
+      about:
+        '`restore`: changes by hand are undone and reported. `keep`: they stay until the file gets new content, and a container may write to it.',
+      example: 'keep',
+      form: oneOf(['restore', 'keep']),
+      default: 'restore',
+    },
+    path: {
+      title: 'path on hosts',
+      about: 'Where the file lies on the hosts of `role`. Absent: only in containers.',
+      example: '/etc/motd.d/shop',
+      form: checkedText('an absolute path', hostPathFault),
+      change: 'nothing',
+    },
+    role: {
+      title: 'role',
+      about: 'The role of the hosts that have the file under `path`.',
+      example: 'web',
+      form: nameOf('role'),
+      change: 'nothing',
+    },
+  },
+  check: (_said, file) => {
+    const { fields, path, errors } = file;
+    const [first] = fields.values();
+    if (first !== undefined) checkBody(file, first.at, false);
+    for (const [one, other] of [
+      ['path', 'role'],
+      ['role', 'path'],
+    ] as const) {
+      const at = fields.has(other) ? undefined : fields.get(one)?.at;
+      if (at !== undefined) errors.add(at, join(path, one), `${path}.${one} needs ${other}`);
+    }
+  },
+  judge: (file, leaves) => {
+    if (bodiesIn(file) > 1) leaves.refuse('it has both template and content');
+    if (bodiesIn(file) === 0 && file.variants === undefined)
+      leaves.refuse('it has neither template nor content');
+    if ((file.path === undefined) !== (file.role === undefined))
+      leaves.refuse('/path and /role need each other');
+  },
+};

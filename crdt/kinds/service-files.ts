@@ -1,0 +1,131 @@
+/** Forms of the fields by which a service takes files, reloads them, and keeps its copy of them in a plan. */
+import { compareText } from '../codec.ts';
+import { listOf, texts, wrong } from '../file/field-reader.ts';
+import type { FileMount, Given } from '../files/model.ts';
+import { fileNameFault, isAtOrBelow, mountFault } from '../files/names.ts';
+import type { Form, Parts } from './field.ts';
+import { fileKind } from './file.ts';
+import { checkedText, isText, isTexts, isWhole, oneLeaf } from './forms.ts';
+import { fitsParts, group } from './group.ts';
+import { valueFault } from './value.ts';
+
+const mountsMax = 32;
+
+const mount = group<FileMount, FileMount>(
+  {
+    file: {
+      about: 'Name of the file.',
+      example: 'shop.ini',
+      form: checkedText('name of a file', fileNameFault),
+      isRequired: true,
+    },
+    mount: {
+      about:
+        'Its path in the container. With a slash at the end it is a directory that holds only such files, each under its name.',
+      example: '/etc/shop.ini',
+      form: checkedText('an absolute path', mountFault),
+      isRequired: true,
+    },
+  },
+  { otherNames: { source: 'file', name: 'file', target: 'mount', path: 'mount' } },
+);
+
+/** Files may share a directory, and nothing else. */
+function clashIn(mounts: readonly FileMount[]): string | null {
+  const bare = ({ mount: path }: FileMount): string => path.replace(/\/$/, '');
+  for (const [index, one] of mounts.entries())
+    for (const other of mounts.slice(0, index)) {
+      if (one.mount === other.mount && one.mount.endsWith('/') && one.file !== other.file) continue;
+      if (isAtOrBelow(bare(one), bare(other)) || isAtOrBelow(bare(other), bare(one)))
+        return `has ${other.mount} and ${one.mount}, which are in each other's way`;
+    }
+  return null;
+}
+
+function areMounts(value: unknown): value is readonly FileMount[] {
+  return (
+    Array.isArray(value) &&
+    value.length <= mountsMax &&
+    value.every((one) => mount.fits(one)) &&
+    clashIn(value) === null
+  );
+}
+
+function mountOf(text: string): FileMount {
+  const [file = '', ...rest] = text.split(':');
+  return { file, mount: rest.join(':') };
+}
+
+/** One leaf: a sorted list of 'FILE:MOUNT'. */
+export const mountsForm: Form<readonly FileMount[]> = {
+  type: `a list of at most ${mountsMax} maps`,
+  schema: { type: 'array', maxItems: mountsMax, items: mount.schema },
+  parts: mount.parts!,
+  isList: true,
+  leaves: '',
+  read: (node, path, errors) => {
+    const items = listOf(node, path, errors, mountsMax)?.items ?? [];
+    const all = items.flatMap((item, i) => mount.read(item, `${path}[${i}]`, errors) ?? []);
+    const clash = clashIn(all);
+    if (clash !== null) return wrong(node, path, errors, clash);
+    return all.length === 0 ? undefined : all;
+  },
+  store: (leaves, at, said) =>
+    leaves.set(at, said.map((one) => `${one.file}:${one.mount}`).toSorted(compareText)),
+  find: (leaves, at) => {
+    const isGood = (value: unknown): boolean => isTexts(value) && areMounts(value.map(mountOf));
+    return (leaves.value(at, isGood) as readonly string[] | undefined)?.map(mountOf);
+  },
+  print: (all) => all.map((one) => mount.print(one)),
+  fits: areMounts,
+};
+
+const signals = ['HUP', 'USR1', 'USR2', 'WINCH'];
+const reloadWords = `${signals.join(', ')}, or a command as a list of words`;
+
+/** A text is a signal, a list a command. */
+export const reloadForm: Form<string | readonly string[]> = oneLeaf<string | readonly string[]>({
+  type: reloadWords,
+  schema: { type: ['string', 'array'], items: { type: ['string', 'number'] } },
+  read: (node, path, errors) => {
+    const word = node.kind === 'scalar' ? node.text.trim() : '';
+    const signal = word.toUpperCase().replace(/^SIG/, '');
+    if (signals.includes(signal)) return signal;
+    const words = /^[A-Z\d]+$/.test(word) ? [] : texts(node, path, errors, { hasTemplates: false });
+    return words?.length === 0 ? wrong(node, path, errors, `must be ${reloadWords}`) : words;
+  },
+  isGood: (value) => (isText(value) ? signals.includes(value) : isTexts(value) && value.length > 0),
+});
+
+const every = (list: unknown, isGood: (one: never) => boolean): boolean =>
+  Array.isArray(list) && list.every((one) => one !== null && isGood(one as never));
+
+const arePairs = (list: unknown, isGood: (value: unknown) => boolean): boolean =>
+  every(list, (one: unknown) => Array.isArray(one) && isText(one[0]) && isGood(one[1]));
+
+function isGiven(value: unknown): boolean {
+  const { values, services, files } = (value ?? {}) as Partial<Given>;
+  return (
+    arePairs(values, (text) => text === null || (isText(text) && valueFault(text) === null)) &&
+    every(services, ({ name, ports }) => isText(name) && arePairs(ports, isWhole)) &&
+    every(
+      files,
+      (file: { readonly name: unknown }) =>
+        isText(file.name) &&
+        fileNameFault(file.name) === null &&
+        fitsParts(fileKind.fields as Parts, file),
+    )
+  );
+}
+
+/** Only plans have it: no file says it, and no document keeps it. */
+export const givenForm: Form<Given> = {
+  type: 'values and files',
+  schema: {},
+  leaves: '',
+  read: () => undefined,
+  store: () => undefined,
+  find: () => undefined,
+  print: () => undefined,
+  fits: isGiven,
+};

@@ -1,0 +1,95 @@
+/** Values: declared by a file for all environments, and set by each environment for itself. */
+import { scalarText, textMax } from '../file/field-reader.ts';
+import { filesLevel } from '../files/model.ts';
+import type { ConfigValue } from '../files/model.ts';
+import { valueNameFault } from '../files/names.ts';
+import type { Form, Kind, Named, SaidObject } from './field.ts';
+import { flag, isText, mark, oneLeaf } from './forms.ts';
+
+export interface ValueSpec extends SaidObject, Omit<ConfigValue, keyof Named | 'isSecret'> {
+  readonly isSecret?: boolean;
+}
+
+/** Leaf with the environment's own value. */
+export const ownPointer = '/own';
+
+/** Why a text can be no value; completes 'it …'. */
+export function valueFault(text: string): string | null {
+  if (text.length > textMax) return `is longer than ${textMax} characters`;
+  return text.includes('\0') ? 'holds a zero byte' : null;
+}
+
+const text: Form<string> = oneLeaf({
+  type: 'a text',
+  schema: { type: ['string', 'number', 'boolean'] },
+  read: scalarText,
+  isGood: isText,
+  fault: valueFault,
+});
+
+const secret: Form<true, boolean> = {
+  ...mark,
+  type: 'false',
+  read: (node, path, errors, beside) => {
+    if (flag.read(node, path, errors, beside) === true)
+      errors.notSupported(node, path, 'secret: true', 'every host can read a value');
+    return undefined;
+  },
+};
+
+export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
+  section: 'values',
+  inFile: 'config',
+  about:
+    'Values that templates use as `{{config.NAME}}`. A file declares them, and `trellis config set` gives an environment its own.',
+  countMax: 1_000,
+  level: filesLevel,
+  readName: (name) => {
+    const fault = valueNameFault(name);
+    return fault === null ? { name } : { fault };
+  },
+  otherNames: { value: 'default', about: 'description' },
+  fields: {
+    default: {
+      title: 'default',
+      about: 'The value in environments that have not set their own.',
+      example: 'EUR',
+      form: text,
+      isFreeText: true,
+    },
+    isRequired: {
+      title: 'whether it is required',
+      inFile: 'required',
+      about:
+        'With `false` a value that has no default may stay unset, and is empty. Absent: `apply` asks for it.',
+      example: 'false',
+      form: flag,
+      change: 'nothing',
+    },
+    description: {
+      title: 'description',
+      about: 'Shown to whoever is asked for the value.',
+      example: 'address that orders are mailed from',
+      form: text,
+      change: 'nothing',
+    },
+    isSecret: {
+      title: 'whether it is secret',
+      inFile: 'secret',
+      about: 'Secret values are not supported yet: every host and every viewer can read a value.',
+      example: 'false',
+      form: secret,
+      change: 'nothing',
+    },
+    own: {
+      title: 'value',
+      inFile: null,
+      about: 'Set by `trellis config set`.',
+      form: text,
+      isFreeText: true,
+    },
+  },
+  judge: ({ isSecret }, leaves) => {
+    if (isSecret === true) leaves.refuse('/isSecret is set, and this version cannot keep a secret');
+  },
+};

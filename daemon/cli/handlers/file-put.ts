@@ -1,0 +1,21 @@
+/** `trellis file put NAME FILE`: a small text goes with the call, anything else ahead of it as a blob. */
+import { namedBytesMax, packed, readNamed } from '../../compose/named-files.ts';
+import { ClusterError } from '../../errors.ts';
+import { plainText } from '../plain-text.ts';
+import { progressHooks, show } from '../show.ts';
+import type { Run } from '../spec.ts';
+
+export async function run(run: Run): Promise<number> {
+  const { file, exact, ...params } = run.params;
+  const name = String(file);
+  const bytes = name === '-' ? await run.terminal.readInput(namedBytesMax) : readNamed(name);
+  const content = packed(bytes, exact === true);
+  if (params['as'] === 'template' && content.fault !== null)
+    throw new ClusterError('INVALID', { reason: `template ${name}: ${content.fault}` });
+  if (content.note !== null)
+    run.terminal.note(plainText(`note: ${name} ${content.note}; --exact keeps its bytes`));
+  if (params['dryRun'] !== true) await content.send(run);
+  const { call = '' } = run.command;
+  await show(run, await run.client.call(call, { ...params, ...content.body }, progressHooks(run)));
+  return 0;
+}

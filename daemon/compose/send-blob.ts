@@ -1,0 +1,22 @@
+/** Brings bytes into the cluster under their hash, before anything names them. */
+import type { Run } from '../cli/spec.ts';
+import { ClusterError } from '../errors.ts';
+
+const chunkBytes = 1 << 20;
+
+export async function sendBlob(run: Run, hash: string, bytes: Uint8Array): Promise<void> {
+  const link = await run.client.open('file/put', { hash });
+  try {
+    for (let from = 0; from < bytes.length; from += chunkBytes) {
+      const piece = Buffer.from(bytes.subarray(from, from + chunkBytes)).toString('base64');
+      if (!link.send({ type: 'input', bytes: piece })) await link.drained();
+    }
+    link.send({ type: 'end' });
+    for await (const line of link.lines) if (line.type === 'result') return;
+    throw new ClusterError('INTERNAL', {
+      reason: 'a file was sent, and nobody said that it is there',
+    });
+  } finally {
+    link.close();
+  }
+}

@@ -1,0 +1,131 @@
+/** Edits that concern values and files: the checks before them, and the writes that others add to theirs. */
+import { z } from 'zod';
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
+import { textOfValue } from '../../../crdt/files/model.ts';
+import type { Given } from '../../../crdt/files/model.ts';
+import type { ObjectId } from '../../../crdt/ids.ts';
+import type { FileSpec } from '../../../crdt/kinds/file.ts';
+import { isFileLeaf, objectToLeaves } from '../../../crdt/kinds/object.ts';
+import { ownPointer, valueFault } from '../../../crdt/kinds/value.ts';
+import { withMore } from '../../../crdt/listed.ts';
+import type { EnvView } from '../../../crdt/model.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import { isSameValue } from '../../../crdt/same-value.ts';
+import { ClusterError } from '../../errors.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { fileWarnings } from '../../plan/files/planned-files.ts';
+import type { EditAnswer } from '../edit-answers.ts';
+import { envDoc, nodeOf } from '../member-access.ts';
+import type { OperationContext } from '../operation.ts';
+import { viewAfter } from '../planning/plan-after.ts';
+import { changeServices } from '../services/service-change.ts';
+import type { Change } from '../services/service-change.ts';
+
+const faultsNamedMax = 5;
+
+export const valueParam = z.string().check((context) => {
+  const fault = valueFault(context.value);
+  if (fault !== null) context.issues.push({ code: 'custom', message: fault, input: context.value });
+});
+
+/** Why some host could not make its files after an edit, and could before it; '' when nothing is against the edit. */
+export function newFileFaults(node: NodeApi, after: EnvView): string {
+  const now = node.envView();
+  if ([now, after].every((view) => view.values.size + view.configFiles.size === 0)) return '';
+  const faults = fileWarnings(node.planInputs({ view: after, without: null }));
+  const known = new Set(faults.length === 0 ? [] : fileWarnings(node.planInputs()));
+  const fresh = faults.filter((fault) => !known.has(fault));
+  const causes = fresh.map((one) => one.replace(/ (stays as it is|does not start): /, ': '));
+  return withMore(causes, faultsNamedMax).join('; ');
+}
+
+/** Writes for `--set`. `puts`: the edit of the file, which may make the values. */
+export function setPuts(
+  node: NodeApi,
+  puts: readonly LeafPut[],
+  set: Readonly<Record<string, string>> = {},
+): readonly LeafPut[] {
+  if (Object.keys(set).length === 0) return [];
+  const { values } = viewAfter(node, puts);
+  return Object.entries(set).flatMap(([name, value]) => {
+    const known = values.get(name);
+    if (known === undefined || known.own === value) return [];
+    return [{ object: known.id, pointer: ownPointer, value }];
+  });
+}
+
+/** Services of the plan in force whose copy has something that `isMeant` holds for. */
+function servicesWith(node: NodeApi, isMeant: (given: Given) => boolean): readonly Service[] {
+  const planned = node.committedPlan()?.inputs.services ?? [];
+  return planned.filter(({ given }) => given !== undefined && isMeant(given));
+}
+
+/** Names of the services that use a value or a file that an apply names, also of those that other files have made. */
+export function usersIn(
+  node: NodeApi,
+  file: Pick<DesiredFile, 'values' | 'configFiles'>,
+  set: Readonly<Record<string, string>> = {},
+): readonly string[] {
+  const values = new Set([...(file.values ?? []).map(({ name }) => name), ...Object.keys(set)]);
+  const files = new Set(file.configFiles?.map(({ name }) => name));
+  return servicesWith(
+    node,
+    (given) =>
+      given.values.some(([name]) => values.has(name)) ||
+      given.files.some(({ name }) => files.has(name)),
+  ).map(({ name }) => name);
+}
+
+/** One edit of a value or a file; `wait` and `now` are for the services that use it. Fails with INVALID. */
+export async function editGiven(
+  context: OperationContext,
+  given: Change,
+  edit: {
+    readonly message: string;
+    readonly puts: readonly LeafPut[];
+    readonly of: Pick<DesiredFile, 'values' | 'configFiles'>;
+  },
+): Promise<EditAnswer> {
+  const node = nodeOf(context, given);
+  const after = viewAfter(node, edit.puts);
+  const reason = newFileFaults(node, after);
+  if (reason !== '') throw new ClusterError('INVALID', { reason });
+  const services = usersIn(node, edit.of).flatMap((name) => after.services.get(name) ?? []);
+  const change = { services, message: edit.message, also: edit.puts };
+  return await changeServices(context, given, change, () => []);
+}
+
+/** Writes that make a file say this. */
+export function filePuts(node: NodeApi, object: ObjectId, said: FileSpec): readonly LeafPut[] {
+  const now = node.reader(envDoc(node)).leaves(object);
+  const wanted = objectToLeaves('file', said);
+  return [...new Set([...now.keys(), ...wanted.keys()])]
+    .filter((pointer) => isFileLeaf('file', pointer))
+    .filter((pointer) => !isSameValue(now.get(pointer) ?? null, wanted.get(pointer) ?? null))
+    .map((pointer) => ({ object, pointer, value: wanted.get(pointer) ?? null }));
+}
+
+/** The service with the values and files that the plan in force gives it. */
+export function asPlanned(node: NodeApi, service: Service): Service {
+  const { given } = node.committedPlan()?.inputs.services.find(({ id }) => id === service.id) ?? {};
+  return given === undefined ? service : { ...service, given };
+}
+
+/** Writes that give the values and files of a former description their former content, for all who use them. */
+export function formerPuts(node: NodeApi, { given }: Service): readonly LeafPut[] {
+  const { values, configFiles } = node.envView();
+  const ofValues = (given?.values ?? []).flatMap(([name, text]): LeafPut[] => {
+    const now = values.get(name);
+    if (now === undefined || textOfValue(now) === text) return [];
+    return [{ object: now.id, pointer: ownPointer, value: text === now.default ? null : text }];
+  });
+  const ofFiles = (given?.files ?? []).flatMap((former) => {
+    const now = configFiles.get(former.name);
+    if (now === undefined) return [];
+    const { id, source: _source, needs: _needs, path, role, ...own } = now;
+    const place = path === undefined || role === undefined ? {} : { path, role };
+    return isSameValue(own, former) ? [] : filePuts(node, id, { ...former, ...place });
+  });
+  return [...ofValues, ...ofFiles];
+}

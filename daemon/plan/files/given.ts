@@ -1,0 +1,130 @@
+/** Gives each service of a plan its own copy of the values and files that it uses: see `Given`. Pure. */
+import { compareText } from '../../../crdt/codec.ts';
+import { valuesIn } from '../../../crdt/file/templates.ts';
+import { bodiesOf, filesLevel, textOfValue } from '../../../crdt/files/model.ts';
+import type { ConfigFile, ConfigValue, Given, GivenFile } from '../../../crdt/files/model.ts';
+import { missingWords } from '../../../crdt/files/problems.ts';
+import { meantBy, undeclaredWords } from '../../../crdt/files/references.ts';
+import type { Known } from '../../../crdt/files/references.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import type { PlanInputs } from '../../../crdt/plan.ts';
+import { describedAs } from '../revisions.ts';
+import { namesIn } from './liquid.ts';
+
+const lackingMax = 100;
+
+type Sources = Pick<PlanInputs, 'values' | 'configFiles' | 'services' | 'numbers'>;
+
+/** `lack`: why nothing can be given, for people. */
+export type Giving = Given | { readonly lack: string };
+
+export class Supply {
+  readonly #sources: Sources;
+  readonly #values: ReadonlyMap<string, ConfigValue>;
+  readonly #files: ReadonlyMap<string, ConfigFile>;
+  #known: (Known & { readonly numbers: ReadonlyMap<string, number> }) | null = null;
+
+  constructor(sources: Sources) {
+    this.#sources = sources;
+    this.#values = new Map(sources.values?.map((one) => [one.name, one]));
+    this.#files = new Map(sources.configFiles?.map((one) => [one.name, one]));
+  }
+
+  /** Null: the service uses neither values nor files. */
+  forService({ env, command, update, files = [] }: Service): Giving | null {
+    const values = valuesIn([...Object.values(env), ...command, ...(update?.before ?? [])]);
+    if (values.length === 0 && files.length === 0) return null;
+    const names = files.map(({ file }) => file);
+    return this.#give(names, values);
+  }
+
+  forFile(name: string): Giving {
+    return this.#give([name], []);
+  }
+
+  #give(fileNames: readonly string[], valueNames: readonly string[]): Giving {
+    const files: GivenFile[] = [];
+    const used = { values: [...valueNames], services: [] as string[] };
+    for (const name of sorted(fileNames)) {
+      const file = this.#files.get(name);
+      if (file === undefined) return { lack: `there is no file named ${name}` };
+      const fault = this.#noteUses(file, used);
+      if (fault !== null) return { lack: `file ${name}, ${fault}` };
+      const { id: _id, source: _source, needs: _needs, path: _path, role: _role, ...own } = file;
+      files.push(own);
+    }
+    const values: Given['values'][number][] = [];
+    for (const name of sorted(used.values)) {
+      const value = this.#values.get(name);
+      const lack = value === undefined ? undeclaredWords(name, []) : missingWords(value);
+      if (value === undefined || lack !== null) return { lack: lack ?? '' };
+      values.push([name, textOfValue(value) ?? null]);
+    }
+    const services = sorted(used.services).map((name) => ({ name, ports: this.#portsOf(name) }));
+    return { values, services, files };
+  }
+
+  /** Returns why a template of the file cannot be used; null: all can. */
+  #noteUses(file: ConfigFile, used: { values: string[]; services: string[] }): string | null {
+    for (const { template } of bodiesOf(file)) {
+      const found = template === undefined ? { names: [] } : namesIn(template);
+      if ('fault' in found) return found.fault;
+      const seen = new Set<string>();
+      for (const { parts, line } of found.names) {
+        if (seen.has(parts.join('.'))) continue;
+        seen.add(parts.join('.'));
+        const meant = meantBy(parts, this.#everything());
+        if ('fault' in meant) return `in its line ${line}: ${meant.fault}`;
+        used.values.push(...meant.values);
+        used.services.push(...meant.services);
+      }
+    }
+    return null;
+  }
+
+  #portsOf(service: string): Given['services'][number]['ports'] {
+    const { services, numbers } = this.#everything();
+    return sorted(services.get(service) ?? []).flatMap((port) => {
+      const number = numbers.get(`${service}/${port}`);
+      return number === undefined ? [] : [[port, number] as const];
+    });
+  }
+
+  /** Worked out only where there is a template: there may be 10,000 services. */
+  #everything(): Known & { readonly numbers: ReadonlyMap<string, number> } {
+    const { services, numbers } = this.#sources;
+    this.#known ??= {
+      values: [...this.#values.keys()],
+      services: new Map(services.map(({ name, ports }) => [name, ports.map((one) => one.name)])),
+      numbers: new Map(numbers),
+    };
+    return this.#known;
+  }
+}
+
+function sorted(names: readonly string[]): readonly string[] {
+  return [...new Set(names)].toSorted(compareText);
+}
+
+/**
+ * A service that lacks a value or a file keeps the containers that the plan in force gives it; one that this plan does not have is
+ * left out. `lacking` tells people of both.
+ */
+export function withGiven(
+  sources: Sources,
+  committed: readonly Service[],
+): Pick<PlanInputs, 'services' | 'lacking'> {
+  const supply = new Supply(sources);
+  const lacking: string[] = [];
+  const services = sources.services.flatMap((service): Service[] => {
+    const given = supply.forService(service);
+    if (given === null) return [service];
+    const needs = Math.max(filesLevel, service.needs ?? 0);
+    if (!('lack' in given)) return [{ ...service, given, needs }];
+    const was = committed.find(({ id }) => id === service.id);
+    const fate = was === undefined ? 'does not start' : 'stays as it is';
+    lacking.push(`${service.name} ${fate}: ${given.lack}`);
+    return was === undefined ? [] : [{ ...describedAs(was, service), needs }];
+  });
+  return { services, ...(lacking.length === 0 ? {} : { lacking: lacking.slice(0, lackingMax) }) };
+}

@@ -1,0 +1,100 @@
+/** Files as the plugins of one host get them: those of its containers, and those of its roles. Pure. */
+import { encode } from '../../../crdt/codec.ts';
+import type { Given, GivenFile } from '../../../crdt/files/model.ts';
+import { hex } from '../../../crdt/ids.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import type { PlanInputs } from '../../../crdt/plan.ts';
+import type {
+  ContainerFiles,
+  DesiredFile,
+  HostFile,
+  InstanceFiles,
+  MountedFile,
+  ViewFiles,
+} from '../../../plugins/files-api.ts';
+import type { RenderInput } from '../render-input.ts';
+import { contentOf, ownerFault } from './fill-files.ts';
+import type { Content } from './fill-files.ts';
+import { Supply } from './given.ts';
+import type { Giving } from './given.ts';
+
+const hashChars = 16;
+
+type Rendering = Pick<RenderInput, 'env' | 'self' | 'sha256'>;
+
+function hashOf(value: unknown, input: Rendering): string {
+  return hex(input.sha256(encode(value))).slice(0, hashChars);
+}
+
+/** A text may have a megabyte, and is the same object for as long as its plan is in force. */
+const hashes = new WeakMap<Content, string>();
+
+function desiredFile(file: GivenFile, given: Given, input: Rendering): DesiredFile | string {
+  const { name, mode, owner, drift } = file;
+  const { env, self } = input;
+  const content = contentOf(file, given, { env, name: self.name, meta: self.meta });
+  if ('fault' in content) return content.fault;
+  const hash = hashes.get(content) ?? hashOf([content, mode, owner], input);
+  hashes.set(content, hash);
+  return { name, content, hash, mode: Number.parseInt(mode, 8), owner, isKept: drift === 'keep' };
+}
+
+export function containerFiles(service: Service, input: Rendering): InstanceFiles {
+  const { files: mounts = [], given, reload = 'HUP' } = service;
+  if (mounts.length === 0) return {};
+  const files: MountedFile[] = [];
+  const failed = (fault: string): InstanceFiles => ({
+    files: { files: [], hash: '', reload, fault },
+  });
+  for (const { file: name, mount } of mounts) {
+    const file = given?.files.find((one) => one.name === name);
+    if (given === undefined || file === undefined) return failed(`the plan has no file ${name}`);
+    const made = ownerFault(file) ?? desiredFile(file, given, input);
+    if (typeof made === 'string') return failed(made);
+    files.push({ ...made, mount, onChange: file.onChange });
+  }
+  const hash = hashOf(
+    files.map((one) => one.hash),
+    input,
+  );
+  return { files: { files, hash, reload } };
+}
+
+/** The part of its files that a running container cannot change; nothing for one that has none, whose hash stays what it was. */
+export function lastingFiles(of: ContainerFiles | undefined): object {
+  if (of === undefined) return {};
+  const lasting = of.files.map(({ name, mount, isKept, onChange, hash }) => [
+    name,
+    mount,
+    isKept,
+    onChange === 'restart' ? hash : '',
+  ]);
+  return { files: lasting };
+}
+
+const givings = new WeakMap<PlanInputs, ReadonlyMap<string, Giving>>();
+
+/** By name, for the files that lie on hosts. */
+export function givenToHosts(inputs: PlanInputs): ReadonlyMap<string, Giving> {
+  const known = givings.get(inputs);
+  if (known !== undefined) return known;
+  const supply = new Supply(inputs);
+  const placed = (inputs.configFiles ?? []).filter(({ path }) => path !== undefined);
+  const made = new Map(placed.map(({ name }) => [name, supply.forFile(name)]));
+  givings.set(inputs, made);
+  return made;
+}
+
+export function hostFiles(input: Rendering & Pick<RenderInput, 'inputs'>): ViewFiles {
+  const { inputs, self } = input;
+  if (inputs.configFiles === undefined) return {};
+  const roles = inputs.hosts.find(({ id }) => id === self.id)?.roles ?? [];
+  const files = inputs.configFiles.flatMap((file): HostFile[] => {
+    const { name, path, role = '' } = file;
+    const given = givenToHosts(inputs).get(name);
+    if (path === undefined || given === undefined || !roles.includes(role)) return [];
+    const made = 'lack' in given ? given.lack : desiredFile(file, given, input);
+    return [typeof made === 'string' ? { name, path, fault: made } : { ...made, path }];
+  });
+  return files.length === 0 ? {} : { hostFiles: files };
+}

@@ -1,0 +1,57 @@
+/** Tells the program of a container that its files have new content: by a signal, or by a command that runs beside it. */
+import { readFile } from 'node:fs/promises';
+import type { ContainerFiles } from '../files-api.ts';
+import type { Engine } from './engine.ts';
+import { shortAnswer } from './seen.ts';
+import { exec } from './sessions.ts';
+
+const commandMsMax = 60_000;
+const outputCharsMax = 4_000;
+
+/** Returns why the program has not taken it; null: nothing is known against it. Rejects as the engine does. */
+export async function tellToReload(
+  engine: Engine,
+  container: { readonly id: string; readonly pid: number },
+  reload: ContainerFiles['reload'],
+  signal: AbortSignal,
+): Promise<string | null> {
+  if (typeof reload !== 'string') return await runCommand(engine, container.id, reload, signal);
+  // Docker takes any signal that it sends for a stop by hand, and from then on starts that container no more by itself.
+  if (await isProcessOf(container)) process.kill(container.pid, `SIG${reload}`);
+  else
+    await engine.call(`send ${reload} to a container`, (abortSignal) =>
+      engine.docker.getContainer(container.id).kill({ signal: reload, abortSignal }),
+    );
+  return null;
+}
+
+/** False also where the engine's processes are not those that this daemon sees, or may signal. */
+async function isProcessOf({ id, pid }: { id: string; pid: number }): Promise<boolean> {
+  if (pid <= 1 || process.getuid?.() !== 0) return false;
+  const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '');
+  return groups.includes(id);
+}
+
+async function runCommand(
+  engine: Engine,
+  id: string,
+  command: readonly string[],
+  stopping: AbortSignal,
+): Promise<string | null> {
+  const late = AbortSignal.timeout(commandMsMax);
+  const signal = AbortSignal.any([stopping, late]);
+  try {
+    const session = await exec(engine, id, { command, isTty: false, signal });
+    session.end();
+    let said = '';
+    for await (const { bytes } of session.output)
+      said = (said + Buffer.from(bytes).toString('utf8')).slice(-outputCharsMax);
+    const code = await session.exitCode();
+    const last = said.trim().split('\n').at(-1)?.trim() ?? '';
+    if (code === 0) return null;
+    return shortAnswer(`${command[0]} ended with ${code}${last === '' ? '' : `: ${last}`}`);
+  } catch (error) {
+    if (!late.aborted) throw error;
+    return `${command[0]} did not end within ${commandMsMax / 1_000} s`;
+  }
+}

@@ -1,0 +1,127 @@
+/** One file that Trellis keeps on this host: how it is written, and how a change by hand is found. Links are never followed. */
+import { randomBytes } from 'node:crypto';
+import { constants } from 'node:fs';
+import type { Stats } from 'node:fs';
+import { lstat, open, readFile, rename, rm } from 'node:fs/promises';
+import type { FileHandle } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { PluginError } from '../api.ts';
+import type { Blobs } from '../api.ts';
+import type { DesiredFile } from '../files-api.ts';
+
+/** All that is needed to write a file, so that nothing is touched before that is at hand. */
+export interface Writable {
+  readonly bytes: Uint8Array;
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
+}
+
+const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = constants;
+
+/** Rejects BLOB_UNAVAILABLE, and CONFLICT for an owner whom this host does not know. */
+export async function writableOf(
+  { name, content, mode, owner }: DesiredFile,
+  blobs: Pick<Blobs, 'fetch'>,
+): Promise<Writable> {
+  const bytes =
+    'text' in content
+      ? Buffer.from(content.text)
+      : await readFile(await blobs.fetch(content.blob, {}));
+  // A daemon without root can give files to nobody else.
+  const own = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
+  if (own.uid !== 0) return { bytes, mode, ...own };
+  const [user = 'root', group = 'root'] = owner.split(':');
+  const [uid, gid] = await Promise.all([idOf(user, 'passwd'), idOf(group, 'group')]);
+  if (uid !== null && gid !== null) return { bytes, mode, uid, gid };
+  const reason = `file ${name} is to belong to ${owner}, whom this host does not know`;
+  throw new PluginError('CONFLICT', { reason, todo: 'add the user, or name a number' }, reason);
+}
+
+async function idOf(name: string, list: 'passwd' | 'group'): Promise<number | null> {
+  if (name === 'root') return 0;
+  if (/^\d+$/.test(name)) return Number(name);
+  const lines = (await readFile(`/etc/${list}`, 'utf8')).split('\n');
+  const id = lines.find((line) => line.startsWith(`${name}:`))?.split(':')[2];
+  return id === undefined ? null : Number(id);
+}
+
+/** Null: nothing is there. */
+export async function statOf(path: string): Promise<Stats | null> {
+  try {
+    return await lstat(path);
+  } catch (error) {
+    if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return null;
+    throw error;
+  }
+}
+
+/** Readers see the former file or the new one, whole. */
+export async function writeByRename(path: string, wanted: Writable): Promise<void> {
+  const temp = join(dirname(path), `.trellis-${randomBytes(6).toString('hex')}`);
+  try {
+    await fillAndClose(await open(temp, 'wx', 0o600), wanted);
+    await rename(temp, path);
+  } finally {
+    await rm(temp, { force: true });
+  }
+}
+
+/** For a file that is mounted singly: a container goes on seeing the inode that it was started with. */
+export async function writeInPlace(path: string, wanted: Writable): Promise<void> {
+  await fillAndClose(await open(path, O_WRONLY | O_NOFOLLOW | O_NONBLOCK), wanted);
+}
+
+/** Cut to its length after the write and not before: no reader finds it empty. */
+async function fillAndClose(file: FileHandle, { bytes, mode, uid, gid }: Writable): Promise<void> {
+  try {
+    await file.chown(uid, gid);
+    await file.chmod(mode);
+    for (let at = 0; at < bytes.length;)
+      at += (await file.write(bytes, at, bytes.length - at, at)).bytesWritten;
+    await file.truncate(bytes.length);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+/** How the file is not as it should be, completing 'it …'; null: it is. */
+export async function driftOf(path: string, wanted: Writable): Promise<string | null> {
+  const found = await statOf(path);
+  if (found === null) return 'was removed';
+  if (!found.isFile()) return 'was replaced by something that is no file';
+  if (found.size !== wanted.bytes.length) return 'had other content';
+  const bytes = await readFile(path, { flag: O_RDONLY | O_NOFOLLOW | O_NONBLOCK });
+  if (!bytes.equals(wanted.bytes)) return 'had other content';
+  const mode = found.mode & 0o7777;
+  if (mode !== wanted.mode) return `had mode ${mode.toString(8)}`;
+  const isOwned = found.uid === wanted.uid && found.gid === wanted.gid;
+  return isOwned ? null : `belonged to ${found.uid}:${found.gid}`;
+}
+
+/** Files that were found as they should be: they are read again only after somebody has touched them. */
+export class Verified {
+  readonly #marks = new Map<string, string>();
+
+  /** Runs `check` unless the file is as it was when that last returned null. */
+  async drift(
+    path: string,
+    hash: string,
+    check: () => Promise<string | null>,
+  ): Promise<string | null> {
+    const found = await statOf(path);
+    const mark = found === null ? null : `${hash} ${found.ino} ${found.size} ${found.ctimeMs}`;
+    if (mark !== null && this.#marks.get(path) === mark) return null;
+    const drift = await check();
+    if (drift === null && mark !== null) this.#marks.set(path, mark);
+    else this.#marks.delete(path);
+    return drift;
+  }
+
+  /** Of a file, or of all in a directory. */
+  forget(path: string): void {
+    for (const known of this.#marks.keys())
+      if (known === path || known.startsWith(`${path}/`)) this.#marks.delete(known);
+  }
+}

@@ -1,0 +1,139 @@
+/** Files on disk: those of containers and those of hosts, with changes by hand and things that are in their way. */
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import type { DesiredInstance, DesiredView, PluginContext } from '../../../plugins/api.ts';
+import { GivenFiles } from '../../../plugins/docker/given-files.ts';
+import type { DesiredFile, HostFile, MountedFile } from '../../../plugins/files-api.ts';
+import { filesPlugin } from '../../../plugins/files/plugin.ts';
+
+let directory: string;
+let context: PluginContext;
+
+beforeEach(() => {
+  directory = fs.mkdtempSync(join(tmpdir(), 'trellis-placed-'));
+  context = { stateDir: join(directory, 'state') } as PluginContext;
+});
+
+afterEach(() => fs.rmSync(directory, { recursive: true }));
+
+const read = (path: string): string => fs.readFileSync(path, 'utf8');
+
+function fileOf(text: string, more: Partial<DesiredFile> = {}): DesiredFile {
+  const usual = { name: 'one', mode: 0o640, owner: 'root', isKept: false };
+  return { ...usual, content: { text }, hash: text, ...more };
+}
+
+describe('in containers', () => {
+  function instanceOf(text: string, more: Partial<MountedFile> = {}): DesiredInstance {
+    const file = { ...fileOf(text), mount: '/etc/one', onChange: 'reload', ...more } as const;
+    const files = { files: [file], hash: text, reload: 'HUP' };
+    return { instance: 'shop-0', spec: 's1', files } as Partial<DesiredInstance> as DesiredInstance;
+  }
+
+  test('whoever holds a single file sees shorter content, also after an editor has replaced it', async () => {
+    const given = new GivenFiles(context);
+    const first = instanceOf('a long first text');
+    await given.give(first);
+    const { source } = given.mounts(first)[0]!;
+    const mounted = fs.openSync(source, 'r');
+    fs.writeFileSync(`${source}.new`, 'a long first text', { mode: 0o640 });
+    fs.renameSync(`${source}.new`, source);
+    expect(await given.restore(first)).toEqual(['restored file one of shop-0: it was replaced']);
+    await given.give(instanceOf('short'));
+    expect(fs.readFileSync(mounted, 'utf8')).toBe('short');
+    fs.closeSync(mounted);
+    expect(await given.restore(first)).toEqual([]);
+  });
+
+  test('a link in the place of a file is not followed', async () => {
+    const given = new GivenFiles(context);
+    const other = join(directory, 'other');
+    fs.writeFileSync(other, 'theirs');
+    for (const [spec, mount] of Object.entries({ s1: '/etc/one', s2: '/etc/parts/' })) {
+      const instance = { ...instanceOf('ours', { mount }), spec };
+      await given.give(instance);
+      const { source } = given.mounts(instance)[0]!;
+      const path = mount.endsWith('/') ? join(source, 'one') : source;
+      fs.rmSync(path);
+      fs.symlinkSync(other, path);
+      expect(await given.restore(instance)).toHaveLength(1);
+      expect([read(path), read(other)]).toEqual(['ours', 'theirs']);
+    }
+  });
+
+  test('one that is kept stays as it was changed until its content is another', async () => {
+    const given = new GivenFiles(context);
+    const kept = instanceOf('first', { isKept: true });
+    await given.give(kept);
+    const { source, isReadOnly } = given.mounts(kept)[0]!;
+    fs.writeFileSync(source, 'own');
+    await given.give(kept);
+    expect([await given.restore(kept), read(source), isReadOnly]).toEqual([[], 'own', false]);
+    await given.give(instanceOf('second', { isKept: true }));
+    expect(read(source)).toBe('second');
+  });
+
+  test('the next daemon knows which content a container has, and removes what nobody needs', async () => {
+    const first = instanceOf('first');
+    await new GivenFiles(context).give(first);
+    const given = new GivenFiles(context);
+    expect([given.isDue(first), given.isDue(instanceOf('second'))]).toEqual([false, true]);
+    await given.note(first, { ...given.takenBy(first)!, isTrying: true });
+    expect(new GivenFiles(context).isDue(first)).toBe(true);
+    const { source } = given.mounts(first)[0]!;
+    await given.keepOnly([first]);
+    expect(fs.existsSync(source)).toBe(true);
+    await given.keepOnly([]);
+    expect(fs.existsSync(dirname(source))).toBe(false);
+  });
+});
+
+describe('on hosts', () => {
+  /** Each call is a daemon that has just started. */
+  async function reconcile(...hostFiles: HostFile[]) {
+    const running = await filesPlugin().start(context, undefined);
+    const view = { hostFiles } as Partial<DesiredView> as DesiredView;
+    const { changes, failures } = await running.reconcile(view, new AbortController().signal);
+    return [...changes, ...failures.map(({ message }) => message)];
+  }
+
+  test('a file is written, restored, kept through a fault, and removed', async () => {
+    const path = join(directory, 'etc/shop/motd');
+    const file = { ...fileOf('hello'), path };
+    expect(await reconcile(file)).toEqual([`wrote ${path}`]);
+    expect(await reconcile(file)).toEqual([]);
+    fs.writeFileSync(path, 'hallo');
+    expect(await reconcile(file)).toEqual([`restored file one at ${path}: it had other content`]);
+    expect(await reconcile({ name: 'one', path, fault: 'no value' })).toEqual([
+      `${path} stays as it is: no value`,
+    ]);
+    expect([read(path), fs.statSync(path).mode & 0o777]).toEqual(['hello', 0o640]);
+    expect(await reconcile()).toEqual([`removed ${path}`]);
+    expect(fs.readdirSync(dirname(path))).toEqual([]);
+  });
+
+  test("somebody else's file is neither overwritten nor removed", async () => {
+    const path = join(directory, 'motd');
+    fs.writeFileSync(path, 'theirs');
+    expect(await reconcile({ ...fileOf('ours'), path })).toEqual([
+      expect.stringContaining('is there already, and not from Trellis'),
+    ]);
+    await reconcile();
+    expect(read(path)).toBe('theirs');
+  });
+
+  test('nor is one to which its directory leads by now', async () => {
+    const path = join(directory, 'shop/motd');
+    const file = { ...fileOf('ours'), path };
+    await reconcile(file);
+    fs.rmSync(dirname(path), { recursive: true });
+    fs.mkdirSync(join(directory, 'system'));
+    fs.writeFileSync(join(directory, 'system/motd'), 'theirs');
+    fs.symlinkSync(join(directory, 'system'), dirname(path));
+    expect(await reconcile(file)).toEqual([expect.stringContaining('which is not from Trellis')]);
+    await reconcile();
+    expect(read(path)).toBe('theirs');
+  });
+});

@@ -1,0 +1,336 @@
+/** Values and files from the command line to the view of a host, without containers. */
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { runCli } from '../../../daemon/cli/run.ts';
+import { systemCrypto } from '../../../daemon/crypto.ts';
+import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
+import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
+import { exportOperations } from '../../../daemon/operations/desired/export.ts';
+import type { PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
+import { editDocument } from '../../../daemon/operations/edit-document.ts';
+import { filesOperations } from '../../../daemon/operations/files/files.ts';
+import type { Operation } from '../../../daemon/operations/operation.ts';
+import { rollbackOperations } from '../../../daemon/operations/services/rollback.ts';
+import { serviceOperations } from '../../../daemon/operations/services/service.ts';
+import { updateOperations } from '../../../daemon/operations/services/update.ts';
+import { neededBlobs } from '../../../daemon/member/blob-copies.ts';
+import { decodePlanInputs } from '../../../crdt/plan-shape.ts';
+import { encode } from '../../../crdt/codec.ts';
+import { renderView } from '../../../daemon/plan/render.ts';
+import type { DesiredView } from '../../../plugins/api.ts';
+import { fakeClient } from '../cli/fake-client.ts';
+import { fakeTerminal } from '../cli/terminal.ts';
+import { FakeNode, runOperation } from './fake-node.ts';
+
+const operations = [
+  ...applyOperations,
+  ...exportOperations,
+  ...filesOperations,
+  ...rollbackOperations,
+  ...serviceOperations,
+  ...updateOperations,
+];
+
+let node: FakeNode;
+let directory: string;
+
+beforeEach(() => {
+  node = new FakeNode(['h1', 'h2']);
+  for (const host of node.hostList) host.roles = ['web', 'database'];
+  node.host('h2').meta = { dc: 'west' };
+  directory = mkdtempSync(join(tmpdir(), 'trellis-files-'));
+  writeFileSync(join(directory, 'west.ini'), 'west {{ config.shop.currency }}\n');
+});
+
+afterEach(() => rmSync(directory, { recursive: true }));
+
+const run = <T>(name: string, given: object): Promise<T> =>
+  runOperation(operations, name, given, { node }) as Promise<T>;
+
+async function cli(argv: readonly string[], options: Parameters<typeof fakeTerminal>[0] = {}) {
+  const terminal = fakeTerminal(options);
+  const calls = operations.map(({ group, command }) => `${group}/${command}`);
+  const answers = calls.map((call) => [call, (params: object) => run(call, params)] as const);
+  const client = fakeClient(Object.fromEntries(answers), [{ type: 'result', data: null }]);
+  const exit = await runCli(argv, terminal, () => client);
+  node.runEverything();
+  node.completeChanges();
+  return { exit, stdout: terminal.stdout(), stderr: terminal.stderr(), opened: client.opened };
+}
+
+function apply(text: string, flags: readonly string[] = [], answers?: string[]) {
+  const file = join(directory, 'site.yaml');
+  writeFileSync(file, `apiVersion: trellis/v1\n${text}`);
+  return cli(['apply', '-f', file, ...flags], answers === undefined ? {} : { answers });
+}
+
+/** As a merge leaves it: no operation has checked these writes together. */
+async function merge(puts: readonly LeafPut[]): Promise<void> {
+  const write = {
+    ...filesOperations.find(({ command }) => command === 'unset'),
+    run: (context) => editDocument(context, { message: 'merged', puts }),
+  } as Operation;
+  await runOperation([write], 'config/unset', { name: 'any' }, { node });
+}
+
+function viewOf(name: string): DesiredView {
+  const { inputs, plan } = node.committedPlan()!;
+  const { id, meta } = node.host(name);
+  return renderView({
+    clusterId: node.clusterId,
+    env: node.env,
+    self: { id, name, meta, advertise: '' },
+    placements: plan.placements.filter(({ host }) => host === id),
+    storage: [],
+    keep: [],
+    inputs,
+    live: [],
+    held: new Map(),
+    holders: new Map(),
+    heldBackBy: new Map(),
+    leaseRoot: '',
+    reach: () => null,
+    sha256: (bytes) => systemCrypto.sha256(bytes),
+  });
+}
+
+const shopOn = (name: string) => viewOf(name).instances.find(({ service }) => service === 'shop')!;
+const contentOn = (name: string) => shopOn(name).files?.files[0]?.content;
+
+const example = `roles: { lb: {}, web: {}, database: {} }
+config:
+  shop.currency: { default: EUR }
+  shop.sender: { description: address that orders are mailed from }
+files:
+  shop-ini:
+    template: |
+      db = {{ services.db.host }}:{{ services.db.ports.sql }}
+      money = {{ config.shop.currency }}, mail = {{ config.shop.sender }}
+    variants: [{ when: { dc: west }, template: { from: ./west.ini } }]
+services:
+  shop: { role: web, image: "demo/shop:3", count: { perHost: 1 }, ports: [{ name: http, container: 8080 }], files: [{ file: shop-ini, mount: /etc/shop.ini }] }
+  db: { role: database, image: "demo/pg:16", exclusive: true, ports: [{ name: sql, container: 5432 }] }
+`;
+const sender = ['--set', 'shop.sender=a&b@example.com'];
+
+const withFile = (file: string, more = '') => `files: { one: ${file} }
+services: { shop: { role: web, image: "demo/shop:3", count: { perHost: 1 }, files: [{ file: one, mount: /etc/one }]${more} } }
+`;
+
+describe('values', () => {
+  test('a missing one is refused with its line, and nothing is written', async () => {
+    const { exit, stderr } = await apply(example);
+    expect(exit).toBe(2);
+    expect(stderr).toContain(
+      'line 5: config.shop.sender (address that orders are mailed from) has no value here: add `--set shop.sender=VALUE`',
+    );
+    expect(node.envView().values.size).toBe(0);
+  });
+
+  test('a terminal is asked for it once, and each host gets its variant', async () => {
+    const { exit, stderr } = await apply(example, [], ['a&b@example.com']);
+    expect([exit, stderr]).toEqual([0, expect.stringContaining('shop.sender (address that')]);
+    const port = node.envView().numbers.get('db/sql');
+    expect(contentOn('h1')).toEqual({
+      text: `db = db.${node.env}.internal:${port}\nmoney = EUR, mail = a&b@example.com\n`,
+    });
+    expect(contentOn('h2')).toEqual({ text: 'west EUR\n' });
+    expect((await apply(example)).exit).toBe(0);
+    expect(decodePlanInputs(encode(node.committedPlan()?.inputs))).not.toBeNull();
+  });
+
+  test('get says where one comes from, and unset goes back to the default', async () => {
+    await apply(example, sender);
+    const get = async () => (await cli(['config', 'get', 'shop.currency'])).stdout;
+    expect(await get()).toMatch(/^EUR\nthe default of .*site\.yaml/);
+    const { stdout } = await cli(['config', 'set', 'shop.currency', 'USD']);
+    expect(stdout).toMatch(/shop +value shop\.currency +2 instances, one at a time/);
+    expect(stdout).toMatch(/value shop\.currency +"EUR" \(default\) → "USD" +for shop/);
+    expect(await get()).toMatch(/^USD\nthis environment's own.*; the default is EUR/);
+    await apply(example);
+    expect(contentOn('h2')).toEqual({ text: 'west USD\n' });
+    await cli(['config', 'unset', 'shop.currency']);
+    expect(contentOn('h2')).toEqual({ text: 'west EUR\n' });
+    expect((await cli(['config', 'unset', 'shop.sender'])).stderr).toContain('is required');
+    expect((await cli(['config', 'set', 'shop.curency', 'x'])).exit).toBe(4);
+  });
+
+  test('in env and command one is text, also where it looks like a template', async () => {
+    const text = `config: { word: {}, spare: { required: false } }
+services: { shop: { role: web, image: "demo/shop:3", count: { perHost: 1 }, env: { A: "{{config.word}}{{ config.spare }}" }, command: [say, "{{config.word}}"] } }`;
+    await apply(text, ['--set', 'word={{host.name}} $(id)']);
+    expect(shopOn('h1')).toMatchObject({
+      env: { A: '{{host.name}} $(id)' },
+      command: ['say', '{{host.name}} $(id)'],
+    });
+    await run('service/update', { service: 'shop', variables: { B: '{{config.word}}' } });
+    expect(shopOn('h1').env['B']).toBe('{{host.name}} $(id)');
+  });
+
+  test('after a merge that leaves one unset the running version stays, and the plan names it', async () => {
+    await apply(example, sender);
+    const before = shopOn('h1');
+    const { values, services } = node.envView();
+    await merge([
+      { object: values.get('shop.sender')!.id, pointer: '/own', value: null },
+      { object: services.get('shop')!.id, pointer: '/image', value: 'demo/shop:4' },
+    ]);
+    const plan = await run<PlanAnswer>('plan/show', {});
+    expect(plan.steps).toEqual([]);
+    expect(plan.warnings).toContain(
+      'shop stays as it is: value shop.sender is not set: `trellis config set shop.sender VALUE`',
+    );
+    await run('plan/apply', { id: plan.id });
+    expect(shopOn('h1')).toEqual(before);
+    await cli(['config', 'set', 'shop.sender', 'c@example.com']);
+    expect(shopOn('h1').image).toBe('demo/shop:4');
+  });
+
+  test('a rollback brings back the former value and the former text', async () => {
+    await apply(example, sender);
+    const before = shopOn('h1').spec;
+    await apply(example.replace('money =', 'cash ='), ['--set', 'shop.currency=USD']);
+    expect(shopOn('h1').spec).not.toBe(before);
+    await cli(['service', 'restart', 'shop']);
+    await cli(['service', 'rollback', 'shop']);
+    expect(shopOn('h1').spec).toBe(before);
+  });
+});
+
+describe('files', () => {
+  test('other content is shown, makes other containers, and is no news the second time', async () => {
+    await apply(withFile('{ content: "a\\nb\\n" }'));
+    const before = shopOn('h1').spec;
+    const changed = withFile('{ content: "a\\nc\\n" }');
+    expect((await apply(changed)).stdout).toMatch(/file one +content +- "b"; \+ "c"/);
+    expect(shopOn('h1').spec).not.toBe(before);
+    const again = JSON.parse((await apply(changed, ['--json'])).stdout) as ApplyAnswer;
+    expect([again.hash, again.plan?.services]).toEqual([null, []]);
+  });
+
+  test('content that is reloaded is no part of the container, and other services keep their hash', async () => {
+    const other = 'services: { plain: { role: web, image: "demo/a:1", count: { perHost: 1 } } }';
+    await run('desired/apply', { text: `apiVersion: trellis/v1\n${other}` });
+    const [plain] = viewOf('h1').instances;
+    await apply(withFile('{ content: a, onChange: reload }', ', reload: sigusr1'));
+    const before = shopOn('h1');
+    await cli(['file', 'put', 'one', '-'], { input: 'b' });
+    expect(shopOn('h1')).toMatchObject({ spec: before.spec, files: { reload: 'USR1' } });
+    expect(shopOn('h1').files?.hash).not.toBe(before.files?.hash);
+    expect(viewOf('h1').instances).toContainEqual(plain);
+  });
+
+  test('what is large goes ahead as a blob, which the plan keeps also for the way back', async () => {
+    writeFileSync(join(directory, 'big'), 'x'.repeat(70_000));
+    const { opened } = await apply(withFile('{ content: { from: big } }'));
+    const blob = opened[0]?.params['hash'];
+    expect([opened[0]?.call, contentOn('h1')]).toEqual(['file/put', { blob }]);
+    await apply(withFile('{ content: small }'));
+    expect(neededBlobs(node.committedPlan()!.inputs)).toContain(blob);
+  });
+
+  test('an export reads back as the same', async () => {
+    writeFileSync(join(directory, 'big'), Buffer.from([0xff, 0, 1]));
+    const more = `files:
+  logo: { content: { from: big }, mode: 600, owner: 33, drift: keep, path: /srv/logo, role: web }
+  odd: { content: "  a\\r\\n\\n", onChange: none, variants: [{ when: { b: 1, a: x }, content: { from: big } }] }\n`;
+    expect((await apply(example.replace('files:\n', more), sender)).exit).toBe(0);
+    const { text } = await run<{ text: string }>('desired/export', {});
+    expect(text).not.toContain('a&b@example.com');
+    expect(await run('desired/diff', { text })).toMatchObject({ changes: [] });
+    expect(viewOf('h2').hostFiles).toMatchObject([
+      { path: '/srv/logo', mode: 0o600, isKept: true },
+    ]);
+    expect(await run('desired/export', { source: 'other', format: 'json' })).toEqual({
+      apiVersion: 'trellis/v1',
+    });
+  });
+
+  test.each([
+    ['UTF-8 with a mark and CRLF', Buffer.from('\ufeffä {{ host.name }}\r\n'), '644'],
+    ['UTF-16', Buffer.from('\ufeffä {{ host.name }}\r\n', 'utf16le'), '0644'],
+    ['plain UTF-8', Buffer.from('ä {{ host.name }}\n'), '0o644'],
+  ])('saved as %s gives the same', async (_how, bytes, mode) => {
+    writeFileSync(join(directory, 'saved'), bytes);
+    await apply(withFile(`{ template: { from: saved }, mode: ${mode} }`));
+    expect(shopOn('h1').files?.files).toMatchObject([{ content: { text: 'ä h1\n' }, mode: 0o644 }]);
+  });
+
+  test('a desired-state file with CRLF gives line feeds, and `exact` keeps the bytes of a file', async () => {
+    await apply(example.replaceAll('\n', '\r\n'), sender);
+    expect(contentOn('h1')).toEqual({ text: expect.stringMatching(/^[^\r]+com\n$/) });
+    writeFileSync(join(directory, 'saved'), 'a\r\n');
+    const { opened } = await apply(withFile('{ content: { from: saved, exact: true } }'));
+    const blob = Buffer.from(systemCrypto.sha256(Buffer.from('a\r\n'))).toString('hex');
+    expect([opened.length, contentOn('h1')]).toEqual([1, { blob }]);
+  });
+
+  test('show fills one in for a host, and ls says where it is', async () => {
+    await apply(example, sender);
+    expect((await cli(['file', 'show', 'shop-ini', '--host', 'h2'])).stdout).toBe('west EUR\n');
+    expect((await cli(['file', 'show', 'shop-ini'])).stdout).toContain('for hosts with dc=west');
+    expect((await cli(['file', 'ls'])).stdout).toMatch(/shop-ini .*\/etc\/shop\.ini in shop/);
+    expect((await cli(['config', 'ls'])).stdout).toMatch(/shop\.currency +EUR +default +shop/);
+    const put = await cli(['file', 'put', 'shop-ini', '-'], { input: '{{ config.shop.curency }}' });
+    expect(put.stderr).toContain('did you mean shop.currency?');
+  });
+
+  test('a file that a service of another file uses is not pruned', async () => {
+    await apply('files: { one: { content: a } }');
+    const text = `apiVersion: trellis/v1\n${withFile('').replace(/^.*\n/, '')}`;
+    await run('desired/apply', { text, source: 'other' });
+    const { stderr } = await apply('roles: { web: {} }', ['--prune', '--yes']);
+    expect(stderr).toContain('shop: there is no file named one');
+  });
+});
+
+test.each(
+  [
+    [
+      withFile('{ template: "a\\n{{ config.x }}" }'),
+      'line 2: files.one.template: in its line 2: there is no value named x',
+    ],
+    [withFile('{ template: "{{ .Name }} {{ title }}" }'), 'line 2: files.one.template'],
+    [withFile('{ template: "{% include \'/etc/passwd\' %}" }'), 'there is no tag "include"'],
+    [withFile('{ template: "{{ secret.a }}" }'), 'NOT_SUPPORTED'],
+    [
+      withFile('{ template: "{{ host.meta.dc }}" }'),
+      'for h1, in its line 1: there is no host.meta.dc',
+    ],
+    [withFile('{ template: "{{ services.shop.ports.a }}" }'), 'has no port named a'],
+    [withFile('{ variants: [{ when: { dc: west }, content: a }] }'), 'has no variant for h1'],
+    [withFile('{ template: a, content: b }'), 'has both template and content'],
+    [withFile('{ mode: 644 }'), 'template or content is missing'],
+    [withFile('{ content: a, mode: 4755 }'), 'three octal digits'],
+    [withFile('{ content: a, owner: www-data }'), 'its owner must be a number'],
+    [withFile('{ content: a, path: /etc/one }'), 'path needs role'],
+    [
+      withFile('{ content: a, path: /var/lib/trellis/key, role: web }'),
+      'belongs to the system or to us',
+    ],
+    [withFile(`{ content: ${'a'.repeat(70_000)} }`), 'is larger than 64 kB'],
+    [withFile('{ content: { from: west.inn } }'), 'line 2: there is no file'],
+    [withFile('{ content: { from: /etc/passwd } }'), 'is outside'],
+    [withFile('{ content: { from: ../../etc/passwd } }'), 'is outside'],
+    [withFile('{ content: { from: link } }'), 'is outside'],
+    [withFile('{ template: { from: latin } }'), 'is not UTF-8'],
+    [withFile('{ content: a }', ', reload: KILL'), 'must be HUP'],
+    [withFile('{ content: a }').replace('file: one', 'file: onne'), 'did you mean one?'],
+    [withFile('{ content: a }', ', env: { A: "{{config.b}}" }'), 'there is no value named b'],
+    ['config: { a: { secret: true, default: b } }', 'NOT_SUPPORTED'],
+    ['config: { a: { default: 1 }, a.b: { default: 2 } }', 'cannot both be there'],
+  ].map(([text = '', words = '']) => ({ text, words })),
+)('refused with its cause: $words', async ({ text, words }) => {
+  symlinkSync('/etc/passwd', join(directory, 'link'));
+  writeFileSync(join(directory, 'latin'), Buffer.from('Käse', 'latin1'));
+  expect((await apply(text)).stderr).toContain(words);
+  expect(node.envView().configFiles.size + node.envView().values.size).toBe(0);
+});
+
+test('a daemon opens no path that a text names', async () => {
+  const text = `apiVersion: trellis/v1\n${withFile('{ content: { from: /etc/passwd } }')}`;
+  await expect(run('desired/apply', { text })).rejects.toThrow('was not sent along');
+});
