@@ -28,7 +28,7 @@ interface Checking {
   readonly errors: FileErrors;
   readonly around: AroundFiles;
   readonly known: Known;
-  report(where: Where, words: string): void;
+  readonly report: (where: Where, words: string) => void;
 }
 
 /** `ports`: of all services, those of the file and those that are there. */

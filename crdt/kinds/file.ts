@@ -79,7 +79,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
     drift: {
       title: 'what becomes of changes by hand',
       about:
-        '`restore`: changes by hand are undone and reported. `keep`: they stay until the file gets new content, and a container may write to it.',
+        'What becomes of changes by hand. `restore`: they are undone and reported. `keep`: they stay until the file gets new content, and a container may write to it.',
       example: 'keep',
       form: oneOf(['restore', 'keep']),
       default: 'restore',

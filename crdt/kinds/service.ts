@@ -248,7 +248,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
   otherNames: serviceNames,
   later: {
     storage: 'storage (use follows)',
-    config: 'config of a service (use {{config.NAME}} in env)',
+    config: 'config inside a service',
     secrets: 'secrets',
   },
   storedLast: [...settingNames, 'isEnabled', 'restarts'],

@@ -99,7 +99,7 @@ export const filesCommands: readonly Command[] = [
     section: 'desired state',
     summary: 'give a file new content, or make one; services that use it follow',
     about: "FILE is a file of this machine; '-' is standard input. Variants stay as they are.",
-    positionals: [fileName, { name: 'FILE', param: 'file', complete: 'file' }],
+    positionals: [fileName, { name: 'FILE', param: 'text', complete: 'file' }],
     flags: [
       {
         name: 'as',

@@ -66,7 +66,7 @@ export interface NamedFiles {
   send(run: Run): Promise<void>;
 }
 
-/** Whatever else is wrong with the text, the daemon says. Throws FILE_INVALID. */
+/** Other faults of the text are left to the daemon. Throws FILE_INVALID. */
 export function namedFiles(file: {
   readonly text: string;
   readonly fileName: string;

@@ -14,6 +14,7 @@ import { inspected } from './inspected.ts';
 import { isOurs, label } from './labels.ts';
 import { tellToReload } from './reload-signal.ts';
 import { lookAt, portsOf } from './serving.ts';
+import type { Expected, Look } from './serving.ts';
 import type { Situations } from './situations.ts';
 import type { Batch } from './tasks.ts';
 import { Trial } from './trial.ts';
@@ -37,6 +38,12 @@ interface Parts {
 }
 
 type WithFiles = DesiredInstance & { readonly files: ContainerFiles };
+
+/** The container as it was found before it got other content. */
+interface Before {
+  readonly expected: Expected;
+  readonly look: Look | null;
+}
 
 /** `unwanted`: nothing is said of the content. */
 type Outcome = 'serves' | 'unwanted' | { readonly refusal: string };
@@ -160,14 +167,14 @@ export class Reloads {
     }
     const before = this.#given.takenBy(instance);
     const isTold = isToBeTold(instance.files, before);
-    const ports = await portsOf(this.#parts.engine, container.id);
+    const was = await this.#lookBefore(instance, container);
     if (before !== null) await this.#given.note(instance, { ...before, isTrying: true });
     await this.#given.write(
       instance,
       files,
       before?.isTrying === true ? [] : (before?.files ?? []),
     );
-    const outcome = await this.#try(instance, { container, ports, isTold }, signal);
+    const outcome = await this.#try(instance, { container, was, isTold }, signal);
     if (outcome === 'unwanted') return null;
     if (outcome === 'serves' || before === null || before.hash === hash) {
       await this.#given.note(instance, { files, hash, revision });
@@ -183,6 +190,13 @@ export class Reloads {
       revision: before.revision,
     });
     return `${containerName} has its former files again: with the new ones it did not serve (${outcome.refusal})`;
+  }
+
+  async #lookBefore(instance: WithFiles, { id, labels }: Observed): Promise<Before> {
+    const { engine } = this.#parts;
+    const address = labels[label.bind]?.split(' ')[0] ?? '';
+    const expected = { address, ports: await portsOf(engine, id) };
+    return { expected, look: await lookAt(engine, instance, { container: id, expected }) };
   }
 
   /** `startedAt` null: it does not run, and reads its files when it starts. */
@@ -203,11 +217,7 @@ export class Reloads {
 
   async #try(
     instance: WithFiles,
-    {
-      container,
-      ports,
-      isTold,
-    }: { container: Observed; ports: readonly number[]; isTold: boolean },
+    { container, was, isTold }: { container: Observed; was: Before; isTold: boolean },
     signal: AbortSignal,
   ): Promise<Outcome> {
     const { engine, context } = this.#parts;
@@ -218,7 +228,10 @@ export class Reloads {
     const nowMs = (): number => context.clock.monotonicMs();
     const untilMs = nowMs() + healthTimeoutMs;
     const trial = new Trial({ watchMs: Math.max(watchMs, watchMsMin), untilMs });
-    const expected = { address: container.labels[label.bind]?.split(' ')[0] ?? '', ports };
+    const { expected, look: last } = was;
+    // A program that has served until now gets no time to start: it is given up after a few bad answers.
+    if (last?.fault === null && last.startedAt === startedAt)
+      trial.judge({ ...last, restarts: 0 }, nowMs());
     // The trial ends by `untilMs` and its watch at the latest.
     for (;;) {
       signal.throwIfAborted();

@@ -106,7 +106,7 @@ const everywhere = (script: string): Promise<string[]> =>
 const thrice = (text: string): string[] => all.map(() => text);
 
 const until = (what: string, isSo: () => Promise<boolean>): Promise<unknown> =>
-  eventually(isSo, { withinMs: 90_000, everyMs: 500, what });
+  eventually(isSo, { withinMs: 90_000, everyMs: 1_000, what });
 
 const untilSettled = (): Promise<unknown> =>
   until('no change is under way', async () => {
@@ -171,7 +171,9 @@ describe('a service with values and files', { timeout: 600_000 }, () => {
     await until('the former content is loaded', async () =>
       (await everywhere('cat /www/loaded')).every((text) => text === 'two\npart b\n'),
     );
-    expect((await count()).map((now, index) => now - told[index]!).toSorted()).toEqual([0, 0, 2]);
+    expect(
+      (await count()).map((now, index) => now - told[index]!).toSorted((a, b) => a - b),
+    ).toEqual([0, 0, 2]);
     expect(await containers()).toEqual(before);
     await cluster.mustApply(0, yaml('two'));
   });
@@ -184,7 +186,9 @@ describe('a service with values and files', { timeout: 600_000 }, () => {
     await host.mustExec(['sed', '-i', 's/two/own/', source.trim()]);
     await host.mustExec('chmod 666 /var/lib/shop/motd');
     await until('both are reported', async () => {
-      const texts = (await cluster.ask<EventRow[]>(0, 'events/ls')).map(({ text }) => text).join();
+      const texts = (await cluster.json<EventRow[]>(0, ['events', '--max', '500']))
+        .map(({ text }) => text)
+        .join();
       return (
         /restored file live\.conf of shop-.*: it had other content/.test(texts) &&
         texts.includes('restored file motd at /var/lib/shop/motd: it had mode 666')
@@ -241,5 +245,65 @@ describe('a service with values and files', { timeout: 600_000 }, () => {
     });
     expect(await containers()).toEqual(before);
     await cluster.waitAsDesired(0);
+  });
+
+  it('carries on with a reload in the middle of which its daemon was killed', async () => {
+    const before = await containers();
+    await cluster.mustApply(0, yaml('four').replace('watch: 2s', 'watch: 15s'), []);
+    const first = await eventually(
+      async () => {
+        const index = (await everywhere('cat /etc/live.conf')).indexOf('four\n');
+        return index < 0 ? null : { index };
+      },
+      { withinMs: 60_000, everyMs: 200, what: 'the first instance has the content' },
+    );
+    await cluster.signalDaemon(first.index, 'KILL');
+    expect((await everywhere('cat /etc/live.conf')).filter((one) => one === 'four\n')).toHaveLength(
+      1,
+    );
+    await cluster.startDaemon(first.index);
+    await until('all have loaded it', async () =>
+      (await everywhere('cat /www/loaded')).every((text) => text.startsWith('four\n')),
+    );
+    await cluster.waitAsDesired(0, 120_000);
+    expect(await containers()).toEqual(before);
+  });
+});
+
+const exclusive = `apiVersion: trellis/v1
+config: { word: { default: one } }
+files: { db.conf: { template: "{{ config.word }}\\n", onChange: reload } }
+services:
+  db:
+    role: web
+    image: demo/db:1
+    exclusive: true
+    update: { watch: 1s }
+    files: [{ file: db.conf, mount: /etc/db.conf }]
+    reload: [sh, -c, 'if grep -q bad /etc/db.conf; then echo no such word; exit 3; fi; cp /etc/db.conf /tmp/loaded']
+`;
+
+describe('a service that runs once', { timeout: 600_000 }, () => {
+  const holder = async (): Promise<number> =>
+    eventually(async () => (await cluster.holders('service db'))[0] ?? null, {
+      withinMs: 60_000,
+      what: 'a host holds db',
+    }).then(({ index }) => index);
+  const inDb = async (script: string): Promise<string> =>
+    await cluster.bed
+      .host(await holder())
+      .mustExec(`docker exec $(docker ps -q --filter label=trellis.service=db) ${script}`);
+
+  it('is reloaded by its command, whose refusal takes the change back, and has the content after a switch', async () => {
+    await makeImage(cluster.bed.host(0), 'demo/db:1');
+    await cluster.mustApply(0, exclusive, ['--source', 'db', '--wait']);
+    expect(await set('word', 'two')).toMatchObject({ code: 0 });
+    expect(await inDb('cat /tmp/loaded')).toBe('two\n');
+    expect((await set('word', 'bad')).stderr).toContain('sh ended with 3: no such word');
+    expect(await inDb('cat /etc/db.conf')).toBe('two\n');
+    expect(await set('word', 'three')).toMatchObject({ code: 0 });
+    const next = ((await holder()) + 1) % all.length;
+    await cluster.json(0, ['lease', 'switch', 'db', '--to', `h${next + 1}`, '--yes']);
+    expect([await holder(), await inDb('cat /etc/db.conf')]).toEqual([next, 'three\n']);
   });
 });

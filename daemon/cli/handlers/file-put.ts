@@ -6,7 +6,7 @@ import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
 
 export async function run(run: Run): Promise<number> {
-  const { file, exact, ...params } = run.params;
+  const { text: file, exact, ...params } = run.params;
   const name = String(file);
   const bytes = name === '-' ? await run.terminal.readInput(namedBytesMax) : readNamed(name);
   const content = packed(bytes, exact === true);

@@ -1,40 +1,78 @@
 /** Files that some host could not make, found before a host tries. Pure. */
-import { hasMeta } from '../../../crdt/files/model.ts';
-import type { Given } from '../../../crdt/files/model.ts';
+import { bodiesOf, hasMeta } from '../../../crdt/files/model.ts';
+import type { FileMaking, Given } from '../../../crdt/files/model.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
-import { contentOf, ownerFault } from './fill-files.ts';
+import { madeFor, ownerFault } from './fill-files.ts';
 import { givenToHosts } from './render-files.ts';
+
+/** Whoever may look can ask for a plan, and the daemon answers nobody meanwhile. Beyond these limits each host finds out for itself. */
+const allStepsMax = 1_000_000;
+const faultsMax = 5;
+/** Hosts take no plan above 16 MB, and one with changes has up to three copies of a service. */
+const allBytesMax = 3 << 20;
+
+interface Use {
+  readonly given: Given;
+  readonly hosts: readonly PlanHost[];
+}
 
 /** Sentences for people, each with what is lacking. Every host that may run a service is asked about, since failover needs no plan. */
 export function fileFaults(inputs: PlanInputs): readonly string[] {
   const { env, services, configFiles = [], lacking = [] } = inputs;
   const hostsOf = (role: string): readonly PlanHost[] =>
     inputs.hosts.filter(({ roles }) => roles.includes(role));
-  const ofServices = services.flatMap(({ given, role, placement }) => {
-    if (given === undefined) return [];
+  const faults = [...lacking, ...sizeFaults(inputs)];
+  const uses: Use[] = [];
+  for (const { given, role, placement } of services) {
+    if (given === undefined) continue;
+    faults.push(...given.files.flatMap((file) => ownerFault(file) ?? []));
     const hosts = hostsOf(role).filter(({ meta }) => hasMeta(meta, placement.where));
-    return [
-      ...given.files.flatMap((file) => ownerFault(file) ?? []),
-      ...faultsOn(hosts, given, env),
-    ];
-  });
-  const ofHosts = configFiles.flatMap(({ name, path, role = '' }) => {
+    uses.push({ given, hosts });
+  }
+  for (const { name, path, role = '' } of configFiles) {
     const given = givenToHosts(inputs).get(name);
-    if (given === undefined) return [];
-    return 'lack' in given
-      ? [`${path} stays as it is: ${given.lack}`]
-      : faultsOn(hostsOf(role), given, env);
-  });
-  return [...new Set([...lacking, ...ofServices, ...ofHosts])];
+    if (given === undefined) continue;
+    if ('lack' in given) faults.push(`${path} stays as it is: ${given.lack}`);
+    else uses.push({ given, hosts: hostsOf(role) });
+  }
+  return [...new Set([...faults, ...faultsOnHosts(uses, env)])];
 }
 
-/** Of each file the first host that fails: a template that runs into its limits takes its time on each. */
-function faultsOn(hosts: readonly PlanHost[], given: Given, env: string): readonly string[] {
-  return given.files.flatMap((file) => {
-    for (const { name, meta } of hosts) {
-      const content = contentOf(file, given, { env, name, meta });
-      if ('fault' in content) return [content.fault];
-    }
-    return [];
-  });
+/** Of each file the first host that fails. */
+function faultsOnHosts(uses: readonly Use[], env: string): readonly string[] {
+  const faults: string[] = [];
+  let allSteps = 0;
+  for (const { given, hosts } of uses)
+    for (const file of given.files)
+      for (const { name, meta } of hosts) {
+        if (allSteps > allStepsMax || faults.length >= faultsMax) return faults;
+        const { content, steps } = madeFor(file, given, { env, name, meta });
+        allSteps += steps;
+        if (!('fault' in content)) continue;
+        faults.push(content.fault);
+        break;
+      }
+  return faults;
+}
+
+function sizeFaults({ services, values = [], configFiles = [] }: PlanInputs): readonly string[] {
+  const textsOf = (files: readonly FileMaking[]) =>
+    files.flatMap(bodiesOf).map(({ template, content }) => template ?? content);
+  const texts = [
+    ...values.flatMap((value) => [value.own, value.default, value.description]),
+    ...textsOf(configFiles),
+    ...services.flatMap(({ given }) =>
+      given === undefined ? [] : [...given.values.map(([, text]) => text), ...textsOf(given.files)],
+    ),
+  ];
+  const encoder = new TextEncoder();
+  let bytes = 0;
+  for (const text of texts) {
+    bytes += encoder.encode(text ?? '').length;
+    if (bytes > allBytesMax)
+      return [
+        `values and files have more than ${allBytesMax >> 20} MB, counted once for each service that uses them: put large texts into the images`,
+      ];
+  }
+  return [];
 }

@@ -17,31 +17,45 @@ export type Content =
   | { readonly blob: Hash }
   | { readonly fault: string };
 
+/** `steps`: the work that it took. */
+interface Made {
+  readonly content: Content;
+  readonly steps: number;
+}
+
 /** Hosts that are asked about with one copy, before all of them are forgotten. */
 const keptMax = 1_000;
 /** A copy never changes once it is made, and the view of a host is asked for again and again. */
-const known = new WeakMap<Given, Map<string, Content>>();
+const known = new WeakMap<Given, Map<string, Made>>();
 
 export function contentOf(file: GivenFile, given: Given, host: FillingHost): Content {
-  const own = known.get(given) ?? new Map<string, Content>();
-  known.set(given, own);
-  const key = JSON.stringify([file.name, host.env, host.name, host.meta]);
-  const content = own.get(key) ?? make(file, given, host);
-  if (own.size >= keptMax) own.clear();
-  own.set(key, content);
-  return content;
+  return madeFor(file, given, host).content;
 }
 
-function make(file: GivenFile, given: Given, host: FillingHost): Content {
+export function madeFor(file: GivenFile, given: Given, host: FillingHost): Made {
+  const own = known.get(given) ?? new Map<string, Made>();
+  known.set(given, own);
+  const key = JSON.stringify([file.name, host.env, host.name, host.meta]);
+  const made = own.get(key) ?? make(file, given, host);
+  if (own.size >= keptMax) own.clear();
+  own.set(key, made);
+  return made;
+}
+
+function make(file: GivenFile, given: Given, host: FillingHost): Made {
+  const plain = (content: Content): Made => ({ content, steps: 0 });
   const body = bodyFor(file, host.meta);
   if (body === null)
-    return { fault: `file ${file.name} has no variant for ${host.name}, and no text of its own` };
+    return plain({
+      fault: `file ${file.name} has no variant for ${host.name}, and no text of its own`,
+    });
   const { template, content = '', blob } = body;
-  if (blob !== undefined) return { blob };
-  if (template === undefined) return { text: content };
+  if (blob !== undefined) return plain({ blob });
+  if (template === undefined) return plain({ text: content });
   const filled = fill(template, scopeOf(given, host));
-  if ('text' in filled) return filled;
-  return { fault: `file ${file.name} cannot be filled in for ${host.name}, ${filled.fault}` };
+  if ('text' in filled.content) return filled;
+  const fault = `file ${file.name} cannot be filled in for ${host.name}, ${filled.content.fault}`;
+  return { ...filled, content: { fault } };
 }
 
 type Tree = Record<string, unknown>;

@@ -8,7 +8,7 @@ import { inlineBytesMax } from '../../../crdt/files/model.ts';
 
 export const outputCharsMax = 1 << 20;
 /** Tags and texts that one template may pass through; the same on every host, unlike time. */
-const stepsMax = 200_000;
+const stepsMax = 50_000;
 /** For steps that are slow each. */
 const renderMsMax = 2_000;
 /** Characters and items that filters and ranges may make. */
@@ -74,13 +74,21 @@ function readNames(template: string): TemplateNames {
   }
 }
 
-export type Filled = { readonly text: string } | { readonly fault: string };
+export interface Filled {
+  readonly content: { readonly text: string } | { readonly fault: string };
+  readonly steps: number;
+}
 
 export function fill(template: string, scope: object): Filled {
+  const count = { steps: 0 };
+  return { content: render(template, scope, count), steps: count.steps };
+}
+
+function render(template: string, scope: object, count: { steps: number }): Filled['content'] {
   try {
     const liquid = engine();
     const context = new Context(scope, liquid.options, { sync: true }, { liquid });
-    countSteps(context);
+    countSteps(context, count);
     const text = String(liquid.renderSync(liquid.parse(template), context));
     if (text.length <= outputCharsMax) return { text };
     return { fault: `it gives more than ${outputCharsMax >> 20} MB` };
@@ -90,11 +98,10 @@ export function fill(template: string, scope: object): Filled {
 }
 
 /** The engine asks its limit of time before each step. */
-function countSteps({ renderLimit }: Context): void {
+function countSteps({ renderLimit }: Context, count: { steps: number }): void {
   const checkTime = renderLimit.check.bind(renderLimit);
-  let steps = 0;
   renderLimit.check = () => {
-    if (++steps > stepsMax) throw new Error(`it takes more than ${stepsMax} steps`);
+    if (++count.steps > stepsMax) throw new Error(`it takes more than ${stepsMax} steps`);
     checkTime();
   };
 }

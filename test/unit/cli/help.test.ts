@@ -57,7 +57,11 @@ test.each([
   [['role', 'add', '--host', '=', 'h'], null, 'host'],
   [['role', 'add', '--host=h'], null, 'host'],
   [['apply', '-f', ''], null, 'file'],
-  [['history', ''], 'undo', ['service', 'host', 'role', 'storage', 'image', 'setting']],
+  [
+    ['history', ''],
+    'undo',
+    ['service', 'host', 'role', 'storage', 'site', 'value', 'file', 'image', 'setting'],
+  ],
   [['history', 'image', ''], null, 'image'],
   [['history', 'setting', ''], null, ['voters', 'frozen', 'autoApply', 'needs', 'window']],
   [['history', 'service', 'mail', ''], null, null],

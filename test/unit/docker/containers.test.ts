@@ -4,11 +4,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { ClusterId, HostId, ObjectId } from '../../../crdt/ids.ts';
-import type { DesiredInstance, DesiredView, ReconcileOutcome } from '../../../plugins/api.ts';
+import type {
+  DesiredInstance,
+  DesiredView,
+  PluginContext,
+  ReconcileOutcome,
+} from '../../../plugins/api.ts';
 import { defaultDockerConfig } from '../../../plugins/docker/config.ts';
 import { Containers } from '../../../plugins/docker/containers.ts';
 import { refusal, unreachable } from '../../../plugins/docker/errors.ts';
 import { Gates } from '../../../plugins/docker/gates.ts';
+import { GivenFiles } from '../../../plugins/docker/given-files.ts';
 import { containerNameOf, label } from '../../../plugins/docker/labels.ts';
 
 const self = { clusterId: 'c'.repeat(32) as ClusterId, hostId: 'a'.repeat(32) as HostId };
@@ -129,6 +135,7 @@ function rig(
       complete: (one: DesiredInstance) => Promise.resolve(one),
       prepare: () => Promise.resolve(),
       filled: () => Promise.resolve(),
+      given: new GivenFiles({ stateDir: '/nowhere' } as PluginContext),
       networks: { join: () => Promise.resolve(), of: () => [] },
     },
     lastEnds: { willEnd: quiet },

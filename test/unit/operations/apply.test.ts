@@ -166,7 +166,7 @@ storage:
 
   test.each([
     ['FILE_INVALID', 'services: { site: { rolle: web, image: x, role: web } }', 'rolle'],
-    ['NOT_SUPPORTED', 'files: { data: {} }', 'line 3'],
+    ['NOT_SUPPORTED', 'secrets: { data: {} }', 'line 3'],
     ['NOT_SUPPORTED', 'services: { db: { role: web, image: x, config: {} } }', 'config'],
   ])('%s is refused by name and line, all or nothing', async (code, text, words) => {
     const before = heads();
@@ -191,7 +191,7 @@ storage:
   test('names all unsupported fields at once', async () => {
     const refused = apply(file('demo/site:1', '    config: {}\n    secrets: {}\n'));
     await expect(refused).rejects.toThrow(
-      /^config \(configuration values\), secrets is not supported yet; remove it from line 11, 12 of site.yaml/,
+      /^config inside a service, secrets is not supported yet; remove it from line 11, 12 of site.yaml/,
     );
   });
 

@@ -278,6 +278,24 @@ describe('files', () => {
     expect(put.stderr).toContain('did you mean shop.currency?');
   });
 
+  test('texts that would make a plan too large for other hosts are refused', async () => {
+    const service = '{ role: web, image: "demo/a:1", files: [{ file: one, mount: /one }] }';
+    const services = Array.from({ length: 60 }, (_, i) => `s${i}: ${service}`).join(', ');
+    const text = `files: { one: { content: ${'a'.repeat(60_000)} } }\nservices: { ${services} }`;
+    expect((await apply(text)).stderr).toContain('more than 3 MB');
+  });
+
+  test('a Compose file cannot say them, and its export tells so', async () => {
+    await apply(withFile('{ content: a }'));
+    const { text } = await run<{ text: string }>('desired/export', { format: 'compose' });
+    expect(text).toMatch(/#.*files/);
+  });
+
+  test('help knows the commands beside the fields of the desired-state file', async () => {
+    expect((await cli(['help', 'file', 'put'])).stdout).toContain('Usage: trellis file put');
+    expect((await cli(['help', 'file', 'files.drift'])).stdout).toContain('changes by hand');
+  });
+
   test('a file that a service of another file uses is not pruned', async () => {
     await apply('files: { one: { content: a } }');
     const text = `apiVersion: trellis/v1\n${withFile('').replace(/^.*\n/, '')}`;

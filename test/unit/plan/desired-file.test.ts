@@ -114,15 +114,15 @@ services:
 
   test('refuses one by one the fields of later releases', () => {
     const text = `${service(`    secrets: [ db ]
-    files: [ { file: a, mount: /a } ]
+    config: { a: b }
     resources: { disk: 1Gi, network: 10Mbit }
     placement: { policy: least-load }
-    env: { A: "{{config.log.level}}", B: "{{secret.db}}", C: "{{secret db}}" }
-`)}storage: { data: { role: web, driver: external, path: /srv/x } }\nfiles: {}\nconfig: {}\nsites: {}\n`;
+    env: { B: "{{secret.db}}", C: "{{secret db}}" }
+`)}storage: { data: { role: web, driver: external, path: /srv/x } }\nsecrets: {}\n`;
     const errors = errorsOf(text);
     expect(errors.every((error) => error.includes('NOT_SUPPORTED'))).toBe(true);
     expect(errors.map((error) => Number(error.split(' ')[0]))).toEqual([
-      6, 7, 8, 8, 9, 10, 10, 10, 11, 12, 13, 14,
+      6, 7, 8, 8, 9, 10, 10, 11, 12,
     ]);
   });
 

@@ -69,6 +69,8 @@ const beside: Readonly<Record<string, string>> = {
   'services.keeps': `follows: data, carries: { /acme.json: ${'a'.repeat(64)} }`,
   'services.placement': 'exclusive: true',
   'services.subnets': 'networks: { shop: [] }',
+  'files.path': 'role: web',
+  'files.role': 'path: /etc/one',
 };
 const needed: Readonly<Record<string, string>> = {
   roles: '',
@@ -76,6 +78,8 @@ const needed: Readonly<Record<string, string>> = {
   storage: 'role: web, path: /srv/shop',
   ports: 'name: http, container: 80',
   dependsOn: 'service: db',
+  'services.files': 'file: shop.ini, mount: /etc/shop.ini',
+  variants: 'when: { dc: west }',
 };
 
 /** One line of YAML for a map with the example of a field, and with what it needs. */
@@ -83,7 +87,13 @@ function mapWith(
   above: string,
   { name, example }: Pick<FieldReference, 'name' | 'example'>,
 ): string {
-  const lines = [needed[above] ?? '', beside[`${above}.${name}`] ?? '', example ?? ''];
+  const lacksText = ['files', 'variants'].includes(above) && name !== 'template';
+  const lines = [
+    needed[above] ?? '',
+    lacksText ? 'content: text' : '',
+    beside[`${above}.${name}`] ?? '',
+    example ?? '',
+  ];
   const fields = parse(`{ ${lines.filter((line) => line !== '').join(', ')} }`, {
     uniqueKeys: false,
   }) as object;
@@ -93,9 +103,9 @@ function mapWith(
 function fileWith(field: FieldReference): string {
   const [section = '', ...names] = field.path.split('.');
   const above = names.length === 1 ? section : (names[0] ?? '');
-  let value = mapWith(above, field);
+  let value = mapWith(field.path.startsWith('services.files.') ? 'services.files' : above, field);
   if (names.length > 1) {
-    const isList = ['ports', 'dependsOn'].includes(above);
+    const isList = ['ports', 'dependsOn', 'files', 'variants'].includes(above);
     const example = `${above}: ${isList ? `[${value}]` : value}`;
     value = mapWith(section, { name: above, example });
   }
@@ -104,6 +114,8 @@ function fileWith(field: FieldReference): string {
 roles: { ${section === 'roles' ? `one: ${value}` : ''} }
 services: { db: { role: web, image: demo/db:1, ports: [{ name: sql, container: 5432 }] }, ${section === 'services' ? `one: ${value}` : ''} }
 storage: { ${section === 'storage' ? `one: ${value}` : others} }
+config: { ${section === 'config' ? `one: ${value}` : ''} }
+files: { shop.ini: ${section === 'files' ? value : '{ content: text }'} }
 `;
 }
 

@@ -1,0 +1,49 @@
+/** Values and files on the page: read, filled in for a host, and set with a look at the plan. */
+import type { Browser } from 'playwright-core';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { launch, pageOf } from './browser.ts';
+import { hostile, smallWorld } from './small.ts';
+import type { PageWorld } from './world.ts';
+
+let world: PageWorld;
+let base: string;
+let browser: Browser;
+
+beforeAll(async () => {
+  [world, browser] = await Promise.all([smallWorld(), launch()]);
+  const files = [{ file: 'till.ini', mount: '/etc/till.ini' }];
+  const text = JSON.stringify({
+    apiVersion: 'trellis/v1',
+    config: { 'till.greeting': { default: hostile, description: hostile } },
+    files: { 'till.ini': { template: '{{ host.name }} says {{ config.till.greeting }}\n' } },
+    services: { till: { role: 'web', image: 'demo/till:1', files } },
+  });
+  await world.call('desired/apply', { text, source: 'till.yaml' });
+  world.pass(10_000);
+  base = await world.open();
+});
+
+afterAll(async () => {
+  await browser?.close();
+  await world?.stop();
+});
+
+test('a value is text, is set after its plan was shown, and the file follows', async () => {
+  const { page, go, errors } = await pageOf(browser, { world, base });
+  await page.setViewportSize({ width: 360, height: 800 });
+  await go('files');
+  await page.getByText(/the default, set by \w+ · used by till/).waitFor();
+  await page.getByText('Text of till.ini').click();
+  await page.getByLabel('Shown').selectOption('h2');
+  await page.getByText(`h2 says ${hostile}`).waitFor();
+  const overhang = 'document.documentElement.scrollWidth - document.documentElement.clientWidth';
+  expect(await page.evaluate(overhang)).toBe(0);
+  await page.getByRole('button', { name: 'Set till.greeting' }).click();
+  await page.getByLabel('Value', { exact: true }).fill('hello');
+  await page.getByRole('button', { name: 'Show plan' }).click();
+  await page.getByRole('dialog').getByText('value till.greeting').first().waitFor();
+  await page.getByRole('button', { name: 'Set value' }).click();
+  await page.getByText('h2 says hello').waitFor();
+  await page.getByText(/this environment's own/).waitFor();
+  expect(errors).toEqual([]);
+});
