@@ -16,7 +16,7 @@ export async function tellToReload(
   signal: AbortSignal,
 ): Promise<string | null> {
   if (typeof reload !== 'string') return await runCommand(engine, container.id, reload, signal);
-  // Docker takes any signal that it sends for a stop by hand, and from then on starts that container no more by itself.
+  // Docker takes any signal that it sends for a stop by hand, and from then on starts that container no more by itself (moby#41302).
   if (await isProcessOf(container)) process.kill(container.pid, `SIG${reload}`);
   else
     await engine.call(`send ${reload} to a container`, (abortSignal) =>

@@ -304,6 +304,9 @@ describe('a service that runs once', { timeout: 600_000 }, () => {
     expect(await set('word', 'three')).toMatchObject({ code: 0 });
     const next = ((await holder()) + 1) % all.length;
     await cluster.json(0, ['lease', 'switch', 'db', '--to', `h${next + 1}`, '--yes']);
+    await until('db runs on the next host', async () =>
+      (await cluster.containers(next)).some((name) => name.includes('-db-')),
+    );
     expect([await holder(), await inDb('cat /etc/db.conf')]).toEqual([next, 'three\n']);
   });
 });

@@ -5,7 +5,7 @@ import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import { madeFor, ownerFault } from './fill-files.ts';
 import { givenToHosts } from './render-files.ts';
 
-/** Whoever may look can ask for a plan, and the daemon answers nobody meanwhile. Beyond these limits each host finds out for itself. */
+/** A viewer can ask for a plan, and the daemon answers nobody meanwhile. Beyond these limits each host finds out for itself. */
 const allStepsMax = 1_000_000;
 const faultsMax = 5;
 /** Hosts take no plan above 16 MB, and one with changes has up to three copies of a service. */
