@@ -26,7 +26,6 @@ import type { InstancesFact } from '../crdt/facts/instances-fact.ts';
 import { Certificates } from './certificates/certificates.ts';
 import { BlobCollection } from './member/blob-collection.ts';
 import { BlobCopies } from './member/blob-copies.ts';
-import { filesPorts } from './member/files-ports.ts';
 import { firewallPorts } from './member/firewall-ports.ts';
 import { FirstSight } from './member/first-sight.ts';
 import type { BlobTransfer } from './net/blob-transfer.ts';
@@ -196,7 +195,7 @@ export class Workload {
         }),
         config: undefined,
       },
-      { plugin: filesPlugin(filesPorts(member, () => this.runtime)), config: undefined },
+      { plugin: filesPlugin(), config: undefined },
       { plugin: firewallPlugin(firewallPorts(member, () => this.runtime)), config: undefined },
     ]);
     for (const one of started) this.#meet(one);

@@ -4,7 +4,7 @@ import type { HostId } from '../crdt/ids.ts';
 export interface DesiredBalancer {
   /** Sorted by name. */
   readonly sites: readonly DesiredSite[];
-  /** Those that the sites lead to, sorted by key. */
+  /** Pools that the sites lead to, sorted by key. */
   readonly pools: readonly DesiredPool[];
   /** Networks of proxies whose word on the client's address counts. */
   readonly trust: readonly string[];

@@ -14,7 +14,6 @@ const instead: Readonly<Record<string, string>> = {
   bash: '`trellis exec SERVICE -- sh`',
   build: '`docker build -t IMAGE .`, and then `trellis apply`',
   compose: '`trellis apply`, `trellis ps`, `trellis logs SERVICE` and `trellis down`',
-  config: '`trellis diff -f .`',
   container: '`trellis ps`',
   containers: '`trellis ps`',
   cp: '`trellis exec -T SERVICE -- cat FILE >FILE`',

@@ -1,6 +1,5 @@
 /** Commands that later releases bring: their names are refused in clear words. */
 import { ClusterError } from '../errors.ts';
-import { insteadOfDocker } from './docker-words.ts';
 
 /** Of the surface, but of a later release. */
 export const laterCommands: readonly string[] = [
@@ -26,9 +25,8 @@ export function refuseLater(argv: readonly string[]): void {
   const words = argv.filter((word) => !word.startsWith('-'));
   const later = laterCommands.find((name) => name.split(' ').every((word, i) => words[i] === word));
   if (later === undefined) return;
-  const docker = insteadOfDocker(later);
   throw new ClusterError('NOT_SUPPORTED', {
     feature: `\`trellis ${later}\``,
-    place: `the command line${docker === null ? '' : `; what Docker Compose calls so is ${docker} here`}`,
+    place: 'the command line',
   });
 }

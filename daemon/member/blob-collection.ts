@@ -1,5 +1,6 @@
 /** Removes blobs that nothing needs any more, after a while. */
 import { carriedBlobs } from '../../crdt/containers/carried-blobs.ts';
+import { blobsOf } from '../../crdt/files/model.ts';
 import type { Hash } from '../../crdt/ids.ts';
 import { referencedBlobs } from '../../plugins/docker/manifest.ts';
 import { neededBlobs } from './blob-copies.ts';
@@ -58,6 +59,7 @@ export class BlobCollection {
     return new Set([
       ...referencedBlobs(blobs, manifests),
       ...services.flatMap(carriedBlobs),
+      ...blobsOf(view.configFiles.values()),
       ...former,
     ]);
   }

@@ -5,6 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 import { carriedBlobs } from '../../crdt/containers/carried-blobs.ts';
+import { blobsOf } from '../../crdt/files/model.ts';
 import type { Hash, HostId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
@@ -21,7 +22,7 @@ const planLookMs = 1_500;
 
 /** Blobs that name everything a plan needs: manifests of images, and files of services. Also of former versions, for a way back. */
 export function neededBlobs(
-  inputs: Pick<PlanInputs, 'services' | 'images' | 'changes'>,
+  inputs: Pick<PlanInputs, 'services' | 'images' | 'changes' | 'configFiles'>,
   services: readonly string[] | null = null,
 ): Hash[] {
   const chosen = inputs.services.filter(({ name }) => services?.includes(name) ?? true);
@@ -37,6 +38,10 @@ export function neededBlobs(
       ...chosen.flatMap(carriedBlobs),
       ...former.flatMap(({ formerImage }) => formerImage?.manifest ?? []),
       ...former.flatMap((change) => carriedBlobs(change.former)),
+      ...[...chosen, ...former.map((change) => change.former)].flatMap(({ given }) =>
+        blobsOf(given?.files ?? []),
+      ),
+      ...(services === null ? blobsOf(inputs.configFiles ?? []) : []),
     ]),
   ];
 }

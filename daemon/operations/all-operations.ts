@@ -97,7 +97,7 @@ export function allOperations(deps: OperationsDeps): readonly Operation[] {
     ...envOperations,
     ...alertOperations,
     ...siteOperations(deps.tools),
-    ...filesOperations(deps.tools),
+    ...filesOperations,
     ...firewallOperations(deps.tools),
   ];
 }

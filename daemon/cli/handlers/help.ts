@@ -8,7 +8,9 @@ import type { Run } from '../spec.ts';
 export async function run(run: Run): Promise<number> {
   const { params, terminal } = run;
   const words = (params['words'] as readonly string[] | undefined) ?? [];
-  if (words[0] === 'file' || params['schema'] === true) {
+  // `file put` is a command, and no field of the desired-state file.
+  const isOfFile = words[0] === 'file' && findCommand(run.commands, words) === null;
+  if (isOfFile || params['schema'] === true) {
     const { helpFile } = await import('./help-file.ts');
     return await helpFile(run, words.slice(1));
   }

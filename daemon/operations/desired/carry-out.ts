@@ -6,6 +6,7 @@ import type { ApplyAnswer } from './desired-answers.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
 import { breathe } from '../turns.ts';
 import { editDocument } from '../edit-document.ts';
+import { usersIn } from '../files/file-edits.ts';
 import { nodeOf, sessionOf } from '../member-access.ts';
 import { waitForSpread } from '../until.ts';
 import { watchMsDefault } from '../define.ts';
@@ -68,7 +69,7 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
   const first = await beginningsOf(context, node, result.edit.puts, given.beginOn);
   await breathe();
   const expected = [...result.edit.puts, ...(await expectedImages(context, images, file.services))];
-  const atOnce = given.now ? namesIn(file) : [];
+  const atOnce = given.now ? [...namesIn(file), ...usersIn(node, file, given.set)] : [];
   const proposal = proposeAfter(node, withFirst(node, expected, first), { atOnce });
   await refuseSiteFaults(context, proposal.inputs, given.fileName);
   await breathe();
@@ -80,9 +81,7 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
   const answer: ApplyAnswer = {
     hash: null,
     changed: result.edit.puts.length,
-    ...(role === null
-      ? {}
-      : { madeRole: { name: role.name, hosts: role.hosts.map(({ name }) => name) } }),
+    ...madeRoleOf(role),
     pruned: namesOf(result.summary, 'delete'),
     ...changesOf(result.summary),
     foreign: foreignFields(result.summary),
@@ -128,6 +127,11 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
   return isWaiting ? await untilItRuns(context, { planned, given, file, isNews }) : planned;
 }
 
+function madeRoleOf(role: ReturnType<typeof compare>['role']): Pick<ApplyAnswer, 'madeRole'> {
+  if (role === null) return {};
+  return { madeRole: { name: role.name, hosts: role.hosts.map(({ name }) => name) } };
+}
+
 /** Throws CONFLICT where other hosts could not get an image. */
 function refuseUnpushed({ here }: ImagesOfFile): void {
   const only = here.filter((image) => !hasRegistry(image));
@@ -157,7 +161,8 @@ async function untilItRuns(
   const startedMs = context.clock.monotonicMs();
   const seen = await spread(context, planned, given);
   const leftMs = given.timeoutMs - (context.clock.monotonicMs() - startedMs);
-  const services = file.services.map(({ name }) => name);
+  const users = usersIn(nodeOf(context), file, given.set);
+  const services = [...new Set([...file.services.map(({ name }) => name), ...users])];
   const sites = (file.sites ?? []).map(({ name }) => name);
   const { watchMs = watchMsDefault } = given;
   await Promise.all([

@@ -5,6 +5,7 @@ import type { ApplyInputs } from '../../../crdt/file/apply-file.ts';
 import type { ApplyResult } from '../../../crdt/file/apply-result.ts';
 import { arePortsTaken } from '../../../crdt/addresses/cluster-ports.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
+import type { SentFile } from '../../../crdt/file/from-files.ts';
 import type { LeafReader } from '../../../crdt/document/leaves.ts';
 import { firstLevel, knownLevel } from '../../../crdt/levels.ts';
 import { defaultConfig } from '../../config.ts';
@@ -15,6 +16,7 @@ import { refusalOfSize } from '../../replication/refusals.ts';
 import { envDoc, nodeOf } from '../member-access.ts';
 import { applyNotes, refuseInTheWay, refuseSharedFiles } from './apply-notes.ts';
 import { refuseOwnedPorts, refusePortsAtHome, wordsOf } from './port-refusals.ts';
+import { newFileFaults, setPuts } from '../files/file-edits.ts';
 import { firstRole } from '../hosts/first-role.ts';
 import type { FirstRole } from '../hosts/first-role.ts';
 import { keepVersions } from '../images/fetch-images.ts';
@@ -36,6 +38,9 @@ export interface FileParams {
   readonly source?: string | undefined;
   /** The text before somebody changed it by hand: only the differences are written, and `source` and `prune` mean nothing. */
   readonly was?: string | undefined;
+  readonly sent?: readonly SentFile[] | undefined;
+  /** The environment's own values. Absent: nobody asks which ones are missing. */
+  readonly set?: Readonly<Record<string, string>> | undefined;
   readonly prune: boolean;
   readonly overwrite: boolean;
   /** Made, and given to every host, when nobody has any role. */
@@ -73,7 +78,8 @@ export function compare(
   });
   if (compared.stale.length > 0) throw staleError(given, compared.stale);
   const role = firstRole(node, given.firstRole, newId);
-  const wanted = [...(role?.puts ?? []), ...compared.edit.puts];
+  const own = setPuts(node, compared.edit.puts, given.set);
+  const wanted = [...(role?.puts ?? []), ...compared.edit.puts, ...own];
   const { directory, profiles } = given;
   const changed = { puts: wanted, after: viewAfter(node, wanted) };
   const isProject = directory !== undefined || profiles !== undefined;
@@ -89,6 +95,8 @@ export function compare(
   if (tooLow !== null) throw tooLow;
   refuseSharedFiles(appliedTo(node, file, result), given.fileName);
   refuseNewProblems(node, given, result);
+  const reason = newFileFaults(node, changed.after);
+  if (reason !== '') throw new ClusterError('FILE_INVALID', { file: given.fileName, reason });
   return { result, role };
 }
 
@@ -134,10 +142,10 @@ export async function parseWas(
 export async function parse(
   context: OperationContext,
   node: NodeApi,
-  { text, fileName }: { text: string; fileName: string },
+  { text, fileName, set, sent }: Pick<FileParams, 'text' | 'fileName' | 'set' | 'sent'>,
 ): Promise<DesiredFile> {
-  const { services, storage, images, siteSettings } = node.envView();
-  const existing = { services, storage, images, siteSettings };
+  const { services, storage, images, siteSettings, values, configFiles } = node.envView();
+  const existing = { services, storage, images, siteSettings, values, configFiles, set, sent };
   const reading = { text, fileName, existing, ownPorts: ownPortsOf(node) };
   const read = await readDesiredFile(reading, context.signal);
   if ('ok' in read) return keepVersions(read.ok, services);

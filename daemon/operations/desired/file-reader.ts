@@ -58,6 +58,8 @@ async function readApart(given: Reading, signal: AbortSignal): Promise<ReadResul
 
 /** Only what a file's references are checked against: a copy of all services would take as long as reading. */
 function withoutRest(given: Reading): Reading {
+  // Sites take their defaults from services, images and settings.
+  if (given.text.includes('sites')) return given;
   const services = new Map(
     [...given.existing.services].map(
       ([name, { ports, dependsOn, waitFor, networkMode, pidMode, ipcMode }]) => [

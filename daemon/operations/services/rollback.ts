@@ -17,6 +17,7 @@ import { wayBackOf } from '../../plan/changes.ts';
 import { describedAs } from '../../plan/revisions.ts';
 import { formerName } from '../../plan/version-words.ts';
 import { define, params } from '../define.ts';
+import { asPlanned, formerPuts } from '../files/file-edits.ts';
 import { putOf } from '../images/image.ts';
 import { nodeOf } from '../member-access.ts';
 import type { Operation } from '../operation.ts';
@@ -48,7 +49,7 @@ export const rollbackOperations: readonly Operation[] = [
           ? ''
           : ` to ${formerName(first.former, first.service)}`;
       const message = `roll back ${listed(services.map(({ name }) => name))}${to}`;
-      const also = backs.flatMap(({ images }) => images);
+      const also = backs.flatMap(({ images, former }) => [...images, ...formerPuts(node, former)]);
       const formers = new Map(backs.map(({ service, former }) => [service.id, former]));
       return changeServices(context, given, { services, message, also }, (service) =>
         differences(service, formers.get(service.id) ?? service),
@@ -71,7 +72,7 @@ interface Back {
 function wayBack(node: NodeApi, service: Service): Back | null {
   const change = changesOf(node).find((one) => one.service === service.id);
   const held = node.envView().images.get(service.image);
-  const way = wayBackOf(change, service, held === undefined ? [] : [held]);
+  const way = wayBackOf(change, asPlanned(node, service), held === undefined ? [] : [held]);
   if (way === null) return null;
   const { number, formerImage } = way;
   const former = describedAs(way.former, service);

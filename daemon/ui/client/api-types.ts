@@ -464,6 +464,83 @@ export interface UnheardHost {
   readonly reason: string;
 }
 
+export interface ValueRow {
+  readonly name: string;
+  /** Null: it is not set, and has no default. */
+  readonly value: string | null;
+  /** `missing`: it is required. `unset`: it is optional. */
+  readonly from: 'environment' | 'default' | 'missing' | 'unset';
+  readonly default: string | null;
+  readonly description: string;
+  /** The edit that wrote the value. Null: there is no value, or this host knows the edit no more. */
+  readonly setBy: {
+    readonly operator: string;
+    readonly at: string;
+    readonly edit: string;
+  } | null;
+  /** Services, and files on hosts as 'file NAME'. */
+  readonly usedBy: readonly string[];
+  /** The file that declares it. */
+  readonly source: string;
+}
+
+export interface FileRow {
+  readonly name: string;
+  /** Of its own text; null: it has only variants. */
+  readonly kind: 'template' | 'content' | null;
+  readonly variants: number;
+  readonly onChange: 'restart' | 'reload' | 'none';
+  readonly drift: 'restore' | 'keep';
+  readonly mode: string;
+  readonly owner: string;
+  readonly mounts: readonly {
+    readonly service: string;
+    readonly mount: string;
+  }[];
+  /** Null: it is only in containers. */
+  readonly onHosts: {
+    readonly path: string;
+    readonly role: string;
+  } | null;
+  readonly source: string;
+}
+
+export interface FileDetails {
+  readonly name: string;
+  /** Of its own text; null: it has only variants. */
+  readonly kind: 'template' | 'content' | null;
+  readonly variants: number;
+  readonly onChange: 'restart' | 'reload' | 'none';
+  readonly drift: 'restore' | 'keep';
+  readonly mode: string;
+  readonly owner: string;
+  readonly mounts: readonly {
+    readonly service: string;
+    readonly mount: string;
+  }[];
+  /** Null: it is only in containers. */
+  readonly onHosts: {
+    readonly path: string;
+    readonly role: string;
+  } | null;
+  readonly source: string;
+  /** In the order in which they are tried; `when` is null for the file's own text. */
+  readonly texts: readonly {
+    readonly when: Readonly<Record<string, string>> | null;
+    readonly kind: 'template' | 'content';
+    /** Null: it is large, or no text, and travels as a blob. */
+    readonly text: string | null;
+    readonly blob: string | null;
+  }[];
+  /** As the host that was named gets it. Absent: none was named. */
+  readonly filled?: {
+    readonly host: string;
+    /** Null: it is large, or no text, and travels as a blob. */
+    readonly text: string | null;
+    readonly blob: string | null;
+  };
+}
+
 export interface AlertAckAnswer {
   /** Null: nothing had to change. */
   readonly hash: string | null;
@@ -2627,6 +2704,72 @@ export interface Operations {
     readonly answer: StatusAnswer;
     readonly message: never;
   };
+  /** a value, whether it is the environment's or the default, and who set it */
+  'config/get': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      readonly name: string;
+    };
+    readonly answer: ValueRow;
+    readonly message: never;
+  };
+  /** values, where each comes from, and what uses it */
+  'config/ls': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+    };
+    readonly answer: readonly ValueRow[];
+    readonly message: never;
+  };
+  /** give this environment its own value; services that use it follow */
+  'config/set': {
+    readonly params: {
+      readonly name: string;
+      readonly text: string;
+      /** edit only; plan later with `trellis plan` */
+      readonly noPlan?: boolean | undefined;
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      /** return when all services that use it have followed, or will not */
+      readonly wait?: boolean | undefined;
+      /** give up waiting after this long; default 120s */
+      readonly timeoutMs?: number | undefined;
+      /** say what would happen and touch nothing */
+      readonly dryRun?: boolean | undefined;
+      readonly seenPlan?: string | undefined;
+      /** wait until all of it has run for so long without an end; default 5s */
+      readonly watchMs?: number | undefined;
+      /** all instances follow at once, and not one after the other */
+      readonly now?: boolean | undefined;
+    };
+    readonly answer: EditAnswer;
+    readonly message: never;
+  };
+  /** go back to the default of a value */
+  'config/unset': {
+    readonly params: {
+      readonly name: string;
+      /** edit only; plan later with `trellis plan` */
+      readonly noPlan?: boolean | undefined;
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      /** return when all services that use it have followed, or will not */
+      readonly wait?: boolean | undefined;
+      /** give up waiting after this long; default 120s */
+      readonly timeoutMs?: number | undefined;
+      /** say what would happen and touch nothing */
+      readonly dryRun?: boolean | undefined;
+      readonly seenPlan?: string | undefined;
+      /** wait until all of it has run for so long without an end; default 5s */
+      readonly watchMs?: number | undefined;
+      /** all instances follow at once, and not one after the other */
+      readonly now?: boolean | undefined;
+    };
+    readonly answer: EditAnswer;
+    readonly message: never;
+  };
   /** fields that were set differently at the same time */
   'conflicts/ls': {
     readonly params: {
@@ -2663,7 +2806,17 @@ export interface Operations {
       readonly fileName?: string | undefined;
       /** name under which the file's objects are kept; default: on the command line the file's path, else `file` */
       readonly source?: string | undefined;
+      readonly sent?:
+        | readonly {
+            readonly from: string;
+            readonly isExact?: boolean | undefined;
+            readonly text?: string | undefined;
+            readonly blob?: string | undefined;
+          }[]
+        | undefined;
       readonly was?: string | undefined;
+      /** this environment's own value for one that is declared under `config` */
+      readonly set?: Readonly<Record<string, string>> | undefined;
       /** say what would happen and touch nothing */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
@@ -2706,6 +2859,14 @@ export interface Operations {
       readonly fileName?: string | undefined;
       /** name under which the file's objects are kept; default: on the command line the file's path, else `file` */
       readonly source?: string | undefined;
+      readonly sent?:
+        | readonly {
+            readonly from: string;
+            readonly isExact?: boolean | undefined;
+            readonly text?: string | undefined;
+            readonly blob?: string | undefined;
+          }[]
+        | undefined;
       /** delete objects of this source that are no longer in the file */
       readonly prune?: boolean | undefined;
     };
@@ -2837,6 +2998,15 @@ export interface Operations {
     readonly answer: readonly EventRow[] | null;
     readonly message: EventRow;
   };
+  /** files, and the services and hosts that have them */
+  'file/ls': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+    };
+    readonly answer: readonly FileRow[];
+    readonly message: never;
+  };
   /** bring packed files into the cluster, for services to carry along */
   'file/put': {
     readonly params: {
@@ -2858,6 +3028,45 @@ export interface Operations {
       readonly source: string;
     };
     readonly answer: ProjectSalt;
+    readonly message: never;
+  };
+  /** give a file new content, or make one; services that use it follow */
+  'file/set': {
+    readonly params: {
+      readonly name: string;
+      readonly text?: string | undefined;
+      readonly blob?: string | undefined;
+      /** template or content; default: as the file is, and content for a new one */
+      readonly as?: 'template' | 'content' | undefined;
+      /** edit only; plan later with `trellis plan` */
+      readonly noPlan?: boolean | undefined;
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      /** return when all services that use it have followed, or will not */
+      readonly wait?: boolean | undefined;
+      /** give up waiting after this long; default 120s */
+      readonly timeoutMs?: number | undefined;
+      /** say what would happen and touch nothing */
+      readonly dryRun?: boolean | undefined;
+      readonly seenPlan?: string | undefined;
+      /** wait until all of it has run for so long without an end; default 5s */
+      readonly watchMs?: number | undefined;
+      /** all instances follow at once, and not one after the other */
+      readonly now?: boolean | undefined;
+    };
+    readonly answer: EditAnswer;
+    readonly message: never;
+  };
+  /** a file with its texts, and filled in as one host gets it */
+  'file/show': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      readonly name: string;
+      /** only the content, filled in for this host */
+      readonly host?: string | undefined;
+    };
+    readonly answer: FileDetails;
     readonly message: never;
   };
   /** who changed what, newest first */
@@ -3695,6 +3904,16 @@ export interface Operations {
       readonly fileName?: string | undefined;
       /** name under which the file's objects are kept; default: on the command line the file's path, else `file` */
       readonly source?: string | undefined;
+      readonly sent?:
+        | readonly {
+            readonly from: string;
+            readonly isExact?: boolean | undefined;
+            readonly text?: string | undefined;
+            readonly blob?: string | undefined;
+          }[]
+        | undefined;
+      /** this environment's own value for one that is declared under `config` */
+      readonly set?: Readonly<Record<string, string>> | undefined;
       readonly looks?:
         | Readonly<Record<string, 'always' | 'built' | 'later' | 'never' | number>>
         | undefined;

@@ -119,9 +119,8 @@ describe('command lines', () => {
     expect(refusal(() => parse('up -d'))).toBe(
       'USAGE unknown command `trellis up`: here that is `trellis apply --wait`; see `trellis help`',
     );
-    expect(refusal(() => refuseLater(['config']))).toContain('`trellis diff -f .` here');
     expect(dockerWords).toEqual(
-      expect.arrayContaining(['up', 'restart', 'stop', 'pull', 'rm', 'build', 'config']),
+      expect.arrayContaining(['up', 'restart', 'stop', 'pull', 'rm', 'build']),
     );
     for (const word of dockerWords) {
       expect(findCommand(commands, [word]), word).toBe(null);

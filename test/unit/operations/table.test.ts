@@ -28,6 +28,7 @@ const internal = new Set([
 ]);
 /** Flags that the client itself uses up before it calls. */
 const clientFlags = new Set([
+  'file put --exact',
   'passphrase-file',
   'new-passphrase-file',
   'key-file',
