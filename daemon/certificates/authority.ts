@@ -56,7 +56,7 @@ export function orderCertificate(order: Order): Promise<string> {
 /** The client's own `createAccount` goes on to update an account that exists, also with nothing to say, which authorities refuse. */
 async function signIn(client: acme.Client, email: string | null): Promise<void> {
   const { api } = client as unknown as {
-    readonly api: { createAccount(said: object): Promise<{ readonly data: acme.Account }> };
+    readonly api: { createAccount(said: object): Promise<{ readonly data: { readonly contact?: string[] } }> };
   };
   const contact = email === null ? [] : [`mailto:${email}`];
   const { data } = await api.createAccount({ termsOfServiceAgreed: true, contact });

@@ -45,7 +45,7 @@ export function writtenEntries({ pools }: Routes): Entries {
 }
 
 export function isSwapDue(entries: Entries, nowMs: number): boolean {
-  return entries.values().some(({ again }) => again !== undefined && again.atMs <= nowMs);
+  return [...entries.values()].some(({ again }) => again !== undefined && again.atMs <= nowMs);
 }
 
 export function entryCommands(
