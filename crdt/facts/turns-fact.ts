@@ -15,6 +15,8 @@ export interface TurnsFact {
   readonly ticket: string;
   /** Slots that this host replaces now, as `slotKey`, and the revisions that they are to have. */
   readonly busy: readonly (readonly [slot: string, revision: string])[];
+  /** New versions, as '<service> <revision>', that have served here for as long as they are watched. Absent: all that are not busy. */
+  readonly passed?: readonly string[];
   /** Only of the holder of the planner's lease. */
   readonly gives?: GivenTurns;
 }
@@ -35,7 +37,7 @@ export type Turn = readonly [slot: string, revision: string, ticket: string, isF
 
 /** Null: as if it had not been said. */
 export function readTurnsFact(value: unknown): TurnsFact | null {
-  const { heeds, ticket, busy, gives } = fieldsOf(value);
+  const { heeds, ticket, busy, passed, gives } = fieldsOf(value);
   if (!isTerm(heeds) || typeof ticket !== 'string' || !Array.isArray(busy)) return null;
   const { term, turns } = fieldsOf(gives);
   return {
@@ -43,6 +45,9 @@ export function readTurnsFact(value: unknown): TurnsFact | null {
     heeds,
     ticket,
     busy: busy.filter((one): one is [string, string] => areTexts(one, 2)).slice(0, turnsMax),
+    ...(Array.isArray(passed)
+      ? { passed: passed.filter((one) => typeof one === 'string').slice(0, turnsMax) }
+      : {}),
     ...(isTerm(term) && Array.isArray(turns)
       ? {
           gives: {

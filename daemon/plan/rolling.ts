@@ -123,7 +123,8 @@ export class Rolling {
     this.#noteDead(look.nowMs);
     const hosts = this.#heeding();
     const own = this.#ownSlots(look);
-    const proven = this.#provenIn(hosts, own);
+    const tried = triedIn(this.goals(look.committed));
+    const proven = this.#provenIn(hosts, own, tried);
     const isProvenAnew =
       proven.size !== this.#proven.size || [...proven].some((one) => !this.#proven.has(one));
     this.#proven = proven;
@@ -136,7 +137,7 @@ export class Rolling {
       ticket: this.#ticket(),
       nowMs: look.nowMs,
     });
-    this.#publish(gives);
+    this.#publish(gives, this.#passedHere(tried));
     this.dueMs = Math.min(this.dueMs, this.#watched.dueMs, lingersUntilMs(this.#own));
     const { busy } = this.#own;
     return (
@@ -150,6 +151,7 @@ export class Rolling {
   #provenIn(
     hosts: ReadonlyMap<HostId, HeedingHost>,
     own: ReadonlyMap<string, OwnSlot>,
+    tried: ReadonlySet<string>,
   ): ReadonlySet<string> {
     const proven = new Set<string>();
     for (const { host, instance, isDead } of this.#hosts.instances()) {
@@ -162,10 +164,25 @@ export class Rolling {
         ? this.#own.busy.has(key) || own.get(key)?.isWatched === true
         : known?.busy.has(key) === true;
       const isTurned = this.#given.some((one) => one.host === host.id && one.turn[0] === key);
-      if ((isOwn || known?.isHeard === true) && !isBusy && !isTurned)
-        proven.add(`${serviceId} ${revision}`);
+      const version = `${serviceId} ${revision}`;
+      // A host's word on its instances may overtake the one that calls them busy.
+      const isSaid = !tried.has(version) || known?.passed?.includes(version) !== false;
+      if ((isOwn || known?.isHeard === true) && !isBusy && !isTurned && isSaid) proven.add(version);
     }
     return proven;
+  }
+
+  /** See `TurnsFact.passed`. Slots that are watched are busy. */
+  #passedHere(tried: ReadonlySet<string>): readonly string[] {
+    if (tried.size === 0) return [];
+    const passed = new Set<string>();
+    for (const { host, instance } of this.#hosts.instances()) {
+      const { serviceId, slot, revision = '' } = instance;
+      if (host.id !== this.#options.self || !isServing(instance)) continue;
+      const version = `${serviceId} ${revision}`;
+      if (tried.has(version) && !this.#own.busy.has(slotKey(serviceId, slot))) passed.add(version);
+    }
+    return [...passed].toSorted(compareText);
   }
 
   /** For the view of this host: how its instances are described and replaced. Null: at once, as their service is now. */
@@ -435,9 +452,9 @@ export class Rolling {
 
   #heeding(): ReadonlyMap<HostId, HeedingHost> {
     return new Map(
-      this.#facts().map(({ host, fact: { heeds, ticket, busy }, isAlive, isWhole }) => [
+      this.#facts().map(({ host, fact: { heeds, ticket, busy, passed }, isAlive, isWhole }) => [
         host,
-        { heeds, ticket, busy: new Map(busy), isHeard: isAlive && isWhole },
+        { heeds, ticket, busy: new Map(busy), passed, isHeard: isAlive && isWhole },
       ]),
     );
   }
@@ -450,13 +467,14 @@ export class Rolling {
   }
 
   /** Said before anything is replaced: this runs in one turn with the view that follows from it. */
-  #publish(gives: GivenTurns | null): void {
+  #publish(gives: GivenTurns | null, passed: readonly string[]): void {
     if (this.#own.heeds[1] === 0 && gives === null) return;
     const fact: TurnsFact = {
       v: 1,
       heeds: this.#own.heeds,
       ticket: this.#ticket(),
       busy: [...revisionsOf(this.#own)].toSorted(([a], [b]) => compareText(a, b)),
+      passed,
       ...(gives === null ? {} : { gives }),
     };
     const text = JSON.stringify(fact);
@@ -464,6 +482,15 @@ export class Rolling {
     this.#published = text;
     this.#options.turns?.publish(fact);
   }
+}
+
+/** New versions of changes under way, as '<service> <revision>'. */
+function triedIn(goals: Goals): ReadonlySet<string> {
+  return new Set(
+    [...goals.open()].flatMap(({ wanted, other }) =>
+      other === null || wanted.isFormer ? [] : `${wanted.service.id} ${wanted.revision}`,
+    ),
+  );
 }
 
 function revisionsOf({ busy }: Heeding): ReadonlyMap<string, string> {

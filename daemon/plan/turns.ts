@@ -16,6 +16,7 @@
  */
 import type { GivenTurns, Term, Turn } from '../../crdt/facts/turns-fact.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
+import { slotKey } from './failover-input.ts';
 
 /** Of one holder of the planner's lease; more wait. */
 export const turnsMax = 1_000;
@@ -55,6 +56,8 @@ export interface HeedingHost {
   readonly ticket: string;
   /** Slots that it replaces, with the revisions that they are to have. */
   readonly busy: ReadonlyMap<string, string>;
+  /** See `TurnsFact`. */
+  readonly passed?: readonly string[] | undefined;
   /** The host answers, and all that is known of it was said in one run of its daemon. */
   readonly isHeard: boolean;
 }
@@ -101,9 +104,10 @@ function placeOf(host: HostId, slot: string): string {
 
 /** Slots that have a turn, each with whether it is a free one: see `Turn`. */
 function turnsOf(
-  { revision, maxUnavailable, isProven, isHeld, slots }: RollingService,
+  service: RollingService,
   { term, hosts, open }: Situation,
 ): ReadonlyMap<RollingSlot, boolean> {
+  const { revision, maxUnavailable, isProven, isHeld, slots } = service;
   const heeds = ({ host }: RollingSlot): boolean => {
     const known = hosts.get(host);
     return known?.isHeard === true && isSameTerm(known.heeds, term);
@@ -138,17 +142,34 @@ function turnsOf(
   const due = slots
     .filter((slot) => slot.isDue && heeds(slot) && !isTaken(slot))
     .toSorted((a, b) => Number(missing.has(b)) - Number(missing.has(a)));
+  const unplanned = isOver || due.length === 0 ? 0 : unplannedOf(service, { hosts, open });
   for (const slot of isOver ? [] : due) {
     if (!isProven && isTried()) break;
     if (slots.some((other) => other !== slot && other.host === slot.host && isTaken(other)))
       continue;
-    const others = missing.size - Number(missing.has(slot));
+    const others = unplanned + missing.size - Number(missing.has(slot));
     // One that does not serve may try a new version at no cost, and needs no turn for a known one. It may serve again at any moment.
     if ((slot.isServing || isProven) && others >= maxUnavailable) continue;
     turned.set(slot, others >= maxUnavailable);
     missing.add(slot);
   }
   return turned;
+}
+
+/** Slots that are being replaced though the giver's plan has them no more: a plan made side by side may win, and have them. */
+function unplannedOf(
+  { id, slots }: RollingService,
+  { hosts, open }: Omit<Situation, 'term'>,
+): number {
+  const planned = new Set(slots.map(({ key }) => key));
+  const replaced = [
+    ...[...hosts.values()].flatMap(({ busy, isHeard }) => (isHeard ? [...busy.keys()] : [])),
+    ...[...open.values()].flatMap(({ host, turn }) =>
+      hosts.get(host)?.isHeard === true ? turn[0] : [],
+    ),
+  ];
+  const prefix = slotKey(id, '');
+  return new Set(replaced.filter((key) => key.startsWith(prefix) && !planned.has(key))).size;
 }
 
 function isSameTerm(a: Term, b: Term): boolean {
