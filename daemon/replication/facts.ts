@@ -193,6 +193,18 @@ export class Facts {
     return out;
   }
 
+  /** An echo cannot be sent to a peer that lacks it, and would keep the digests apart. Whoever still has the fact sends it again. */
+  forgetEchoes(theirs: Record<string, Record<string, FactVersion>>): void {
+    const { self } = this.#options;
+    const known = Object.hasOwn(theirs, self) ? (theirs[self] ?? {}) : {};
+    for (const [topic, echo] of this.#echoes) {
+      const version = Object.hasOwn(known, topic) ? known[topic] : undefined;
+      if (version !== undefined && !isNewer(versionOf(echo), versionOf(version))) continue;
+      this.#echoes.delete(topic);
+      this.#digest = null;
+    }
+  }
+
   /** Facts that a peer with these versions lacks or has older. */
   missingFrom(theirs: Record<string, Record<string, FactVersion>>): readonly StoredFact[] {
     const out: StoredFact[] = [];

@@ -221,6 +221,7 @@ export class Sync {
       for (const entry of documents.missingFrom(doc, heads, 10_000)) packer.add('e', entry.signed);
     }
     if (theirs.f !== undefined) {
+      facts.forgetEchoes(theirs.f);
       for (const fact of facts.missingFrom(theirs.f)) packer.add('f', aged(fact, nowMs));
     }
     if (theirs.p !== undefined) {
