@@ -114,7 +114,7 @@ export class Plans {
   /** A higher plan than the one in force was refused here: somebody else may follow it. Not while its edits are on their way. */
   isRefusing(env: string): boolean {
     return this.#above(env).some(
-      (one) => !this.#refused.isBeyond(one) && this.#options.hasHeads(one.plan.pointer.heads),
+      (one) => !this.#refused.isBeyond(one) && !this.#refused.awaitsEdits(one),
     );
   }
 

@@ -36,6 +36,8 @@ export class RefusedPlans<Plan extends PointedPlan> {
   readonly #refused = new Map<Hash, Refused<Plan>>();
   /** Hosts whose plans rest on edits that are not here, and since when. */
   readonly #lateSinceMs = new Map<NodeId, number>();
+  /** When each plan was refused first: that outlasts `forget`, after which it is judged anew. */
+  readonly #firstMs = new Map<Hash, number>();
 
   constructor(options: RefusedPlansOptions) {
     this.#options = options;
@@ -56,6 +58,9 @@ export class RefusedPlans<Plan extends PointedPlan> {
   add(plan: Plan, isUnreadable: boolean): 'beyond' | 'refused' {
     const refused = { plan, isUnreadable };
     this.#refused.set(plan.hash, refused);
+    if (!this.#firstMs.has(plan.hash)) this.#firstMs.set(plan.hash, this.#options.nowMs());
+    for (const hash of [...this.#firstMs.keys()].slice(0, -refusedMax * 2))
+      this.#firstMs.delete(hash);
     const oldest = this.#refused.keys().next().value;
     if (this.#refused.size > refusedMax && oldest !== undefined) this.#refused.delete(oldest);
     return this.isBeyond(refused) ? 'beyond' : 'refused';
@@ -63,6 +68,13 @@ export class RefusedPlans<Plan extends PointedPlan> {
 
   forget(hash: Hash): void {
     this.#refused.delete(hash);
+  }
+
+  /** Edits that the plan rests on are not here, and may still come. A damaged disk may have lost them for good. */
+  awaitsEdits({ plan }: Refused<Plan>): boolean {
+    if (this.#options.hasHeads(plan.pointer.heads)) return false;
+    const nowMs = this.#options.nowMs();
+    return nowMs - (this.#firstMs.get(plan.hash) ?? nowMs) < editsLateMsMax;
   }
 
   /** A host may claim that its plan needs more than is known here; operators must have said so, too, or may have. */
