@@ -1,6 +1,6 @@
 /**
- * The gate on cgroup v2 with systemd slices, in an emulated guest: nothing here depends on this machine's own cgroups. The
- * guest's system is built on first use (about two minutes, from Debian packages) and kept in the temporary directory.
+ * The gate on cgroup v2 with systemd slices, and the balancer's unit, in an emulated guest: nothing here depends on this machine.
+ * The guest's system is built on first use (about two minutes, from Debian packages) and kept in the temporary directory.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runV2Guest } from '../testbed/v2-guest.ts';
@@ -28,6 +28,11 @@ const steps = [
   ['open-start', 'a start into the open gate runs'],
   ['kill-frozen', 'clear empties a frozen gate'],
   ['remove', 'the gate and its unit go'],
+  ['lb-port-taken', "the balancer's unit names a port that another program has"],
+  ['lb-start', 'it starts once the port is free, and is enabled for the next boot'],
+  ['lb-reload', 'a reload keeps the unit and its master'],
+  ['lb-killed', 'systemd starts it again with the newest configuration'],
+  ['lb-remove', 'the balancer and its unit go'],
 ] as const;
 
 let guest: GuestRun | null = null;

@@ -109,6 +109,23 @@ describe.each(machines)('on $name', { timeout: 600_000 }, (machine) => {
     }
   });
 
+  it('a site brings its own haproxy to every host, which answers with HTTPS when the command returns', async () => {
+    const first = cluster.bed.host(0);
+    await first.mustExec(
+      'openssl req -x509 -newkey rsa:2048 -nodes -days 90 -subj /CN=shop.test -addext subjectAltName=DNS:shop.test -keyout /tmp/key.pem -out /tmp/cert.pem',
+    );
+    const pem = await first.mustExec('cat /tmp/cert.pem');
+    expect((await first.exec('command -v haproxy')).code).not.toBe(0);
+    await cluster.json(0, ['cert', 'put', 'shop', '/tmp/cert.pem', '/tmp/key.pem']);
+    await cluster.json(0, ['site', 'add', 'shop.test', '--service=site', '--tls=shop', '--yes']);
+    for (const host of cluster.bed.hosts) {
+      host.writeFile('/tmp/trusted.pem', `${pem}\n`);
+      const visit = 'curl -fsS --cacert /tmp/trusted.pem --resolve shop.test:443:127.0.0.1';
+      expect(await host.mustExec(`${visit} https://shop.test/`)).toBe('site');
+    }
+    console.log(`${machine.name}: ${await first.mustExec('haproxy -v | head -1')}`);
+  });
+
   it('another release is installed over this one while containers run on', async () => {
     const host = cluster.bed.host(2);
     const started = (): Promise<string> =>
@@ -162,7 +179,8 @@ describe.each(machines)('on $name', { timeout: 600_000 }, (machine) => {
     const isClean = async (): Promise<boolean> => {
       const containers = await host.mustExec('docker ps -aq --filter label=trellis.service');
       const rules = await host.mustExec('iptables-save');
-      return containers === '' && !/trellis/i.test(rules);
+      const hasBalancer = (await host.exec('pgrep -x haproxy')).code === 0;
+      return containers === '' && !/trellis/i.test(rules) && !hasBalancer;
     };
     await eventually(isClean, { withinMs: 60_000, everyMs: 250, what: 'nothing of it is left' });
     const others = [0, 1, 2].filter((one) => one !== index);

@@ -107,6 +107,7 @@ export const views: readonly View[] = [
   },
   { name: 'sites-none', path: 'sites' },
   { name: 'site-new', path: 'sites/new' },
+  { name: 'files-none', path: 'files' },
   { name: 'storage', path: 'storage' },
   {
     name: 'storage-discard',

@@ -6,7 +6,7 @@
  * installs for real.
  */
 import { execFile } from 'node:child_process';
-import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 
@@ -18,14 +18,15 @@ const makeMsMax = 15 * 60_000;
 
 /** Packages of a bare machine; busybox is for images that are made on the spot. */
 const present = ['ca-certificates', 'curl', 'iproute2', 'procps', 'busybox-static'];
-/** Packages that the installer brings: `bootstrap/install-engine.sh`. */
-const toInstall = ['docker.io', 'iptables', 'nftables', 'conntrack', 'rsync'];
+/** Packages that the installer brings (`bootstrap/install-engine.sh`), and the one that a balancer installs. */
+const toInstall = ['docker.io', 'iptables', 'nftables', 'conntrack', 'rsync', 'haproxy'];
 
 /** Path of the root. Needs root, mmdebstrap and, the first time, a Debian mirror. */
 export async function bareRoot(suite: Suite): Promise<string> {
   const root = path.join(rootsDir, suite);
   const stamp = `${root}.made`;
-  if (existsSync(stamp)) return root;
+  const made = [...present, ...packagesOf(suite)].join(' ');
+  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === made) return root;
   mkdirSync(rootsDir, { recursive: true });
   const draft = `${root}.${process.pid}`;
   for (const old of [root, draft]) rmSync(old, { recursive: true, force: true });
@@ -41,7 +42,7 @@ export async function bareRoot(suite: Suite): Promise<string> {
     rmSync(draft, { recursive: true, force: true });
     throw error;
   }
-  writeFileSync(stamp, '');
+  writeFileSync(stamp, made);
   return root;
 }
 

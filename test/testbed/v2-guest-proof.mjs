@@ -9,6 +9,7 @@ import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { testGate } from '../../daemon/guard/gates/gate-test.ts';
 import { Gates, findCgroupTree, sliceName } from '../../daemon/guard/gates/gates.ts';
+import { proveBalancer } from './v2-guest-balancer.mjs';
 
 const socketPath = '/run/docker.sock';
 const gate = 'trellis-x-0a1b2c3d-0123456789ab-abcdef';
@@ -54,6 +55,7 @@ async function run() {
   await openStart();
   await killWhileFrozen();
   await leave();
+  await proveBalancer({ say, until, shell });
 }
 
 async function world() {

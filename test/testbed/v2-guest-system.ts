@@ -30,6 +30,7 @@ const packages = [
   'dbus',
   'docker.io',
   'busybox-static',
+  'haproxy',
   'kmod',
   'libstdc++6',
 ];

@@ -1,0 +1,73 @@
+/** Runs inside the guest of `v2-guest.ts`: the balancer's unit under a real systemd, which hosts of a testbed do not have. */
+import { once } from 'node:events';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { Control } from '../../plugins/balancer/control.ts';
+import { BalancerProcess, cannotBind, unitName } from '../../plugins/balancer/process.ts';
+
+/** With characters that mean something in a unit. */
+const stateDir = '/var/lib/proof 100%/lb';
+const runDir = '/run/trellis/lb';
+const port = 8080;
+
+function putGeneration(name, control) {
+  mkdirSync(`${stateDir}/generations/${name}`, { recursive: true });
+  writeFileSync(
+    `${stateDir}/generations/${name}/haproxy.cfg`,
+    `global
+  stats socket ${control.socket} mode 600 level admin expose-fd listeners
+frontend web
+  mode http
+  timeout client 10s
+  bind 127.0.0.1:${port}
+  http-request return status 200 content-type text/plain string ${name}
+`,
+  );
+}
+
+const page = () =>
+  fetch(`http://127.0.0.1:${port}/`, { headers: { connection: 'close' } }).then(
+    (answer) => answer.text(),
+    () => null,
+  );
+
+export async function proveBalancer({ say, until, shell }) {
+  const control = new Control(runDir);
+  const balancer = new BalancerProcess({ stateDir, runDir });
+  const shown = (property) => shell('systemctl', 'show', '--value', '-p', property, unitName);
+  putGeneration('1', control);
+
+  const squatter = createServer().listen(port, '127.0.0.1');
+  await once(squatter, 'listening');
+  await balancer.markLog();
+  await balancer.start();
+  const alert = await until('the port is named', async () => {
+    const said = await balancer.lastAlert();
+    return said.includes(cannotBind) && said;
+  });
+  say('lb-port-taken', { ok: alert.includes(String(port)), alert });
+  squatter.close();
+
+  await until('the unit is active', () => shown('ActiveState') === 'active');
+  const first = await until('haproxy answers', () => control.running());
+  say('lb-start', { ok: (await page()) === '1' && shown('UnitFileState') === 'enabled' });
+
+  const master = shown('MainPID');
+  putGeneration('2', control);
+  shell('ln', '-sfn', 'generations/2', `${stateDir}/current`);
+  await control.reload();
+  await until(
+    'another process',
+    async () => ((await control.running()) ?? first).pid !== first.pid,
+  );
+  await until('the unit is active again', () => shown('ActiveState') === 'active');
+  say('lb-reload', { ok: (await page()) === '2' && shown('MainPID') === master });
+
+  shell('systemctl', 'kill', '--signal=KILL', unitName);
+  await until('it is back', () => !['0', master].includes(shown('MainPID')) && control.running());
+  say('lb-killed', { ok: (await page()) === '2' });
+
+  await balancer.remove();
+  const isGone = !existsSync(`/etc/systemd/system/${unitName}`) && (await page()) === null;
+  say('lb-remove', { ok: isGone && shown('LoadState') === 'not-found' });
+}
