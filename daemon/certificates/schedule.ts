@@ -42,7 +42,7 @@ export function retryAfterMs(failures: number, life: Life | null): number {
   return life === null ? ms : Math.min(ms, Math.max(lookMsMin, (life.untilMs - life.fromMs) / 12));
 }
 
-/** Whoever has just added a site is about to set its record. */
+/** Looks are frequent at first: the record of a new site is about to be set. */
 export function lookAgainMs(waitedMs: number): number {
   return Math.min(minuteMs, Math.max(lookMsMin, waitedMs / 2));
 }

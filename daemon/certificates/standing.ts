@@ -115,7 +115,7 @@ export function standingsOf(node: NodeOfSites): ReadonlyMap<string, Standing> {
   );
 }
 
-/** Whoever corrects a setting need not wait for the next try; a time that the authority has named holds all the same. */
+/** A corrected setting ends the wait for the next try; a time that the authority has named holds all the same. */
 function isOfNow(one: Try, best: Claim | null, settings: SiteSettings): boolean {
   if (one.after !== (best?.print ?? '') || one.origin !== originOf(settings)) return false;
   return one.state === 'limited' || one.terms === termsOf(settings);

@@ -1,13 +1,5 @@
-/** The plan of `trellis site add`, before anybody agrees to it. */
+/** The plan of `trellis site add`, as lines. */
 import type { SiteAddAnswer } from '../operations/sites/site-answers.ts';
-import { progressHooks } from './show.ts';
-import type { Run, ToConfirm } from './spec.ts';
-
-export async function whatSiteAddDoes(run: Run): Promise<ToConfirm> {
-  const params = { ...run.params, dryRun: true };
-  const answer = (await run.client.call('site/add', params, progressHooks(run))) as SiteAddAnswer;
-  return { lines: answer.changed === 0 ? [] : sitePlanLines(answer), plan: answer.planned?.id };
-}
 
 export function sitePlanLines({
   headline,

@@ -129,7 +129,7 @@ export const siteCommands: readonly Command[] = [
     ],
     call: 'site/add',
     view: 'siteAdded',
-    confirm: async (run) => (await import('./site-plan.ts')).whatSiteAddDoes(run),
+    confirm: async (run) => (await import('./site-confirm.ts')).whatSiteAddDoes(run),
   },
   {
     words: ['site', 'ls'],

@@ -54,7 +54,7 @@ export function secureParts(sites: readonly DesiredSite[], held: Held): SecurePa
   return { certificates, list, maps, first: byDomain.get(address ?? '') ?? null };
 }
 
-/** Their texts, by file. */
+/** Texts of the secure parts, by file. */
 export function secureFiles({ certificates, list, maps }: SecureParts): Record<string, string> {
   const text = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
   return {

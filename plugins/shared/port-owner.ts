@@ -10,7 +10,7 @@ export interface PortOwner {
 }
 
 interface Listener extends PortOwner {
-  /** Its command line. */
+  /** Command line of the process. */
   readonly words: readonly string[];
 }
 

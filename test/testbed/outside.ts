@@ -22,7 +22,7 @@ export class Outside {
     this.host = host;
   }
 
-  /** Its name server knows no name yet, and all members ask it. */
+  /** The name server knows no name yet, and all members ask it. */
   static async beside(cluster: TestCluster): Promise<Outside> {
     const members = [...cluster.bed.hosts];
     const outside = new Outside(cluster, await cluster.bed.grow({ engine: false }));

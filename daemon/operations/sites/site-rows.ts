@@ -18,7 +18,7 @@ export interface Carrying {
   readonly host: HostView;
   /** Null: it has said nothing as a balancer. */
   readonly fact: BalancerFact | null;
-  /** Its word is about the plan in force. */
+  /** The balancer's word is about the plan in force. */
   readonly isOfNow: boolean;
 }
 

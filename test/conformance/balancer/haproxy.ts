@@ -85,7 +85,7 @@ export interface Started extends AsyncDisposable {
   ask(host: string, asked?: Asked): Promise<Answer>;
 }
 
-/** Its port 80 is one of loopback; it has no other. */
+/** A free port of loopback stands for port 80, and haproxy has no other. */
 export async function startHaproxy(
   routes: Routes,
   adopted: string | null = null,

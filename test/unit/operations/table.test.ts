@@ -21,6 +21,8 @@ const internal = new Set([
   'instance/exec',
   'instance/logs',
   'job/wait',
+  'lb/look',
+  'lb/try',
   'lock/prepare',
   'operator/redeem',
   'project/ground',

@@ -5,10 +5,11 @@ import { describe, expect, test } from 'vitest';
 import { containerSettings, settingNames } from '../../../crdt/containers/container-settings.ts';
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
 import { exportFile } from '../../../crdt/file/export-file.ts';
-import type { EnvView } from '../../../crdt/model.ts';
 import { formatStoragePart, parseStoragePart } from '../../../crdt/containers/mount-text.ts';
 import { settingFault } from '../../../crdt/containers/setting-values.ts';
 import { containerOf, mountsOf } from '../../../daemon/plan/render-settings.ts';
+import { buildEnvView } from '../../../crdt/view.ts';
+import { MemoryDocument } from '../../property/plan/arbitraries.ts';
 import { serviceOf, storageOf } from '../../property/plan/plan-arbitraries.ts';
 
 const said = `
@@ -56,10 +57,12 @@ test.each(settingNames)('the example of %s is taken', (name) => {
   expect(errorsOf(fields)).toEqual([]);
 });
 
+const emptyView = buildEnvView('prod', new MemoryDocument());
+
 test('less of a processor than engines can give, from an earlier release, is exported as the least that a file may say', () => {
   const service = serviceOf(1, { resources: { cpu: 0.005 } });
-  const view = { roles: new Map(), storage: new Map(), services: new Map([['db', service]]) };
-  const exported = stringify(exportFile(view as unknown as EnvView));
+  const view = { ...emptyView, services: new Map([['db', service]]) };
+  const exported = stringify(exportFile(view));
   expect(parseDesiredFile(exported, 'f')).toMatchObject({
     ok: { services: [{ resources: { cpu: 0.01 } }] },
   });
@@ -83,9 +86,8 @@ describe('settings of a container in a file', () => {
       objectToLeaves('service', spec!),
     );
     expect(service).toMatchObject(spec!);
-    const none = new Map();
-    const view = { roles: none, storage: none, services: new Map([['db', service]]) };
-    const exported = stringify(exportFile(view as unknown as EnvView));
+    const view = { ...emptyView, services: new Map([['db', service]]) };
+    const exported = stringify(exportFile(view));
     expect(parseDesiredFile(exported, 'f')).toMatchObject({ ok: { services: [spec] } });
   });
 

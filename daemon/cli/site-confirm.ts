@@ -1,0 +1,11 @@
+/** The plan that people agree to before `trellis site add` does it. */
+import type { SiteAddAnswer } from '../operations/sites/site-answers.ts';
+import { progressHooks } from './show.ts';
+import { sitePlanLines } from './site-plan.ts';
+import type { Run, ToConfirm } from './spec.ts';
+
+export async function whatSiteAddDoes(run: Run): Promise<ToConfirm> {
+  const params = { ...run.params, dryRun: true };
+  const answer = (await run.client.call('site/add', params, progressHooks(run))) as SiteAddAnswer;
+  return { lines: answer.changed === 0 ? [] : sitePlanLines(answer), plan: answer.planned?.id };
+}
