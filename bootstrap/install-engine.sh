@@ -176,8 +176,8 @@ wait_until() {
 
 # ---- the programs beside it --------------------------------------------------------------------------------------
 
-# Names and addresses of services are rules of iptables; nft cuts the traffic of exclusive services whose lease has ended,
-# conntrack tells their clients, and rsync copies storage. The lists are those of plugins/shared/packages.ts; a test compares.
+# Names and addresses of services are rules of iptables; nft is the firewall and cuts the traffic of exclusive services whose lease
+# has ended, conntrack tells their clients, and rsync copies storage. The lists are those of plugins/shared/packages.ts; a test compares.
 host_programs='iptables ip nft conntrack rsync'
 
 package_manager() {

@@ -23,7 +23,7 @@ start_service() {
     systemd)
       write_systemd_units
       systemctl daemon-reload
-      systemctl enable --quiet trellis-forwarding.service
+      systemctl enable --quiet trellis-firewall.service trellis-forwarding.service
       systemctl enable --quiet --now trellis-guard.service trellis.service trellis-shutdown.service
       ;;
     openrc)
@@ -54,7 +54,7 @@ start_detached() {
   setsid "$link" daemon $daemon_flags >>"$log" 2>&1 </dev/null &
   printf '%s\n' "$!" >"$run/daemon.pid"
   say "no service manager here: the daemon was started detached (log: $log)"
-  say "at boot run, before the container engine: sh $state/plugins/names/restore.sh; and after it: $link daemon $daemon_flags"
+  say "at boot run, before the container engine: sh $state/plugins/firewall/restore.sh; sh $state/plugins/names/restore.sh; and after it: $link daemon $daemon_flags"
 }
 
 undo_service() {
@@ -71,9 +71,9 @@ stop_service() {
   case $(service_kind) in
     systemd)
       systemctl disable --quiet --now trellis-shutdown.service trellis.service trellis-guard.service \
-        trellis-forwarding.service 2>/dev/null
+        trellis-firewall.service trellis-forwarding.service 2>/dev/null
       rm -f "$units/trellis-shutdown.service" "$units/trellis.service" "$units/trellis-guard.service" \
-        "$units/trellis-forwarding.service" "$units/trellis-guard.slice"
+        "$units/trellis-firewall.service" "$units/trellis-forwarding.service" "$units/trellis-guard.slice"
       systemctl daemon-reload
       ;;
     openrc)
@@ -89,6 +89,9 @@ stop_service() {
   if have nft; then
     for table in $(nft list tables ip 2>/dev/null | awk '$3 ~ /^trellis_x_/ { print $3 }'); do
       nft delete table ip "$table"
+    done
+    for table in $(nft list tables inet 2>/dev/null | awk '$3 ~ /^trellis_fw_/ { print $3 }'); do
+      nft delete table inet "$table"
     done
   fi
   rm -f "$log"
@@ -184,6 +187,25 @@ TimeoutStopSec=90
 [Install]
 WantedBy=multi-user.target
 UNIT
+  cat >"$units/trellis-firewall.service" <<'UNIT'
+[Unit]
+Description=Trellis firewall rules, as they were kept before the boot
+# After those that flush the packet filter, and before the network is up: no port is open for a moment.
+DefaultDependencies=no
+RequiresMountsFor=/var/lib/trellis
+After=local-fs.target nftables.service netfilter-persistent.service ufw.service
+Wants=network-pre.target
+Before=network-pre.target
+ConditionPathExists=/var/lib/trellis/plugins/firewall/restore.sh
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/bin/sh /var/lib/trellis/plugins/firewall/restore.sh
+
+[Install]
+WantedBy=multi-user.target
+UNIT
   cat >"$units/trellis-forwarding.service" <<'UNIT'
 [Unit]
 Description=Trellis service addresses, as they were before the boot
@@ -221,6 +243,7 @@ depend() {
 }
 
 start_pre() {
+  [ ! -r /var/lib/trellis/plugins/firewall/restore.sh ] || sh /var/lib/trellis/plugins/firewall/restore.sh
   [ ! -r /var/lib/trellis/plugins/names/restore.sh ] || sh /var/lib/trellis/plugins/names/restore.sh
 }
 

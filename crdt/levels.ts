@@ -4,6 +4,7 @@
  * that hosts of two releases work side by side. How to add a field: `daemon/docs/releases.md`.
  */
 import { isHostAddress } from './addresses/host-address.ts';
+import { firewallGroup } from './firewall-settings.ts';
 import type { Shape } from './kinds/field.ts';
 import { objectKinds, tableOf } from './kinds/kinds.ts';
 import type { ObjectKind } from './kinds/kinds.ts';
@@ -34,6 +35,9 @@ export const plannedBeginLevel = 4;
 /** From here on a plan counts room in whole numbers, and moves instances to make room for others. */
 export const roomMadeLevel = 5;
 
+/** From here on hosts close ports, see `firewall-settings.ts`. */
+export const firewallLevel = 6;
+
 interface FieldLevel {
   /** Kind of object, as its leaf /kind says, or 'settings'. */
   readonly of: string;
@@ -54,6 +58,7 @@ const fieldLevels: readonly FieldLevel[] = [
   { of: 'settings', path: ['window'], level: 5 },
   { of: 'settings', path: ['hosts', '*', 'drain'], level: 5 },
   ...siteSettingGroups.map((group) => ({ of: 'settings', path: [group], level: sitesLevel })),
+  { of: 'settings', path: [firewallGroup], level: firewallLevel },
   { of: 'service', path: ['ports', '*', 'host'], level: 4, isFor: isServiceNumber },
   { of: 'service', path: ['publish', '*'], level: 4, isFor: isHostAddress },
   ...objectKinds.flatMap(levelsOf),

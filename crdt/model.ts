@@ -3,6 +3,7 @@
  * its hosts. Plain, typed, read-only values; nothing here is stored as such.
  */
 import type { Problem } from './document/problem.ts';
+import type { FirewallSettings } from './firewall-settings.ts';
 import type { Hash, HostId, NodeId } from './ids.ts';
 import type { ObjectMaps } from './kinds/kinds.ts';
 import type { SiteSettings } from './sites/site.ts';
@@ -27,6 +28,8 @@ export interface EnvView extends ObjectMaps {
   readonly window?: string;
   /** Absent: nothing is set. */
   readonly siteSettings?: SiteSettings;
+  /** Absent: `firewallDefaults`. */
+  readonly firewall?: FirewallSettings;
   readonly problems: readonly Problem[];
 }
 

@@ -1,5 +1,7 @@
 /** Reads the settings of an environment: hosts, images, numbers and policies, one leaf each. */
 import { compareText } from './codec.ts';
+import { readFirewallSettings } from './firewall-settings.ts';
+import type { FirewallSettings } from './firewall-settings.ts';
 import type { Hash, HostId } from './ids.ts';
 import type { LeafValue } from './document/leaves.ts';
 import type { DrainTerms, EnvView, HostSettings, ImageEntry } from './model.ts';
@@ -27,6 +29,7 @@ export interface Settings {
   readonly needs?: number;
   readonly window?: string;
   readonly siteSettings?: SiteSettings;
+  readonly firewall?: FirewallSettings;
 }
 
 const votersMax = 7;
@@ -84,7 +87,9 @@ export function readSettings(leaves: ReadonlyMap<string, LeafValue>): Settings {
     }
   }
   const siteSettings = readSiteSettings(leaves);
+  const firewall = readFirewallSettings(leaves);
   const more = {
+    ...(firewall === undefined ? {} : { firewall }),
     ...(siteSettings === undefined ? {} : { siteSettings }),
     ...(needs === firstLevel ? {} : { needs }),
     ...(window === undefined ? {} : { window }),

@@ -249,62 +249,72 @@ function envCommands(): Command[] {
       call: 'env/show',
       view: 'envShow',
     },
-    {
-      words: ['env', 'set'],
-      section: 'leases',
-      summary: 'change a setting: voters, freeze, planning, level, window, certificates',
-      about:
-        '`voters auto`: 1, 3 or 5 of the hosts, chosen by themselves. `voters pair`: both of two hosts; a holder goes on ' +
-        'without the other, nobody takes over by itself. `voters witness H`: two hosts and H, which only votes. ' +
-        '`voters H1,H2,H3`: these. `frozen on`: in the whole environment nothing exclusive moves by itself, and no update replaces another instance. ' +
-        '`auto-apply safe`: changes of hosts (a new one, a role, a drain) are planned and committed without a person; with ' +
-        '`auto-apply off` they wait for `trellis plan apply` or the next command that plans, such as `host drain`. ' +
-        '`level N`: allows the fields that came with a new release. Every host must have it, also those that are off; ' +
-        'afterwards none can go back to the release before. ' +
-        '`window TIMES`: steps that cost an outage wait for these times, as `Sat,Sun 22:00-06:00 Europe/Berlin`; several ' +
-        'have `;` between, and `window off` ends it. ' +
-        '`acme.email ADDRESS`, `acme.directory letsencrypt|staging|URL`, `acme.profile NAME`: where and how certificates are ordered. ' +
-        '`acme.dnsHook PROGRAM`: sets DNS records, for wildcards. `lb.trust NETWORKS`: proxies in front of the balancers whose word ' +
-        'on the address of a visitor counts. `off` takes each of these away.',
-      positionals: [
-        {
-          name: 'KEY',
-          param: 'key',
-          complete: [
-            'voters',
-            'frozen',
-            'auto-apply',
-            'level',
-            'window',
-            'acme.email',
-            'acme.directory',
-            'acme.profile',
-            'acme.dnsHook',
-            'lb.trust',
-          ],
-        },
-        {
-          name: 'VALUE',
-          param: 'value',
-          isMany: true,
-          complete: ['auto', 'pair', 'witness', 'on', 'off', 'safe'],
-        },
-      ],
-      flags: editFlags,
-      examples: [
-        'trellis env set voters h1,h2,h3 --wait',
-        'trellis env set voters witness h3',
-        'trellis env set voters auto',
-        'trellis env set frozen on',
-        'trellis env set level 2',
-        'trellis env set acme.email admin@example.com',
-        "trellis env set window 'Sun 02:00-05:00 Europe/Berlin'",
-      ],
-      call: 'env/set',
-      view: 'edited',
-    },
+    envSetCommand(),
     forceVotersCommand(),
   ];
+}
+
+function envSetCommand(): Command {
+  return {
+    words: ['env', 'set'],
+    section: 'leases',
+    summary: 'change a setting: voters, freeze, planning, level, window, firewall, certificates',
+    about:
+      '`voters auto`: 1, 3 or 5 of the hosts, chosen by themselves. `voters pair`: both of two hosts; a holder goes on ' +
+      'without the other, nobody takes over by itself. `voters witness H`: two hosts and H, which only votes. ' +
+      '`voters H1,H2,H3`: these. `frozen on`: in the whole environment nothing exclusive moves by itself, and no update replaces another instance. ' +
+      '`auto-apply safe`: changes of hosts (a new one, a role, a drain) are planned and committed without a person; with ' +
+      '`auto-apply off` they wait for `trellis plan apply` or the next command that plans, such as `host drain`. ' +
+      '`level N`: allows the fields that came with a new release. Every host must have it, also those that are off; ' +
+      'afterwards none can go back to the release before. ' +
+      '`window TIMES`: steps that cost an outage wait for these times, as `Sat,Sun 22:00-06:00 Europe/Berlin`; several ' +
+      'have `;` between, and `window off` ends it. ' +
+      '`firewall own`: ports that Trellis opened for members are closed to all others. `firewall declared`: a service is also ' +
+      'closed to all but its balancers and those that name it in `dependsOn`. `firewall closed`: so are all other ports of hosts, ' +
+      'but for those that listen now. `firewall off`: nothing is. With `potential` all hosts count that may run a service, with ' +
+      '`actual` those that do. ' +
+      '`acme.email ADDRESS`, `acme.directory letsencrypt|staging|URL`, `acme.profile NAME`: where and how certificates are ordered. ' +
+      '`acme.dnsHook PROGRAM`: sets DNS records, for wildcards. `lb.trust NETWORKS`: proxies in front of the balancers whose word ' +
+      'on the address of a visitor counts. `off` takes each of these away.',
+    positionals: [
+      {
+        name: 'KEY',
+        param: 'key',
+        complete: [
+          'voters',
+          'frozen',
+          'auto-apply',
+          'level',
+          'window',
+          'firewall',
+          'acme.email',
+          'acme.directory',
+          'acme.profile',
+          'acme.dnsHook',
+          'lb.trust',
+        ],
+      },
+      {
+        name: 'VALUE',
+        param: 'value',
+        isMany: true,
+        complete: ['auto', 'pair', 'witness', 'on', 'off', 'safe', 'own', 'declared', 'closed'],
+      },
+    ],
+    flags: editFlags,
+    examples: [
+      'trellis env set voters h1,h2,h3 --wait',
+      'trellis env set voters witness h3',
+      'trellis env set voters auto',
+      'trellis env set frozen on',
+      'trellis env set level 2',
+      'trellis env set firewall declared --dry-run',
+      'trellis env set acme.email admin@example.com',
+      "trellis env set window 'Sun 02:00-05:00 Europe/Berlin'",
+    ],
+    call: 'env/set',
+    view: 'edited',
+  };
 }
 
 function forceVotersCommand(): Command {

@@ -1,11 +1,77 @@
 /** Between the firewall plugin and the rest of the daemon. */
-import type { ContainerRuntime } from '../../plugins/api.ts';
-import type { FirewallPorts } from '../../plugins/firewall/plugin.ts';
+import { connect } from 'node:net';
+import { fieldsOf, numberOr } from '../../crdt/facts/fact-fields.ts';
+import type { HostFact } from '../../crdt/facts/host-fact.ts';
+import type { HostId, NodeId } from '../../crdt/ids.ts';
+import { instanceOf } from '../../plugins/docker/places.ts';
+import type { RunningDocker } from '../../plugins/docker/plugin.ts';
+import { firewallName } from '../../plugins/firewall/plugin.ts';
+import type { FirewallPorts } from '../../plugins/firewall/ports.ts';
+import { leaseTopic } from '../exclusive/facts.ts';
 import type { OwnMember } from './own-member.ts';
 
+const knockMsMax = 3_000;
+
 export function firewallPorts(
-  _member: OwnMember,
-  _runtime: () => ContainerRuntime | null,
+  { node, network, ownFact }: OwnMember,
+  docker: () => Pick<RunningDocker, 'addresses'> | null,
 ): FirewallPorts {
-  return {};
+  const factOf = (owner: NodeId): HostFact | undefined =>
+    node.fact('host', owner)?.value as HostFact | undefined;
+  const others = () =>
+    node.hosts().filter(({ id, liveness }) => id !== node.self.host && liveness !== 'left');
+  const portsOf = (owner: NodeId): readonly number[] => [
+    factOf(owner)?.peerPort ?? 0,
+    factOf(owner)?.apiPort ?? 0,
+    numberOr(fieldsOf(node.fact(leaseTopic, owner)?.value)['leasePort']),
+  ];
+  return {
+    peers: () =>
+      others().map(({ id, node: owner, liveness }) => ({
+        host: id,
+        isAlive: liveness === 'alive',
+        seenAt: network.seenAt(owner),
+      })),
+    said: () => {
+      const facts = node.facts(firewallName);
+      const hosts = new Map(facts.length === 0 ? [] : others().map((one) => [one.node, one.id]));
+      return facts.flatMap(({ owner, value }) => {
+        const host = hosts.get(owner);
+        return host === undefined ? [] : [{ host, fact: value }];
+      });
+    },
+    knock: (host: HostId) => {
+      const owner = others().find(({ id }) => id === host)?.node;
+      const fact = owner === undefined ? undefined : factOf(owner);
+      const isKnown = fact !== undefined && fact.advertise !== '' && fact.peerPort !== 0;
+      return isKnown ? knock(fact.advertise, fact.peerPort) : Promise.resolve(false);
+    },
+    ownPorts: () => {
+      // Members on the same machine come in through this table too.
+      const { addresses = [], bootId = '' } = ownFact.published ?? {};
+      const beside = others().filter(
+        ({ node: owner, address }) =>
+          addresses.includes(address ?? '') && factOf(owner)?.bootId === bootId,
+      );
+      return [network.port(), ...[node.self, ...beside].flatMap((one) => portsOf(one.node))];
+    },
+    containers: () =>
+      Object.entries(docker()?.addresses() ?? {}).map(([place, address]) => ({
+        instance: instanceOf(place),
+        address,
+      })),
+  };
+}
+
+function knock(host: string, port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ host, port }).unref();
+    const done = (isReached: boolean): void => {
+      socket.destroy();
+      resolve(isReached);
+    };
+    socket.setTimeout(knockMsMax, () => done(false));
+    socket.on('connect', () => done(true));
+    socket.on('error', () => done(false));
+  });
 }

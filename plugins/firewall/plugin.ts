@@ -1,23 +1,333 @@
-/** The plugin `firewall`. */
-import { pluginApiVersion } from '../api.ts';
-import type { Plugin, RunningPlugin } from '../api.ts';
+/**
+ * The plugin `firewall`: one nftables table that only closes, and the ports of sites in other firewalls. See ADR 24.
+ *
+ * Read `policy.ts` and `table-text.ts` first. `keeper.ts` loads the table, `trial.ts` and `witness.ts` keep anybody from being locked out,
+ * `report.ts` explains it all.
+ */
+import { join } from 'node:path';
+import { PluginError, pluginApiVersion } from '../api.ts';
+import type {
+  DesiredView,
+  ItemFailure,
+  Plugin,
+  PluginContext,
+  ReconcileOutcome,
+  RunningPlugin,
+} from '../api.ts';
+import type { DesiredFirewall } from '../firewall-api.ts';
+import { reasonOf } from '../shared/reason.ts';
+import { describeInForce, describeSupposed } from './describe.ts';
+import { bootRulesName, readText, StateFile } from './files.ts';
+import { Keeper } from './keeper.ts';
+import type { Parts } from './keeper.ts';
+import { KernelTable } from './kernel-table.ts';
+import { Lookout } from './lookout.ts';
+import { thisMachine } from './machine.ts';
+import type { Machine } from './machine.ts';
+import { keepOpened } from './other-firewalls.ts';
+import type { FirewallPorts } from './ports.ts';
+import type { FirewallReport, Kept } from './report-shapes.ts';
+import { Trials } from './trial.ts';
+import { Witness } from './witness.ts';
 
-export interface RunningFirewall extends RunningPlugin {}
+export interface RunningFirewall extends RunningPlugin {
+  /** Null: no view with a firewall has come yet. */
+  describe(): Promise<FirewallReport | null>;
+  /** Changes nothing. Rejects TOOL_MISSING, COMMAND_FAILED. */
+  suppose(desired: DesiredFirewall): Promise<FirewallReport>;
+  /** A person's word that the rules on trial lock nobody out. Rejects as `suppose`. */
+  keep(): Promise<Kept>;
+}
 
-export interface FirewallPorts {}
+export interface FirewallConfig {
+  /** Rules on trial run out after this time. */
+  readonly trialMs: number;
+}
 
-export function firewallPlugin(_ports: FirewallPorts): Plugin {
+export interface FirewallPlugin extends Plugin<FirewallConfig> {
+  start(context: PluginContext, config: FirewallConfig): Promise<RunningFirewall>;
+}
+
+export const firewallName = 'firewall';
+
+const tickMs = 500;
+/** Other firewalls are asked so often while the ports of sites stay the same: somebody may switch one on. */
+const openEveryMs = 60_000;
+
+export function firewallPlugin(ports: FirewallPorts, given?: Machine): FirewallPlugin {
   return {
-    name: 'firewall',
+    name: firewallName,
     apiVersion: pluginApiVersion,
-    provides: [],
+    provides: ['firewall/1'],
     requires: [],
-    parseConfig: () => undefined,
-    start: () =>
-      Promise.resolve({
-        reconcile: () => Promise.resolve({ changes: [], failures: [] }),
-        stop: () => Promise.resolve(),
-        purge: () => Promise.resolve(),
-      }),
+    parseConfig(raw) {
+      const { trialMs = 60_000 } = (raw ?? {}) as Partial<FirewallConfig>;
+      if (!Number.isInteger(trialMs) || trialMs < 1) throw new Error('trialMs must be above 0');
+      return { trialMs };
+    },
+    async start(context, { trialMs }) {
+      const [machine, state] = [given ?? thisMachine(), await StateFile.open(context)];
+      const parts = {
+        context,
+        machine,
+        state,
+        table: new KernelTable(context, machine),
+        lookout: new Lookout({ context, machine, ports, state }),
+        trials: new Trials(context.clock, state, trialMs),
+        witness: new Witness(context, ports),
+      };
+      return new Firewall(parts, (await readText(join(context.stateDir, bootRulesName))) !== null);
+    },
+  };
+}
+
+class Firewall implements RunningFirewall {
+  readonly #parts: Parts;
+  readonly #keeper: Keeper;
+  readonly #timer: NodeJS.Timeout;
+  #desired: DesiredFirewall | undefined = undefined;
+  #mark = '';
+  /** Why the table is not as the view wants it. */
+  #fault: ItemFailure | null = null;
+  #opened = { ports: '', atMs: -Infinity, failures: [] as readonly ItemFailure[] };
+  /** `keep` comes from outside the reconciler's loop: at most one of each waits here for the other. */
+  #turn: Promise<unknown> = Promise.resolve();
+  #isStopped = false;
+
+  constructor(parts: Parts, hasKeptRules: boolean) {
+    this.#parts = parts;
+    this.#keeper = new Keeper(parts, hasKeptRules);
+    this.#timer = setInterval(() => this.#tick(), tickMs).unref();
+  }
+
+  reconcile(view: DesiredView): Promise<ReconcileOutcome> {
+    return this.#inTurn(async () => {
+      const outcome = { changes: [] as string[], failures: [] as ItemFailure[] };
+      if (this.#isStopped) return outcome;
+      // A view made before all hosts had spoken would close ports to members that are there.
+      if (view.isEarly === true && this.#keeper.inForce === null) return this.#whileEarly();
+      this.#desired = view.firewall;
+      if (!this.#parts.machine.hasRight)
+        return { changes: [], failures: lackOfRight(view.firewall) };
+      if (view.firewall !== undefined) this.#mark = this.#parts.lookout.mark(view.firewall);
+      const step = async (
+        item: keyof typeof consequences,
+        work: Promise<readonly string[]>,
+      ): Promise<ItemFailure | null> => {
+        try {
+          outcome.changes.push(...(await work));
+          return null;
+        } catch (error) {
+          outcome.failures.push(failureOf(item, error));
+          return outcome.failures.at(-1) ?? null;
+        }
+      };
+      this.#fault = await step('firewall', this.#keeper.keep(view.firewall));
+      const unswept = await step('firewall-connections', this.#keeper.sweep());
+      // Without conntrack, which `doctor` names, that is worth an alert only where somebody has asked for a rule.
+      if (unswept !== null && !isAskedFor(view.firewall)) outcome.failures.pop();
+      await step('other-firewall', this.#open());
+      outcome.failures.push(...this.#opened.failures, ...this.#trialFailures());
+      return outcome;
+    });
+  }
+
+  async describe(): Promise<FirewallReport | null> {
+    if (this.#desired === undefined) return null;
+    const listed = await describeInForce(this.#parts, this.#desired, this.#keeper.inForce);
+    return { ...this.#standing(), ...listed };
+  }
+
+  async suppose(desired: DesiredFirewall): Promise<FirewallReport> {
+    return { state: 'supposed', ...(await describeSupposed(this.#parts, desired)) };
+  }
+
+  keep(): Promise<Kept> {
+    return this.#inTurn(async () => {
+      const { trials, context } = this.#parts;
+      if (this.#isStopped || (trials.running === null && !trials.hasLapsed)) return 'nothing';
+      const isKept = await trials.confirm();
+      if (!isKept) trials.forget();
+      context.requestReconcile('an operator has spoken');
+      await this.#keeper.keep(this.#desired);
+      return isKept || trials.running === null ? 'kept' : 'again';
+    });
+  }
+
+  /** The table stays, and rules on trial run out. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    clearInterval(this.#timer);
+    await this.#inTurn(() => Promise.resolve(this.#parts.table.stop()));
+  }
+
+  async purge(): Promise<void> {
+    const { machine, state } = this.#parts;
+    await this.stop();
+    if (machine.hasRight) {
+      await this.#keeper.remove();
+      await keepOpened(machine, state, { ports: [], link: null });
+    }
+    await state.remove();
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#turn.then(work, work);
+    this.#turn = done;
+    return done;
+  }
+
+  async #whileEarly(): Promise<ReconcileOutcome> {
+    const failures = await (
+      this.#parts.machine.hasRight ? this.#keeper.restore() : Promise.resolve()
+    ).then(
+      () => [],
+      (error: unknown) => [failureOf('firewall', error)],
+    );
+    return { changes: [], failures, pending: ['waiting for what others run'] };
+  }
+
+  #tick(): void {
+    const { context, lookout, trials, witness } = this.#parts;
+    witness.answer();
+    if (this.#desired === undefined || this.#keeper.inForce === null) return;
+    const mark = lookout.mark(this.#desired);
+    if (mark !== this.#mark || trials.running !== null)
+      context.requestReconcile('members, containers or a trial have moved on');
+    this.#mark = mark;
+  }
+
+  /** A port for some networks is opened elsewhere only while our table keeps the others out. */
+  async #open(): Promise<readonly string[]> {
+    const { machine, state, context } = this.#parts;
+    const guarded = this.#keeper.inForce?.policy.rules.filter(
+      ({ desired, from }) => desired.kind === 'site' && from !== null,
+    );
+    const ports = (this.#desired?.rules ?? [])
+      .filter(({ kind }) => kind === 'site')
+      .filter(
+        ({ port, from }) =>
+          from === undefined || guarded?.some((one) => one.port === port) === true,
+      )
+      .map(({ port }) => port);
+    const nowMs = context.clock.monotonicMs();
+    if (ports.join() === this.#opened.ports && nowMs - this.#opened.atMs < openEveryMs) return [];
+    const own = `${this.#desired?.advertise}/`;
+    const link = machine
+      .interfaces()
+      .find(({ addresses }) => addresses.some((one) => one.startsWith(own)));
+    const { changes, denied } = await keepOpened(machine, state, {
+      ports,
+      link: link?.name ?? null,
+    });
+    const failures = denied.map((port) =>
+      conflict(
+        `other-firewall ${port}`,
+        `a rule of ufw closes port ${port}/tcp, on which a site listens`,
+        'find it with `ufw status numbered`, and take it away with `ufw delete NUMBER`',
+      ),
+    );
+    this.#opened = { ports: ports.join(), atMs: nowMs, failures };
+    return changes;
+  }
+
+  /** A trial that only waits for a member is no trouble yet. */
+  #trialFailures(): readonly ItemFailure[] {
+    const { running, hasLapsed, doubt } = this.#parts.trials;
+    if (hasLapsed) {
+      const why = doubt === null ? '' : `: ${doubt.reason}`;
+      const todo =
+        'allow the port with `trellis firewall allow PORT`, or try the rules again with `trellis firewall keep`';
+      return [
+        conflict(
+          'firewall-trial',
+          `new firewall rules were taken back, since nobody confirmed them${why}`,
+          todo,
+        ),
+      ];
+    }
+    if (running === null || doubt?.mayPass !== false) return [];
+    const todo = 'log in anew, and run `trellis firewall keep` in that session';
+    return [
+      conflict(
+        'firewall-trial',
+        `new firewall rules run out unless they are kept: ${doubt.reason}`,
+        todo,
+      ),
+    ];
+  }
+
+  #standing(): Pick<FirewallReport, 'state' | 'reason' | 'leftMs'> {
+    const { machine, trials } = this.#parts;
+    if (this.#desired?.policy === 'off')
+      return {
+        state: 'none',
+        reason: 'the firewall is off; `trellis env set firewall own` switches it on',
+      };
+    if (!machine.hasRight) return { state: 'none', reason: `${noRight.reason}; ${noRight.todo}` };
+    if (this.#fault !== null) return { state: 'failed', reason: this.#fault.message };
+    const reason = this.#trialFailures()[0]?.message;
+    if (trials.hasLapsed) return { state: 'taken-back', reason: reason ?? '' };
+    if (trials.running !== null)
+      return {
+        state: 'trial',
+        leftMs: Math.round(trials.running.leftMs()),
+        reason: reason ?? 'the rules are kept as soon as another member has made a new connection',
+      };
+    return this.#keeper.inForce === null
+      ? { state: 'none', reason: 'no port has to be closed here' }
+      : { state: 'in-force' };
+  }
+}
+
+/** More than every environment has by default. */
+function isAskedFor(desired: DesiredFirewall | undefined): boolean {
+  if (desired === undefined || desired.policy === 'off') return false;
+  return (
+    desired.policy !== 'own' ||
+    desired.rules.some(({ kind, from }) => kind !== 'number' && from !== undefined)
+  );
+}
+
+const noRight = {
+  reason: 'no port is closed, because the daemon may not change the network',
+  todo: 'start it as root, or with the capability NET_ADMIN',
+};
+
+/** A daemon without the right was started so; but whoever has asked for a rule must not believe in it. */
+function lackOfRight(desired: DesiredFirewall | undefined): readonly ItemFailure[] {
+  return isAskedFor(desired) ? [conflict('firewall', noRight.reason, noRight.todo)] : [];
+}
+
+function conflict(item: string, reason: string, todo: string): ItemFailure {
+  return {
+    item,
+    code: 'CONFLICT',
+    message: `${reason}; ${todo}`,
+    details: { reason, todo },
+    isTransient: false,
+  };
+}
+
+const consequences = {
+  firewall: 'the firewall rules are not in force',
+  'firewall-connections': 'connections that the firewall forbids now may live on',
+  'other-firewall': 'ports of sites may be closed by another firewall',
+};
+
+/** Never transient: services run without a firewall, and no command is to wait for one. The daemon's next round tries again. */
+function failureOf(item: keyof typeof consequences, error: unknown): ItemFailure {
+  const { code = 'COMMAND_FAILED', details = {} } = error instanceof PluginError ? error : {};
+  const isMissing = code === 'TOOL_MISSING';
+  const reason = `${consequences[item]}: ${isMissing ? `${String(details['tool'])} is missing` : reasonOf(error)}`;
+  const todo = isMissing
+    ? `install it: ${String(details['how'])}`
+    : 'look with `trellis firewall show`; it is tried again by itself';
+  return {
+    item,
+    code,
+    message: `${reason}; ${todo}`,
+    details: { ...details, reason, todo },
+    isTransient: false,
   };
 }

@@ -55,6 +55,9 @@ loopback() {
   echo 1 > "$setting"
 }
 
+# The firewall first: no port is to be open for a moment. Without it, services are still worth being reached.
+[ ! -r "$here/../firewall/restore.sh" ] || sh "$here/../firewall/restore.sh" || echo 'the firewall rules were not loaded' >&2
+
 ip -4 addr show dev lo | grep -q ' ${virtualAddress}/32 ' || ip addr add ${virtualAddress}/32 dev lo scope host
 ${program}-restore --noflush -w 5 < "$here/${restoreRulesName}"
 ${lines.join('\n')}

@@ -15,6 +15,7 @@ import { isTimeZone } from '../../time-zones.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { define, editParams, envParam, params } from '../define.ts';
 import { findHost, idPrefixCharsMin, runOn } from '../find-host.ts';
+import { setFirewall, shownFirewall } from '../firewall/policy-setting.ts';
 import { nodeOf } from '../member-access.ts';
 import { roundedSeconds } from '../time-words.ts';
 import { until } from '../until.ts';
@@ -33,7 +34,15 @@ import { chooseVoters, twoHostChoices } from './voters.ts';
 
 /** One name, or several with commas. */
 const hostsParam = z.string().min(1).max(500);
-const keys = ['voters', 'frozen', 'auto-apply', 'level', 'window', ...siteSettingKeys] as const;
+const keys = [
+  'voters',
+  'frozen',
+  'auto-apply',
+  'level',
+  'window',
+  'firewall',
+  ...siteSettingKeys,
+] as const;
 const valueWordsMax = 200;
 
 export const envOperations: readonly Operation[] = [
@@ -123,7 +132,7 @@ export function envDetails(world: LeaseWorld): EnvDetails {
   const planner = holderOf(world, `planner/${node.env}`);
   const names = quorum.voters.map(({ host }) => host);
   const lost = lostMajority(world, null);
-  const settings = shownSiteSettings(view.siteSettings);
+  const settings = { ...shownFirewall(view), ...shownSiteSettings(view.siteSettings) };
   return {
     ...envRow(world, node.env),
     votersWanted: view.voters === null ? 'auto' : view.voters.map((id) => hostName(world, id)),
@@ -157,6 +166,7 @@ async function set(context: OperationContext, given: SetGiven): Promise<EditAnsw
     throw new ClusterError('INVALID', {
       reason: `${key} needs a value: see \`trellis help env set\``,
     });
+  if (key === 'firewall') return setFirewall(context, given, value);
   const message = `environment ${node.env}: ${key} ${value.join(' ')}`;
   const { put, warnings } = putOf(node, key, value);
   const lost = key === 'voters' ? lostMajority(leaseWorld(context, given), null) : null;
@@ -185,7 +195,7 @@ function whenGone(lost: LostMajority): string {
 
 function putOf(
   node: NodeApi,
-  key: SetGiven['key'],
+  key: Exclude<SetGiven['key'], 'firewall'>,
   value: readonly string[],
 ): { put: LeafPut; warnings: readonly string[] } {
   const put = (name: string, leaf: LeafValue): LeafPut => ({

@@ -1,7 +1,132 @@
-/** Operations about firewall. */
+/** `trellis firewall …`: who is let in where, rules on trial, and ports of other programs. */
+import { z } from 'zod';
+import {
+  firewallDefaults,
+  firewallPolicies,
+  portNetworksMax,
+} from '../../../crdt/firewall-settings.ts';
+import type { FirewallPolicy } from '../../../crdt/firewall-settings.ts';
+import { firewallLevel, firstLevel } from '../../../crdt/levels.ts';
+import type { DesiredFirewall } from '../../../plugins/firewall-api.ts';
+import { firewallName } from '../../../plugins/firewall/plugin.ts';
+import type { RunningFirewall } from '../../../plugins/firewall/plugin.ts';
+import type { FirewallReport } from '../../../plugins/firewall/report-shapes.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { firewallOf } from '../../plan/firewall/render-firewall.ts';
+import { define, editParams, envParam, params } from '../define.ts';
+import { findHost, runOn, selfHost } from '../find-host.ts';
+import { liveInstances } from '../hosts/live-instances.ts';
+import { nodeOf } from '../member-access.ts';
 import type { Operation } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
+import type { FirewallAnswer, FirewallKeptAnswer } from './firewall-answers.ts';
+import { setHostPort } from './host-ports.ts';
 
-export function firewallOperations(_tools: HostTools): readonly Operation[] {
-  return [];
+const hostParam = { host: z.string().max(64).optional() };
+const portParams = {
+  ...editParams,
+  ...hostParam,
+  port: z.string().max(20),
+  role: z.string().max(63).optional(),
+};
+
+export function firewallOperations(tools: HostTools): readonly Operation[] {
+  const plugin = (): RunningFirewall => tools.plugin(firewallName) as RunningFirewall;
+  return [
+    define({
+      group: 'firewall',
+      command: 'show',
+      summary: 'ports of a host, who is let in, and who asked for that',
+      access: 'viewer',
+      isMutation: false,
+      params: params({ ...envParam, ...hostParam, as: z.enum(firewallPolicies).optional() }),
+      run: (context, { env, host: name, as }) => {
+        const node = nodeOf(context, { env });
+        const host = name === undefined ? selfHost(node) : findHost(node, name);
+        if (host.id === node.self.host) return show(node, plugin(), as);
+        const call = { group: 'firewall', command: 'show', params: as === undefined ? {} : { as } };
+        return runOn(context, host, call) as Promise<FirewallAnswer>;
+      },
+    }),
+    define({
+      group: 'firewall',
+      command: 'keep',
+      summary: 'keep firewall rules that are on trial',
+      access: 'local',
+      isMutation: true,
+      params: params({ ...envParam, ...hostParam }),
+      run: async (context, { env, host: name }): Promise<FirewallKeptAnswer> => {
+        const node = nodeOf(context, { env });
+        const host = name === undefined ? selfHost(node) : findHost(node, name);
+        if (host.id === node.self.host) return { host: host.name, outcome: await plugin().keep() };
+        const call = { group: 'firewall', command: 'keep', params: {} };
+        return (await runOn(context, host, call)) as FirewallKeptAnswer;
+      },
+    }),
+    define({
+      group: 'firewall',
+      command: 'allow',
+      summary: 'keep a port of another program open on closed hosts',
+      access: 'operator',
+      isMutation: true,
+      params: params({
+        ...portParams,
+        from: z.array(z.string().max(1_000)).max(portNetworksMax).default([]),
+      }),
+      run: (context, given) => setHostPort(context, given, given.from),
+    }),
+    define({
+      group: 'firewall',
+      command: 'strike',
+      summary: 'close a port that was allowed or taken over',
+      access: 'operator',
+      isMutation: true,
+      params: params(portParams),
+      run: (context, given) => setHostPort(context, given, null),
+    }),
+  ];
+}
+
+async function show(
+  node: NodeApi,
+  plugin: RunningFirewall,
+  supposed: FirewallPolicy | undefined,
+): Promise<FirewallAnswer> {
+  const { policy, hosts } = node.envView().firewall ?? firewallDefaults;
+  const report =
+    supposed === undefined
+      ? ((await plugin.describe()) ?? withoutRules(node))
+      : await plugin.suppose(supposedFirewall(node, supposed));
+  return { host: selfHost(node).name, policy: supposed ?? policy, hosts, ...report };
+}
+
+function withoutRules(node: NodeApi): FirewallReport {
+  const { needs = firstLevel } = node.envView();
+  const reason =
+    needs < firewallLevel
+      ? `the environment is at level ${needs}; hosts close ports after \`trellis env set level ${firewallLevel}\``
+      : node.committedPlan() === null
+        ? 'nothing was applied yet'
+        : 'the daemon has just started, and rules that were kept before count meanwhile; ask again in a moment';
+  return { state: 'none', reason, rows: [], refused: [], others: [] };
+}
+
+function supposedFirewall(node: NodeApi, policy: FirewallPolicy): DesiredFirewall {
+  const { firewall = firewallDefaults, addresses } = node.envView();
+  const running = liveInstances(node).map(({ host, fact: { service, slot } }) => ({
+    serviceName: service,
+    slot,
+    host: host.id,
+  }));
+  return firewallOf({
+    clusterId: node.clusterId,
+    self: node.self.host,
+    advertise: selfHost(node).address ?? '',
+    settings: { ...firewall, policy },
+    inputs: node.committedPlan()?.inputs ?? node.planInputs(),
+    addresses,
+    hosts: node.hosts(),
+    instances: [...node.effectivePlacements(), ...running],
+    facts: (topic) => node.facts(topic),
+  });
 }

@@ -1,4 +1,150 @@
-/** The view of firewall. */
+/** The firewall of one host: each port, who is let in there, who asked for that, and what was counted. */
+import { useComputed } from '@preact/signals';
+import type { FirewallRow } from '../../../plugins/firewall/report-shapes.ts';
+import type { FirewallAnswer } from '../../operations/firewall/firewall-answers.ts';
+import {
+  countWords,
+  fromWords,
+  otherWords,
+  refusedWords,
+  stateWords,
+} from '../../operations/firewall/firewall-words.ts';
+import { useAnswer } from '../data/answer.ts';
+import { nowMs } from '../data/clock.ts';
+import { store } from '../data/store.ts';
+import { consider } from '../deeds/deed.ts';
+import { allow, keep, policies, setPolicy, strike } from '../deeds/firewall-deeds.ts';
+import { Choice, choicesOf } from '../parts/choice.tsx';
+import { Filter } from '../parts/filter.tsx';
+import { matches } from '../parts/matches.ts';
+import { Problem } from '../parts/problem.tsx';
+import { RightButton } from '../parts/right-button.tsx';
+import { Sign } from '../parts/sign.tsx';
+import type { Tone } from '../parts/tone.ts';
+import { Words } from '../parts/words.tsx';
+import { route } from '../route.ts';
+
+/** Packets are counted all the time, and the stream does not tell of them. */
+const lookEveryMs = 5_000;
+/** More are found by the filter. */
+const rowsShown = 200;
+
+const tones: Readonly<Record<FirewallAnswer['state'], Tone>> = {
+  'in-force': 'ok',
+  none: 'idle',
+  trial: 'warn',
+  'taken-back': 'bad',
+  failed: 'bad',
+  supposed: 'idle',
+};
+
 export default function Firewall() {
-  return null;
+  const turn = useComputed(() => String(Math.floor(nowMs.value / lookEveryMs)));
+  const host = route.value.query.get('host') ?? '';
+  const { answer, problem } = useAnswer<FirewallAnswer>(
+    'firewall/show',
+    host === '' ? {} : { host },
+    turn.value,
+  );
+  const data = answer.value;
+  return (
+    <>
+      <div class="over-list">
+        <h1>Firewall</h1>
+        <Choice
+          name="host"
+          all="This host"
+          choices={choicesOf(store.hosts.all().map(({ name }) => name))}
+        />
+        <Filter label="Find a port" hint="port, service, network" />
+      </div>
+      <Problem text={problem.value} />
+      {data === null && problem.value === null && <p class="muted">Reading…</p>}
+      {data !== null && <State data={data} isStale={problem.value !== null} />}
+      {data !== null && data.rows.length > 0 && <Ports data={data} />}
+    </>
+  );
+}
+
+function State({ data, isStale }: { readonly data: FirewallAnswer; readonly isStale: boolean }) {
+  const { host, policy, state, reason } = data;
+  return (
+    <section class="card" aria-labelledby="firewall-state">
+      <h2 id="firewall-state" class="state">
+        <Sign tone={isStale ? 'unknown' : tones[state]} />
+        {host}: {policy}, {stateWords(data)}
+      </h2>
+      <p class="muted">{policies[policy]}</p>
+      {reason !== undefined && (
+        <p>
+          <Words text={reason} />
+        </p>
+      )}
+      {[...data.refused.map(refusedWords), ...data.others.map(otherWords)].map((line) => (
+        <p key={line} class="warning">
+          <Sign tone="warn" />{' '}
+          <span>
+            <Words text={line} />
+          </span>
+        </p>
+      ))}
+      <div class="buttons">
+        {(state === 'trial' || state === 'taken-back') && (
+          <RightButton onClick={() => consider(keep(host, state === 'trial'))}>
+            {state === 'trial' ? 'Keep the rules' : 'Try the rules again'}
+          </RightButton>
+        )}
+        {Object.entries(policies).map(
+          ([other, about]) =>
+            other !== policy && (
+              <RightButton key={other} onClick={() => consider(setPolicy(other, about))}>
+                Set to {other}
+              </RightButton>
+            ),
+        )}
+      </div>
+    </section>
+  );
+}
+
+function Ports({ data: { host, rows } }: { readonly data: FirewallAnswer }) {
+  const wanted = route.value.query.get('find') ?? '';
+  const found = rows.filter((row) => matches(wanted, [row.port, row.askedBy, ...row.from]));
+  return (
+    <section class="card" aria-label={`Ports of ${host}`}>
+      <ul class="choices">
+        {found.slice(0, rowsShown).map((row) => (
+          <Port key={`${row.kind} ${row.port} ${row.at}`} host={host} row={row} />
+        ))}
+      </ul>
+      {found.length === 0 && <p class="muted">No port is like that.</p>}
+      {found.length > rowsShown && (
+        <p class="muted">{found.length - rowsShown} more: the filter finds them.</p>
+      )}
+    </section>
+  );
+}
+
+function Port({ host, row }: { readonly host: string; readonly row: FirewallRow }) {
+  const { kind, port, at, askedBy } = row;
+  const counted = countWords(row);
+  return (
+    <li>
+      <span>
+        <b>{port}</b>
+        {at !== undefined && ` at ${at}`} is open to {fromWords(row)}
+        <br />
+        <span class="muted">
+          {askedBy}
+          {counted !== '' && ` · ${counted}`}
+        </span>
+      </span>
+      {(kind === 'taken-over' || kind === 'allowed') && (
+        <RightButton onClick={() => consider(strike(host, port))}>Close {port}</RightButton>
+      )}
+      {kind === 'closed' && (
+        <RightButton onClick={() => consider(allow(host, port))}>Allow {port}</RightButton>
+      )}
+    </li>
+  );
 }

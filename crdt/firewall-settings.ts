@@ -1,0 +1,84 @@
+/** Settings of an environment about its firewall, and how they are read from leaves that anybody may have written. Pure. */
+import { isNetwork } from './addresses/networks.ts';
+import { compareText } from './codec.ts';
+import type { LeafValue } from './document/leaves.ts';
+import { pointerOf, segmentsOf } from './document/pointer.ts';
+
+export const firewallPolicies = ['own', 'declared', 'closed', 'off'] as const;
+export type FirewallPolicy = (typeof firewallPolicies)[number];
+
+/** No part of a plan: each holds as soon as a host has heard of it. */
+export interface FirewallSettings {
+  readonly policy: FirewallPolicy;
+  /** Hosts that count for a service: all that may run it, or those that do. */
+  readonly hosts: 'potential' | 'actual';
+  /** Sorted by pointer. */
+  readonly ports: readonly PortSetting[];
+}
+
+export interface PortRange {
+  readonly protocol: 'tcp' | 'udp';
+  readonly first: number;
+  readonly last: number;
+}
+
+/** An operator's word on ports that are none of Trellis'. */
+export interface PortSetting extends PortRange {
+  /** 'all', 'role NAME' or 'host ID'. */
+  readonly scope: string;
+  /** True: everybody. False: struck out. */
+  readonly from: boolean | readonly string[];
+}
+
+export const firewallDefaults: FirewallSettings = { policy: 'own', hosts: 'potential', ports: [] };
+
+export const firewallGroup = 'firewall';
+export const policyPointer = pointerOf(firewallGroup, 'policy');
+export const countedHostsPointer = pointerOf(firewallGroup, 'hosts');
+
+export const portSettingsMax = 500;
+export const portNetworksMax = 200;
+
+const scopePattern = /^(all|(role|host) [\w.-]{1,63})$/;
+
+/** Of '8080', '53/udp', '60000-61000/udp'. Null: it is none. */
+export function readPortRange(text: string): PortRange | null {
+  const [, from, to = from, protocol] =
+    /^([1-9]\d{0,4})(?:-([1-9]\d{0,4}))?(?:\/(tcp|udp))?$/.exec(text) ?? [];
+  const [first, last] = [Number(from), Number(to)];
+  if (!(first <= last && last <= 65_535)) return null;
+  return { protocol: protocol === 'udp' ? 'udp' : 'tcp', first, last };
+}
+
+export function portRangeText({ protocol, first, last }: PortRange): string {
+  return `${first}${last === first ? '' : `-${last}`}/${protocol}`;
+}
+
+export function portPointer(scope: string, range: PortRange): string {
+  return pointerOf(firewallGroup, 'ports', scope, portRangeText(range));
+}
+
+/** Undefined: nothing is set. Values that make no sense are passed over. */
+export function readFirewallSettings(
+  leaves: ReadonlyMap<string, LeafValue>,
+): FirewallSettings | undefined {
+  const policy = firewallPolicies.find((one) => one === leaves.get(policyPointer)) ?? 'own';
+  const hosts = leaves.get(countedHostsPointer) === 'actual' ? 'actual' : 'potential';
+  const ports = [...leaves.keys()]
+    .filter((pointer) => pointer.startsWith(`/${firewallGroup}/ports/`))
+    .toSorted(compareText)
+    .flatMap((pointer) => portSettingOf(pointer, leaves.get(pointer) ?? null) ?? [])
+    .slice(0, portSettingsMax);
+  const isDefault = policy === 'own' && hosts === 'potential' && ports.length === 0;
+  return isDefault ? undefined : { policy, hosts, ports };
+}
+
+function portSettingOf(pointer: string, value: LeafValue): PortSetting | null {
+  const [, , scope = '', text = ''] = segmentsOf(pointer);
+  const range = readPortRange(text);
+  if (range === null || !scopePattern.test(scope) || pointer !== portPointer(scope, range))
+    return null;
+  if (typeof value === 'boolean') return { ...range, scope, from: value };
+  const isList = Array.isArray(value) && value.length > 0 && value.length <= portNetworksMax;
+  return isList && value.every(isNetwork) ? { ...range, scope, from: value } : null;
+}

@@ -1,0 +1,23 @@
+/** Writes settings of the firewall. They are no part of a plan, and must not commit edits that nobody has applied. */
+import type { Edit } from '../../../crdt/document/leaves.ts';
+import type { EditAnswer } from '../edit-answers.ts';
+import { nodeOf } from '../member-access.ts';
+import type { OperationContext } from '../operation.ts';
+import { commit, editAndPlan, isPlanStale, proposePresent } from '../planning/planning.ts';
+import type { EditOptions } from '../planning/planning.ts';
+
+export async function editFirewall(
+  context: OperationContext,
+  options: EditOptions,
+  edit: Edit,
+  warnings: readonly string[],
+): Promise<EditAnswer> {
+  const node = nodeOf(context, options);
+  const noPlan = isPlanStale(node);
+  const answer = await editAndPlan(context, { ...options, noPlan }, edit);
+  // Hosts touch nothing until there is a plan, be it an empty one.
+  const isFirst = node.committedPlan() === null;
+  if (isFirst && !noPlan && options.dryRun !== true) await commit(context, proposePresent(node));
+  const waits = isFirst && noPlan ? ['hosts follow after the first `trellis plan apply`'] : [];
+  return { ...answer, warnings: [...warnings, ...waits, ...(answer.warnings ?? [])] };
+}

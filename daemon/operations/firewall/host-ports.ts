@@ -1,0 +1,140 @@
+/** `trellis firewall allow | strike`: operators' words on ports that are none of Trellis'. */
+import { networkWords, readNetwork } from '../../../crdt/addresses/networks.ts';
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import {
+  firewallDefaults,
+  portNetworksMax,
+  portPointer,
+  portRangeText,
+  portSettingsMax,
+  readPortRange,
+} from '../../../crdt/firewall-settings.ts';
+import type { PortRange, PortSetting } from '../../../crdt/firewall-settings.ts';
+import { usualPorts } from '../../../plugins/firewall/policy.ts';
+import { ClusterError } from '../../errors.ts';
+import type { NodeApi } from '../../node-api.ts';
+import type { EditAnswer } from '../edit-answers.ts';
+import { findHost } from '../find-host.ts';
+import { nodeOf } from '../member-access.ts';
+import type { OperationContext } from '../operation.ts';
+import type { EditOptions } from '../planning/planning.ts';
+import { editFirewall } from './edit-firewall.ts';
+
+interface PortGiven extends EditOptions {
+  readonly port: string;
+  readonly host?: string | undefined;
+  readonly role?: string | undefined;
+}
+
+/** `from`: networks as they were typed, none for everybody; null strikes the port out. Throws INVALID, NOT_FOUND. */
+export function setHostPort(
+  context: OperationContext,
+  given: PortGiven,
+  from: readonly string[] | null,
+): Promise<EditAnswer> {
+  const node = nodeOf(context, given);
+  const range = readPortRange(given.port);
+  if (range === null)
+    throw invalid(
+      `PORT is written as 8080, 53/udp or 60000-61000/udp, not ${JSON.stringify(given.port)}`,
+    );
+  const { scope, words, includes } = scopeOf(node, given);
+  const { policy, ports } = node.envView().firewall ?? firewallDefaults;
+  const text = portRangeText(range);
+  const same = ports.filter((one) => portRangeText(one) === text);
+  // The newest word counts for all hosts that it is about.
+  const overruled = same.filter((one) => one.scope !== scope && includes(one.scope));
+  if (
+    ports.length - overruled.length >= portSettingsMax &&
+    !same.some((one) => one.scope === scope)
+  )
+    throw invalid(
+      `an environment has at most ${portSettingsMax} such ports; name a range, or a role in place of hosts`,
+    );
+  const value = from !== null && (from.length === 0 || networksOf(from));
+  const puts = [
+    ...overruled.map((one): LeafPut => ({
+      object: 'settings',
+      pointer: portPointer(one.scope, range),
+      value: null,
+    })),
+    { object: 'settings', pointer: portPointer(scope, range), value } as const,
+  ];
+  const who = typeof value === 'boolean' ? '' : ` from ${value.join(', ')}`;
+  const message = `firewall: ${text} is ${from === null ? 'struck out' : `allowed${who}`} on ${words}`;
+  const warnings = [
+    ...(policy === 'closed'
+      ? []
+      : [`the policy is ${policy}, so this counts only after \`trellis env set firewall closed\``]),
+    ...(value === true ? [] : staysOpen(node, range, ports)),
+  ];
+  return editFirewall(context, given, { message, puts }, warnings);
+}
+
+function scopeOf(
+  node: NodeApi,
+  { host, role }: PortGiven,
+): { scope: string; words: string; includes: (scope: string) => boolean } {
+  if (host !== undefined && role !== undefined) throw invalid('name a host or a role, not both');
+  if (host !== undefined) {
+    const { id, name, env } = findHost(node, host);
+    if (env !== node.env) throw invalid(`${name} is in environment ${env}; ask a host of that one`);
+    return { scope: `host ${id}`, words: name, includes: () => false };
+  }
+  if (role === undefined) return { scope: 'all', words: 'all hosts', includes: () => true };
+  const hosts = node.hosts().filter(({ env, roles }) => env === node.env && roles.includes(role));
+  if (hosts.length === 0 && !node.envView().roles.has(role))
+    throw new ClusterError('NOT_FOUND', { kind: 'role', name: role, list: 'trellis role ls' });
+  const includes = (scope: string): boolean => hosts.some(({ id }) => scope === `host ${id}`);
+  return { scope: `role ${role}`, words: `hosts with role ${role}`, includes };
+}
+
+function networksOf(words: readonly string[]): readonly string[] {
+  const typed = words.flatMap((word) => word.split(','));
+  const networks = typed.map((word) => {
+    const network = readNetwork(word);
+    if (network === null)
+      throw invalid(`--from takes ${networkWords}, not ${JSON.stringify(word)}`);
+    return network;
+  });
+  if (networks.length > portNetworksMax)
+    throw invalid(`--from takes at most ${portNetworksMax} networks`);
+  return [...new Set(networks)];
+}
+
+/** Reasons why a port stays open although the command seems to close it. */
+function staysOpen(
+  node: NodeApi,
+  range: PortRange,
+  said: readonly PortSetting[],
+): readonly string[] {
+  const has = (protocol: string, port: number): boolean =>
+    protocol === range.protocol && range.first <= port && port <= range.last;
+  const wider = said.filter(
+    (one) =>
+      one.from !== false &&
+      portRangeText(one) !== portRangeText(range) &&
+      one.protocol === range.protocol &&
+      one.first <= range.last &&
+      range.first <= one.last,
+  );
+  const services = [...node.envView().services.values()].filter(({ ports }) =>
+    ports.some(({ protocol, host }) => has(protocol, host ?? 0)),
+  );
+  return [
+    ...([22, ...usualPorts].some((port) => has('tcp', port))
+      ? ['ports of SSH and of Trellis itself are never closed']
+      : []),
+    ...wider.map(
+      (one) => `${portRangeText(one)} is allowed too, and stays so until it is struck out`,
+    ),
+    ...services.map(
+      ({ name }) =>
+        `where the port leads to service ${name}, \`allow\` of that service says who is let in`,
+    ),
+  ];
+}
+
+function invalid(reason: string): ClusterError {
+  return new ClusterError('INVALID', { reason });
+}

@@ -1,0 +1,78 @@
+/** Services that may call a port, and the hosts that count for a service: one function for `potential` and `actual`. Pure. */
+import { compareText } from '../../../crdt/codec.ts';
+import { joinedServices } from '../../../crdt/containers/shared-namespaces.ts';
+import type { HostId } from '../../../crdt/ids.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import type { PlanInputs } from '../../../crdt/plan.ts';
+import { isEligible } from '../eligibility.ts';
+import { numberedPorts } from './firewall-world.ts';
+import type { FirewallWorld } from './firewall-world.ts';
+
+const knownCallers = new WeakMap<PlanInputs, ReadonlyMap<string, readonly string[]>>();
+const knownHosts = new WeakMap<PlanInputs, ReadonlyMap<string, readonly HostId[]>>();
+
+/**
+ * By '<service>/<port>', sorted: the service itself, those that name it in `dependsOn`, and those that share a network with it, which on
+ * one host reach it there anyway.
+ */
+export function callersOf(inputs: PlanInputs): ReadonlyMap<string, readonly string[]> {
+  const found = knownCallers.get(inputs);
+  if (found !== undefined) return found;
+  const needs = Map.groupBy(
+    inputs.services.flatMap((caller) => caller.dependsOn.map((need) => ({ caller, need }))),
+    ({ need }) => need.service,
+  );
+  const sharing = Map.groupBy(
+    inputs.services.flatMap((caller) => networksOf(caller).map((name) => ({ caller, name }))),
+    ({ name }) => name,
+  );
+  const callers = new Map(
+    numberedPorts(inputs).map(({ service, port, key }) => {
+      const all = [
+        { caller: service },
+        ...(needs.get(service.name) ?? []).filter(
+          ({ need }) => (need.port ?? port.name) === port.name,
+        ),
+        ...networksOf(service).flatMap((name) => sharing.get(name) ?? []),
+      ];
+      // A container in the network of another service calls from the address of that one.
+      const names = all.flatMap(({ caller: { name, networkMode } }) => [
+        name,
+        ...joinedServices(networkMode === undefined ? {} : { networkMode }),
+      ]);
+      return [key, [...new Set(names)].toSorted(compareText)];
+    }),
+  );
+  knownCallers.set(inputs, callers);
+  return callers;
+}
+
+function networksOf({ networks = {} }: Service): readonly string[] {
+  return Object.keys(networks);
+}
+
+/** Hosts that have an instance count in both cases: one that may not run a service any more may still do so. */
+export function hostsOfServices(world: FirewallWorld): (service: string) => readonly HostId[] {
+  const actual = Map.groupBy(world.instances, ({ serviceName }) => serviceName);
+  const potential = world.settings.hosts === 'potential' ? potentialHosts(world.inputs) : null;
+  return (service) => [
+    ...(potential?.get(service) ?? []),
+    ...(actual.get(service) ?? []).map(({ host }) => host),
+  ];
+}
+
+function potentialHosts(inputs: PlanInputs): ReadonlyMap<string, readonly HostId[]> {
+  const found = knownHosts.get(inputs);
+  if (found !== undefined) return found;
+  const hosts = new Map(
+    inputs.services.map((service) => {
+      const { policy, hosts: pins = [] } = service.placement;
+      const possible = inputs.hosts.filter(
+        (host) => isEligible(service, host) && (policy !== 'pinned' || pins.includes(host.name)),
+      );
+      return [service.name, possible.map(({ id }) => id)];
+    }),
+  );
+  knownHosts.set(inputs, hosts);
+  return hosts;
+}

@@ -1,0 +1,64 @@
+/** Everything from which the firewall of one host is made, and the ports of services in it. Pure. */
+import { imagePortsOf } from '../../../crdt/containers/image-ports.ts';
+import type { FirewallSettings } from '../../../crdt/firewall-settings.ts';
+import type { ClusterId, HostId } from '../../../crdt/ids.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import type { Service, ServicePort } from '../../../crdt/objects.ts';
+import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
+import type { FactEntry } from '../../node-api.ts';
+import { isReached } from '../render-settings.ts';
+
+export interface FirewallWorld {
+  readonly clusterId: ClusterId;
+  readonly self: HostId;
+  readonly advertise: string;
+  readonly settings: FirewallSettings;
+  readonly inputs: PlanInputs;
+  /** Places of services' own addresses, see `EnvView`. */
+  readonly addresses: ReadonlyMap<string, number> | undefined;
+  /** Of the whole cluster. */
+  readonly hosts: readonly HostView[];
+  /** Instances that run, are planned, or are about to start; one may be listed twice. */
+  readonly instances: readonly Pick<Placement, 'serviceName' | 'slot' | 'host'>[];
+  readonly facts: (topic: string) => readonly FactEntry[];
+}
+
+export interface NumberedPort {
+  readonly service: Service;
+  readonly port: ServicePort;
+  /** '<service>/<port>'. */
+  readonly key: string;
+  readonly number: number;
+}
+
+const known = new WeakMap<PlanInputs, readonly NumberedPort[]>();
+
+/** Ports that rules lead to, also those that only an image declares. Sorted by number. */
+export function numberedPorts(inputs: PlanInputs): readonly NumberedPort[] {
+  const found = known.get(inputs);
+  if (found !== undefined) return found;
+  const numbers = new Map(inputs.numbers);
+  const images = new Map(inputs.images?.map((image) => [image.reference, image]));
+  const ports = inputs.services.filter(isReached).flatMap((service) =>
+    [...service.ports, ...imagePortsOf(service, images.get(service.image))].flatMap((port) => {
+      const key = `${service.name}/${port.name}`;
+      const number = numbers.get(key);
+      return number === undefined ? [] : [{ service, port, key, number }];
+    }),
+  );
+  ports.sort((a, b) => a.number - b.number);
+  known.set(inputs, ports);
+  return ports;
+}
+
+/** The number is the fixed port that the service chose: people reach it there, so it is not for members alone. */
+export function isChosen({ service, port, number }: NumberedPort): boolean {
+  const reach = service.publish?.[port.name];
+  return port.host === number && (reach === undefined || reach === 'cluster');
+}
+
+/** The first few, for people: 'a, b, c and 4 more'. */
+export function someOf(names: readonly string[], shown = 3): string {
+  const rest = names.length - shown;
+  return `${names.slice(0, shown).join(', ')}${rest > 0 ? ` and ${rest} more` : ''}`;
+}

@@ -1,0 +1,165 @@
+/** One rule for each port that Trellis has opened on a host: fixed ports, those of sites, and the numbers of services. Pure. */
+import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
+import { compareText } from '../../../crdt/codec.ts';
+import { fieldsOf } from '../../../crdt/facts/fact-fields.ts';
+import type { HostId } from '../../../crdt/ids.ts';
+import { listenedFor, resolveSites } from '../../../crdt/sites/resolve.ts';
+import type { DesiredFirewall, DesiredRule } from '../../../plugins/firewall-api.ts';
+import { balancersOf } from '../sites/balancers.ts';
+import { callersOf, hostsOfServices } from './callers.ts';
+import { isChosen, numberedPorts, someOf } from './firewall-world.ts';
+import type { FirewallWorld, NumberedPort } from './firewall-world.ts';
+
+/** Place of all members among the groups. */
+const membersGroup = 0;
+
+export function portRules(
+  world: FirewallWorld,
+  members: readonly HostId[],
+): Pick<DesiredFirewall, 'rules' | 'groups'> {
+  const groups = new Map([[members.join(), { place: membersGroup, hosts: members }]]);
+  const groupOf = (all: readonly HostId[]): number => {
+    const hosts = [...new Set(all)].toSorted(compareText);
+    const group = groups.get(hosts.join()) ?? { place: groups.size, hosts };
+    groups.set(hosts.join(), group);
+    return group.place;
+  };
+  const others = othersPorts(world);
+  const rules = [
+    ...siteRules(world),
+    ...fixedRules(world, others),
+    ...numberRules(world, others, groupOf),
+  ];
+  return { rules, groups: [...groups.values()].map(({ hosts }) => hosts) };
+}
+
+interface OthersPorts {
+  hasNumber(port: NumberedPort): boolean;
+  hasFixed(port: NumberedPort): boolean;
+}
+
+/** Ports that this host has left to another program, by its fact `names`: they are not ours to close. */
+function othersPorts({ self, hosts, facts }: FirewallWorld): OthersPorts {
+  const node = hosts.find(({ id }) => id === self)?.node;
+  const said = fieldsOf(facts('names').find(({ owner }) => owner === node)?.value);
+  const listOf = (name: string): readonly unknown[] =>
+    Array.isArray(said[name]) ? said[name] : [];
+  const taken = new Set(listOf('taken'));
+  const open = new Set(listOf('open').map((key) => String(key).split(' ')[0]));
+  const disputed = new Set(
+    listOf('faults')
+      .map(fieldsOf)
+      .filter(({ message }) => /^port (tcp|udp)\/\d+ .*is in use by /.test(String(message)))
+      .map(({ item }) => item),
+  );
+  return {
+    hasNumber: ({ port, number }) => taken.has(`${port.protocol}/${number}`),
+    hasFixed: ({ port, key }) => disputed.has(key) && !open.has(`${port.protocol}/${port.host}`),
+  };
+}
+
+function siteRules({ inputs, self }: FirewallWorld): readonly DesiredRule[] {
+  const roles = inputs.hosts.find(({ id }) => id === self)?.roles ?? [];
+  const carried = resolveSites(inputs)
+    .filter(({ role }) => roles.includes(role))
+    .flatMap((one) => listenedFor(one).map((port) => ({ ...one, listened: port })));
+  return [...Map.groupBy(carried, ({ listened }) => listened)].map(([port, sites]) => {
+    // Visitors of a domain share their port with those of others: the balancer tells them apart.
+    const networks = sites.find(({ place }) => place.kind === 'tcp')?.site.allow;
+    const names = sites.map(({ site }) => site.name);
+    return {
+      kind: 'site',
+      protocol: 'tcp',
+      port,
+      ...(networks === undefined ? {} : { from: { group: membersGroup, networks } }),
+      askedBy: `site ${someOf(names, 1)}`,
+    };
+  });
+}
+
+/** A port of a service that runs here comes before the same port of one that every host answers for, as in forwarding. */
+function fixedRules(world: FirewallWorld, others: OthersPorts): readonly DesiredRule[] {
+  const here = new Set(
+    world.instances.filter(({ host }) => host === world.self).map(({ serviceName }) => serviceName),
+  );
+  const rules = { own: [] as DesiredRule[], everywhere: [] as DesiredRule[] };
+  for (const one of numberedPorts(world.inputs)) {
+    const { service, port, key } = one;
+    const isOnHost = service.networkMode === 'host';
+    const reach = isOnHost ? undefined : service.publish?.[port.name];
+    if (port.host === undefined || reach === 'loopback' || others.hasFixed(one)) continue;
+    if (reach === undefined && !here.has(service.name)) continue;
+    const isAnywhere = isOnHost || port.expose === 'public';
+    const at = isHostAddress(reach) ? reach : isAnywhere ? undefined : world.advertise;
+    const networks = service.allow;
+    rules[reach === 'cluster' ? 'everywhere' : 'own'].push({
+      kind: 'fixed',
+      protocol: port.protocol,
+      port: port.host,
+      ...(at === undefined ? {} : { at }),
+      ...(networks === undefined ? {} : { from: { group: membersGroup, networks } }),
+      askedBy: `${key}, its fixed port`,
+    });
+  }
+  const wholly = new Set(rules.own.filter(({ at }) => at === undefined).map(portKey));
+  return [...rules.own, ...rules.everywhere.filter((rule) => !wholly.has(portKey(rule)))];
+}
+
+function portKey({ protocol, port }: DesiredRule): string {
+  return `${protocol}/${port}`;
+}
+
+function numberRules(
+  world: FirewallWorld,
+  others: OthersPorts,
+  groupOf: (hosts: readonly HostId[]) => number,
+): readonly DesiredRule[] {
+  const hostsOf = hostsOfServices(world);
+  const isDeclared = ['declared', 'closed'].includes(world.settings.policy);
+  const declaredFor = isDeclared ? declaredVisitors(world, hostsOf) : null;
+  return numberedPorts(world.inputs).flatMap((one): DesiredRule[] => {
+    if (isChosen(one) || others.hasNumber(one)) return [];
+    if (!hostsOf(one.service.name).includes(world.self)) return [];
+    const visitors = declaredFor?.(one) ?? null;
+    return [
+      {
+        kind: 'number',
+        protocol: one.port.protocol,
+        port: one.number,
+        at: world.advertise,
+        from: { group: visitors === null ? membersGroup : groupOf(visitors.hosts), networks: [] },
+        askedBy: `${one.key}${visitors === null ? '' : `, ${visitors.words}`}`,
+      },
+    ];
+  });
+}
+
+/** Null: every member may have to send on to it. */
+function declaredVisitors(
+  { inputs }: FirewallWorld,
+  hostsOf: (service: string) => readonly HostId[],
+): (port: NumberedPort) => { readonly hosts: readonly HostId[]; readonly words: string } | null {
+  const callers = callersOf(inputs);
+  const sites = Map.groupBy(
+    resolveSites(inputs),
+    ({ site, port }) => `${site.service}/${port?.name}`,
+  );
+  return ({ service, port, key }) => {
+    const reach = service.publish?.[port.name];
+    if (port.host !== undefined && reach !== undefined && reach !== 'loopback') return null;
+    const services = callers.get(key) ?? [];
+    const roles = new Set(sites.get(key)?.map(({ role }) => role));
+    const balancers = [
+      ...new Set([...roles].flatMap((role) => balancersOf({ role }, inputs.hosts))),
+    ];
+    const named = services.filter((name) => name !== service.name);
+    const parts = [
+      ...(balancers.length === 0 ? [] : [`balancers ${someOf(balancers.map(({ name }) => name))}`]),
+      ...(named.length === 0 ? [] : [someOf(named)]),
+    ];
+    return {
+      hosts: [...services.flatMap(hostsOf), ...balancers.map(({ id }) => id)],
+      words: `for ${parts.join(' and ') || 'itself alone'}`,
+    };
+  };
+}

@@ -1,0 +1,82 @@
+/** Gathers what a report needs from the host, for the rules in force or for a policy that is only supposed. */
+import type { DesiredFirewall } from '../firewall-api.ts';
+import { reasonOf } from '../shared/reason.ts';
+import { connectionsOf } from './connections.ts';
+import type { InForce, Parts } from './keeper.ts';
+import { listenersOf, sshPortsOf } from './listeners.ts';
+import { policyOf } from './policy.ts';
+import type { Surroundings } from './policy.ts';
+import { countsOf, droppingChains } from './readings.ts';
+import { heldRows, rowsOf, wouldRefuseRows } from './report.ts';
+import type { Findings } from './report.ts';
+import type { FirewallReport } from './report-shapes.ts';
+import { judgeOf } from './verdict.ts';
+import { othersListeners, wallOf } from './wall.ts';
+
+type Listed = Pick<FirewallReport, 'rows' | 'refused' | 'others'>;
+
+export async function describeInForce(
+  parts: Parts,
+  desired: DesiredFirewall,
+  inForce: InForce | null,
+): Promise<Listed> {
+  const { machine, state, table } = parts;
+  const around = inForce?.around ?? (await surroundingsOf(parts, desired));
+  const sshPorts = await orNone(parts, sshPortsOf(machine));
+  const policy = inForce?.policy ?? policyOf(desired, around);
+  const isTried = inForce?.trial != null && inForce.trial.leftMs() > 0;
+  const found: Findings = {
+    desired,
+    // SSH is not asked for its ports while no rule could close them.
+    policy: {
+      ...policy,
+      neverClosed: [
+        ...new Set([...policy.neverClosed, ...(inForce?.kept == null ? sshPorts : [])]),
+      ],
+    },
+    around: { ...around, sshPorts: [...around.sshPorts, ...sshPorts] },
+    wall: (isTried ? inForce.trial?.wall : inForce?.kept) ?? null,
+    isClosing: inForce !== null,
+    taken: state.now.taken ?? [],
+    listeners: await orNone(parts, listenersOf(machine)),
+    opened: state.now.opened,
+    counts: inForce === null ? {} : await countsOf(machine, table.name),
+  };
+  const others = machine.hasRight ? await orNone(parts, droppingChains(machine)) : [];
+  return { rows: rowsOf(found), refused: heldRows(found), others };
+}
+
+/** Rejects TOOL_MISSING, COMMAND_FAILED: a list that is empty for want of a tool would be taken for an answer. */
+export async function describeSupposed(parts: Parts, desired: DesiredFirewall): Promise<Listed> {
+  const { machine, state } = parts;
+  const around = await surroundingsOf(parts, desired);
+  const policy = policyOf(desired, around);
+  const listeners = await listenersOf(machine);
+  const taken = state.now.taken ?? othersListeners(listeners, policy);
+  const wall = desired.policy === 'closed' ? wallOf(taken, desired.hostPorts) : null;
+  const isClosing = desired.policy !== 'off';
+  const { opened } = state.now;
+  const found = { desired, policy, around, wall, isClosing, taken, listeners, opened, counts: {} };
+  const admits = judgeOf(policy, wall, around.interfaces);
+  const seen = isClosing ? await connectionsOf(machine, null) : [];
+  const refused = wouldRefuseRows(
+    found,
+    seen.filter((one) => !admits(one)),
+  );
+  return { rows: rowsOf(found), refused, others: [] };
+}
+
+async function surroundingsOf(parts: Parts, desired: DesiredFirewall): Promise<Surroundings> {
+  return {
+    ...parts.lookout.known(desired),
+    sshPorts: await orNone(parts, sshPortsOf(parts.machine)),
+  };
+}
+
+/** A report shows what can be seen without a tool that is missing. */
+function orNone<T>({ context }: Parts, list: Promise<readonly T[]>): Promise<readonly T[]> {
+  return list.catch((error: unknown) => {
+    context.log.debug('firewall.unseen', { error: reasonOf(error) });
+    return [];
+  });
+}

@@ -1,0 +1,183 @@
+/** Keeps the table as the view wants it: builds the policy, tries a wall that closes something, and ends what is forbidden now. */
+import type { PluginContext } from '../api.ts';
+import type { DesiredFirewall } from '../firewall-api.ts';
+import { reasonOf } from '../shared/reason.ts';
+import { connectionsOf, endConnection, endedMax } from './connections.ts';
+import type { Connection } from './connections.ts';
+import type { StateFile } from './files.ts';
+import type { KernelTable } from './kernel-table.ts';
+import { listenersOf } from './listeners.ts';
+import type { Lookout } from './lookout.ts';
+import type { Machine } from './machine.ts';
+import { closesAnything, policyOf } from './policy.ts';
+import type { Policy, Surroundings } from './policy.ts';
+import { tableOf } from './table-text.ts';
+import type { Doubt, Trial, Trials } from './trial.ts';
+import { changedPorts, judgeOf } from './verdict.ts';
+import type { Attempt } from './verdict.ts';
+import { isNarrower, othersListeners, wallOf } from './wall.ts';
+import type { Wall } from './wall.ts';
+import type { Witness } from './witness.ts';
+
+export interface Parts {
+  readonly context: PluginContext;
+  readonly machine: Machine;
+  readonly state: StateFile;
+  readonly table: KernelTable;
+  readonly lookout: Lookout;
+  readonly trials: Trials;
+  readonly witness: Witness;
+}
+
+export interface InForce {
+  readonly policy: Policy;
+  readonly around: Surroundings;
+  readonly kept: Wall;
+  readonly trial: Trial | null;
+}
+
+export class Keeper {
+  readonly #parts: Parts;
+  /** Null: this daemon has no table in the kernel. */
+  inForce: InForce | null = null;
+  /** Of `inForce`, to tell at little cost that nothing has changed. */
+  #keys = { world: '', walls: '' };
+  /** An earlier daemon may have left one. */
+  #mayHaveTable: boolean;
+  /** Ports whose connections are still to be looked at; null: all. */
+  #unswept: readonly Pick<Attempt, 'protocol' | 'port'>[] | null = [];
+
+  constructor(parts: Parts, hasKeptRules: boolean) {
+    this.#parts = parts;
+    this.#mayHaveTable = hasKeptRules;
+  }
+
+  async restore(): Promise<void> {
+    if (this.#mayHaveTable && this.inForce === null) await this.#parts.table.restore();
+  }
+
+  /** Resolves with the changes. Rejects TOOL_MISSING, COMMAND_FAILED: the former rules stay then. */
+  async keep(desired: DesiredFirewall | undefined): Promise<readonly string[]> {
+    const { lookout, trials, witness, state } = this.#parts;
+    if (desired === undefined || desired.policy === 'off') return this.remove();
+    const isClosed = desired.policy === 'closed';
+    if (isClosed && state.now.taken === null) lookout.doubt();
+    const around = await lookout.look(desired);
+    const world = JSON.stringify([desired, around]);
+    const known = world === this.#keys.world ? this.inForce?.policy : undefined;
+    const policy = known ?? policyOf(desired, around);
+    if (!isClosed && !closesAnything(policy)) return this.remove();
+    if (!isClosed) await state.save({ taken: null });
+    else if (state.now.taken === null)
+      await state.save({ taken: othersListeners(await listenersOf(this.#parts.machine), policy) });
+    await trials.want(isClosed ? wallOf(state.now.taken ?? [], desired.hostPorts) : null);
+    const changes = await this.#load(policy, around, world);
+    const trial = trials.running;
+    witness.ask(trial?.id ?? null);
+    if (trial === null) return changes;
+    if (trials.doubt?.mayPass !== false) trials.doubt = await this.#doubtOf(trial, policy, around);
+    if (trials.doubt !== null || !(await trials.confirm())) return changes;
+    witness.ask(null);
+    return [...changes, ...(await this.#load(policy, around, world))];
+  }
+
+  async remove(): Promise<readonly string[]> {
+    const { table, trials, witness, state } = this.#parts;
+    if (!this.#mayHaveTable && state.now.taken === null) return [];
+    await table.remove();
+    await trials.want(null);
+    await state.save({ taken: null });
+    witness.ask(null);
+    [this.inForce, this.#mayHaveTable, this.#unswept] = [null, false, []];
+    return ['firewall rules removed'];
+  }
+
+  /** Ends connections that the kept rules forbid. Rejects as `mustRun`, and goes on at the next call. */
+  async sweep(): Promise<readonly string[]> {
+    const { machine, context } = this.#parts;
+    if (this.inForce === null || this.#unswept?.length === 0) return [];
+    const { policy, kept, around } = this.inForce;
+    const admits = judgeOf(policy, kept, around.interfaces);
+    const all = await connectionsOf(machine, this.#unswept);
+    const forbidden = all.filter((one) => one.isOpen && !admits(one));
+    for (const one of forbidden.slice(0, endedMax)) await endConnection(machine, one);
+    if (forbidden.length <= endedMax) this.#unswept = [];
+    else context.requestReconcile('more connections are to be ended');
+    const count = Math.min(forbidden.length, endedMax);
+    return count === 0 ? [] : [`connections of ${count} refused clients ended`];
+  }
+
+  async #load(policy: Policy, around: Surroundings, world: string): Promise<readonly string[]> {
+    const { table, trials, state } = this.#parts;
+    const [{ kept }, trial, before] = [state.now, trials.running, this.inForce];
+    const walls = JSON.stringify([kept, trial?.id]);
+    const isSame = world === this.#keys.world && walls === this.#keys.walls;
+    if (before !== null && isSame && table.isTrusted) return [];
+    const atBoot = tableOf(policy, kept);
+    const now = trial === null ? atBoot : tableOf(policy, kept, trial.wall);
+    const loaded = await table.keep({ table: now, atBoot, trial }).catch((error: unknown) => {
+      // Rules that were never in force have not been tried.
+      if (trial !== null && trial !== before?.trial) trials.forget();
+      throw error;
+    });
+    this.#mayHaveTable = true;
+    this.inForce = { policy, around, kept, trial };
+    this.#keys = { world, walls };
+    if (loaded === 'same') return [];
+    const isAll = loaded === 'made' || before === null || isNarrower(kept, before.kept);
+    this.#unswept =
+      isAll || this.#unswept === null
+        ? null
+        : [...this.#unswept, ...changedPorts(before.policy, policy)].slice(0, unsweptMax);
+    if (trial !== null && trial !== before?.trial) return ['other ports closed, on trial'];
+    if (trial === null && before?.trial != null)
+      return [
+        trials.hasLapsed ? 'rules on trial taken back' : 'rules on trial replaced by kept ones',
+      ];
+    return [
+      `firewall rules for ${policy.rules.length} ports ${isSame ? 'brought back' : 'loaded'}`,
+    ];
+  }
+
+  /** Null: nobody is locked out by the wall on trial, as far as can be seen. */
+  async #doubtOf(trial: Trial, policy: Policy, around: Surroundings): Promise<Doubt | null> {
+    const { machine, witness, state, trials } = this.#parts;
+    const unreached = {
+      reason: 'no other member has made a new connection to this host',
+      mayPass: true,
+    };
+    const isReached = witness.isReached(trial.id);
+    // Connections are read at the beginning and before the rules are kept, not every second.
+    if (!isReached && trials.doubt !== null) return unreached;
+    let open: readonly Connection[];
+    try {
+      open = (await connectionsOf(machine, null)).filter(({ isOpen }) => isOpen);
+    } catch (error) {
+      return { reason: `sessions of SSH cannot be looked at: ${reasonOf(error)}`, mayPass: false };
+    }
+    const before = judgeOf(policy, state.now.kept, around.interfaces);
+    const after = judgeOf(policy, trial.wall, around.interfaces);
+    const cut = open.filter((one) => before(one) && !after(one));
+    // A tunnel that lived on would let a new session in, and end the moment that session has kept the rules.
+    const tunnels = cut.filter(({ protocol }) => protocol === 'udp').slice(0, endedMax);
+    for (const one of tunnels) await endConnection(machine, one);
+    const sshPorts = around.sshPorts.length > 0 ? around.sshPorts : [22];
+    const isSsh = (one: Connection): boolean =>
+      one.protocol === 'tcp' && sshPorts.includes(one.answeredAt);
+    const [session, tunnel] = [cut.find(isSsh), open.some(isSsh) ? tunnels[0] : undefined];
+    if (session !== undefined)
+      return {
+        reason: `${session.source} has an SSH session by port ${session.port}/tcp, which would be closed`,
+        mayPass: false,
+      };
+    if (tunnel !== undefined)
+      return {
+        reason: `${tunnel.source} uses port ${tunnel.port}/udp, which would be closed and may carry an SSH session`,
+        mayPass: false,
+      };
+    return isReached ? null : unreached;
+  }
+}
+
+/** More than `connectionsOf` asks for one by one: with so many it reads all. */
+const unsweptMax = 16;

@@ -1,0 +1,142 @@
+/** Our table in the kernel: loads it when it differs or was tampered with, and keeps the copy that is loaded at boot. */
+import { createHash } from 'node:crypto';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { PluginContext } from '../api.ts';
+import { bootRulesName, bootScript, bootScriptName, keepFile } from './files.ts';
+import { errorOf, isMissing, mustRun, run } from './machine.ts';
+import type { Machine } from './machine.ts';
+import { Monitor } from './monitor.ts';
+import { baseChain, loadText, removalText } from './table-text.ts';
+import type { Table } from './table-text.ts';
+
+export interface Wanted {
+  readonly table: Table;
+  /** Without what is on trial. */
+  readonly atBoot: Table;
+  /** Null: there is no trial. */
+  readonly trial: { readonly id: string; leftMs(): number } | null;
+}
+
+/** `swapped`: rules of ours were in force all the time. `made`: there were none for a while, or not all. */
+export type Loaded = 'same' | 'swapped' | 'made';
+
+/** The table is looked at so often although the monitor says nothing; a little less than the daemon's own round. */
+const trustMs = 20_000;
+
+export function tableNameOf({ clusterId, hostId }: PluginContext['self']): string {
+  return `trellis_fw_${clusterId.slice(0, 8)}_${hostId.slice(0, 4)}`;
+}
+
+export class KernelTable {
+  readonly name: string;
+  readonly #context: PluginContext;
+  readonly #machine: Machine;
+  readonly #monitor: Monitor;
+  /** Handles grow: a deleted rule with that of the table's first rule, or a higher one, was not deleted by a swap of ours. */
+  #highestDeleted = 0;
+  #loaded: { stamp: string; numbered: number } | null = null;
+  #seenMs = -Infinity;
+
+  constructor(context: PluginContext, machine: Machine) {
+    this.name = tableNameOf(context.self);
+    this.#context = context;
+    this.#machine = machine;
+    this.#monitor = new Monitor(machine, this.name, (handle) => {
+      this.#highestDeleted = Math.max(this.#highestDeleted, handle ?? 0);
+      this.#seenMs = -Infinity;
+      context.requestReconcile('rules of the firewall may be gone');
+    });
+  }
+
+  /** True: nothing says that the table is other than it was loaded. */
+  get isTrusted(): boolean {
+    return this.#context.clock.monotonicMs() - this.#seenMs < trustMs;
+  }
+
+  /** Rejects TOOL_MISSING, COMMAND_FAILED: the former rules stay then. */
+  async keep({ table, atBoot, trial }: Wanted): Promise<Loaded> {
+    const stamp = stampOf(table, trial?.id);
+    this.#seenMs = this.#context.clock.monotonicMs();
+    try {
+      const found = await this.#look();
+      const known = this.#loaded;
+      const isWhole = found !== null && this.#highestDeleted < found.firstHandle;
+      if (isWhole && found.stamp === stamp) {
+        this.#loaded = { stamp, numbered: table.numbered };
+        this.#monitor.start();
+        return 'same';
+      }
+      const isKnown = isWhole && found.stamp === known?.stamp;
+      const load = {
+        name: this.name,
+        table,
+        stamp,
+        formerNumbered: isKnown ? known.numbered : null,
+      };
+      await this.#load(loadText({ ...load, trialMs: trial?.leftMs() ?? 0 }), atBoot);
+      if (!isKnown) this.#highestDeleted = 0;
+      this.#loaded = { stamp, numbered: table.numbered };
+      this.#monitor.start();
+      return isKnown ? 'swapped' : 'made';
+    } catch (error) {
+      // The next try makes the table anew: a swap may be what the kernel refuses.
+      this.#loaded = null;
+      this.#seenMs = -Infinity;
+      throw error;
+    }
+  }
+
+  /** Of an earlier daemon: until the first view is complete, what was kept is the best that is known. */
+  async restore(): Promise<void> {
+    if ((await this.#look()) !== null) return;
+    await mustRun(this.#machine, ['nft', '-f', this.#path(bootRulesName)]);
+  }
+
+  /** Without nft there is no table of ours either. */
+  async remove(): Promise<void> {
+    this.#monitor.stop();
+    this.#loaded = null;
+    this.#highestDeleted = 0;
+    const ended = await run(this.#machine, ['nft', removalText(this.name).replace('\n', '; ')]);
+    if (ended.code !== 0 && !isMissing(ended)) throw errorOf('nft', ended);
+    for (const name of [bootScriptName, bootRulesName, nextName])
+      await rm(this.#path(name), { force: true });
+  }
+
+  /** The table stays. */
+  stop(): void {
+    this.#monitor.stop();
+  }
+
+  async #load(text: string, atBoot: Table): Promise<void> {
+    const next = this.#path(nextName);
+    await mkdir(this.#context.stateDir, { recursive: true, mode: 0o700 });
+    await writeFile(next, text, { mode: 0o600 });
+    await mustRun(this.#machine, ['nft', '-c', '-f', next]);
+    // Before the rules themselves: a power cut in between must not bring older ones back.
+    const boot = { table: atBoot, stamp: stampOf(atBoot), trialMs: 0, formerNumbered: null };
+    await keepFile(this.#path(bootRulesName), loadText({ name: this.name, ...boot }), 0o600);
+    await keepFile(this.#path(bootScriptName), bootScript, 0o755);
+    await mustRun(this.#machine, ['nft', '-f', next]);
+  }
+
+  /** Null: the table is not there, or its first rule is not. */
+  async #look(): Promise<{ stamp: string; firstHandle: number } | null> {
+    const words = ['nft', '-a', 'list', 'chain', 'inet', this.name, baseChain];
+    const ended = await run(this.#machine, words);
+    if (isMissing(ended) || ended.code === null) throw errorOf('nft', ended);
+    const [, stamp, handle] = /comment "(\w+)" # handle (\d+)/.exec(ended.stdout) ?? [];
+    return stamp === undefined ? null : { stamp, firstHandle: Number(handle) };
+  }
+
+  #path(name: string): string {
+    return join(this.#context.stateDir, name);
+  }
+}
+
+const nextName = 'next.nft';
+
+function stampOf({ body }: Table, trial = ''): string {
+  return createHash('sha256').update(body).update(trial).digest('hex').slice(0, 32);
+}

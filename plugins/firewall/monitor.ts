@@ -1,0 +1,86 @@
+/** Follows `nft monitor`, and says at once when rules of our table were deleted: by a flush, a reloaded firewall, or a person. */
+import { spawn, type ChildProcess } from 'node:child_process';
+import type { Machine } from './machine.ts';
+
+const restartMsMin = 200;
+const restartMsMax = 30_000;
+/** Until it listens, nothing is heard: the table is looked at once more after this time. */
+const listensAfterMs = 300;
+const lineCharsMax = 1_000;
+
+/** Ends the monitor when its input does, so that a daemon that is killed leaves none behind. */
+const script = 'exec 3<&0; (read _ <&3; kill 0) >/dev/null & exec "$@"';
+
+export class Monitor {
+  readonly #machine: Machine;
+  readonly #deleted: RegExp;
+  readonly #onNews: (handle: number | null) => void;
+  #child: ChildProcess | null = null;
+  #timer: NodeJS.Timeout | undefined = undefined;
+  #isWanted = false;
+  #restartMs = restartMsMin;
+
+  /** `onNews`: the highest handle of the rules that were deleted; null: something may have been missed. */
+  constructor(machine: Machine, table: string, onNews: (handle: number | null) => void) {
+    this.#machine = machine;
+    this.#deleted = new RegExp(`^delete rule inet ${table} \\w+ handle (\\d+)`, 'gm');
+    this.#onNews = onNews;
+  }
+
+  /** Fine to repeat. */
+  start(): void {
+    if (this.#isWanted) return;
+    this.#isWanted = true;
+    this.#spawn();
+  }
+
+  stop(): void {
+    this.#isWanted = false;
+    clearTimeout(this.#timer);
+    this.#child?.stdin?.destroy();
+    this.#child = null;
+  }
+
+  #spawn(): void {
+    const words = [...this.#machine.enter, 'nft', 'monitor', 'destroy', 'rules'];
+    const child = spawn('/bin/sh', ['-c', script, 'sh', ...words], {
+      stdio: ['pipe', 'pipe', 'ignore'],
+      detached: true,
+    });
+    const startMs = performance.now();
+    const ended = (): void => {
+      child.stdin.destroy();
+      if (this.#child !== child) return;
+      this.#child = null;
+      const hasLasted = performance.now() - startMs > restartMsMax;
+      this.#restartMs = hasLasted ? restartMsMin : Math.min(restartMsMax, this.#restartMs * 2);
+      this.#later(this.#restartMs, () => this.#spawn());
+    };
+    this.#child = child;
+    child.on('error', ended).on('exit', ended);
+    child.stdin.on('error', ended);
+    let rest = '';
+    child.stdout.setEncoding('utf8').on('data', (part: string) => {
+      const text = rest + part;
+      const end = text.lastIndexOf('\n') + 1;
+      rest = text.slice(end, end + lineCharsMax);
+      this.#hear(text.slice(0, end));
+    });
+    for (const one of [child, child.stdin, child.stdout] as unknown as NodeJS.Timeout[])
+      one.unref();
+    this.#later(listensAfterMs, () => this.#onNews(null));
+  }
+
+  #hear(lines: string): void {
+    let highest = 0;
+    for (const [, handle] of lines.matchAll(this.#deleted))
+      highest = Math.max(highest, Number(handle));
+    if (highest > 0) this.#onNews(highest);
+    else if (lines.includes('lost some netlink events')) this.#onNews(null);
+  }
+
+  #later(afterMs: number, work: () => void): void {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(work, afterMs).unref();
+  }
+}

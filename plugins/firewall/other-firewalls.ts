@@ -1,0 +1,108 @@
+/**
+ * Other firewalls of the host. An accept of ours would not open what they close, so the ports of sites are opened with the own command of
+ * ufw or firewalld, and taken back the same way. A rule that an administrator has made for such a port is left as it is.
+ */
+import type { Opening, StateFile } from './files.ts';
+import { isMissing, mustRun, run } from './machine.ts';
+import type { Machine } from './machine.ts';
+
+const comment = 'trellis';
+
+export interface Opened {
+  readonly changes: readonly string[];
+  /** Ports that a rule of the administrator's closes in ufw. */
+  readonly denied: readonly number[];
+}
+
+/** `link`: the interface with the advertised address. Rejects COMMAND_FAILED. */
+export async function keepOpened(
+  machine: Machine,
+  state: StateFile,
+  wanted: { readonly ports: readonly number[]; readonly link: string | null },
+): Promise<Opened> {
+  const changes: string[] = [];
+  for (const one of state.now.opened.filter(({ port }) => !wanted.ports.includes(port))) {
+    await takeBack(machine, one);
+    await state.save({ opened: state.now.opened.filter((other) => other !== one) });
+    changes.push(`port ${one.port}/tcp taken back from ${one.tool}`);
+  }
+  if (wanted.ports.length === 0) return { changes, denied: [] };
+  const ufw = await closedByUfw(machine, wanted.ports);
+  for (const one of [...ufw.closed, ...(await closedByFirewalld(machine, wanted))]) {
+    // Written down first: an opening that nobody remembers would stay for ever.
+    const others = state.now.opened.filter((old) => JSON.stringify(old) !== JSON.stringify(one));
+    await state.save({ opened: [...others, one] });
+    for (const words of openingCommands(one)) await mustRun(machine, words);
+    changes.push(`port ${one.port}/tcp opened in ${one.tool}`);
+  }
+  return { changes, denied: ufw.denied };
+}
+
+function openingCommands({ tool, port, zone }: Opening): readonly (readonly string[])[] {
+  if (tool === 'ufw') return [['ufw', 'allow', `${port}/tcp`, 'comment', comment]];
+  // Twice instead of with a reload, which would take the rules of engine and services away for a moment.
+  const words = ['firewall-cmd', `--zone=${zone}`, `--add-port=${port}/tcp`];
+  return [words, [...words, '--permanent']];
+}
+
+async function takeBack(machine: Machine, { tool, port, zone }: Opening): Promise<void> {
+  if (tool === 'ufw') {
+    const added = await run(machine, ['ufw', 'show', 'added']);
+    if (ufwRuleFor(added.stdout, port)?.isOurs === true)
+      await mustRun(machine, ['ufw', 'delete', 'allow', `${port}/tcp`]);
+    return;
+  }
+  const state = await run(machine, ['firewall-cmd', '--state']);
+  if (isMissing(state)) return;
+  const words = [`--zone=${zone}`, `--remove-port=${port}/tcp`];
+  if (state.code !== 0) return void (await mustRun(machine, ['firewall-offline-cmd', ...words]));
+  await mustRun(machine, ['firewall-cmd', ...words]);
+  await mustRun(machine, ['firewall-cmd', ...words, '--permanent']);
+}
+
+async function closedByUfw(
+  machine: Machine,
+  ports: readonly number[],
+): Promise<{ readonly closed: readonly Opening[]; readonly denied: readonly number[] }> {
+  const { stdout } = await run(machine, ['ufw', 'status', 'verbose']);
+  if (!/^Status: active/m.test(stdout)) return { closed: [], denied: [] };
+  const added = await mustRun(machine, ['ufw', 'show', 'added']);
+  const isOpenAnyway = /^Default: allow \(incoming\)/m.test(stdout);
+  return {
+    closed: ports
+      .filter((port) => !isOpenAnyway && ufwRuleFor(added, port) === null)
+      .map((port) => ({ tool: 'ufw', port, zone: '' })),
+    denied: ports.filter((port) => /^(deny|reject)$/.test(ufwRuleFor(added, port)?.action ?? '')),
+  };
+}
+
+/** Of what `ufw show added` prints: the first rule for this port and all visitors. ufw would replace it with ours. Pure. */
+export function ufwRuleFor(
+  added: string,
+  port: number,
+): { readonly action: string; readonly isOurs: boolean } | null {
+  const pattern = `^ufw (allow|deny|reject|limit) (?:log(?:-all)? )?${port}(?:/tcp)?(?: comment '(.*)')?$`;
+  const [, action, said] = new RegExp(pattern, 'm').exec(added) ?? [];
+  return action === undefined ? null : { action, isOurs: action === 'allow' && said === comment };
+}
+
+async function closedByFirewalld(
+  machine: Machine,
+  { ports, link }: { readonly ports: readonly number[]; readonly link: string | null },
+): Promise<readonly Opening[]> {
+  if ((await run(machine, ['firewall-cmd', '--state'])).code !== 0) return [];
+  const own = await run(machine, ['firewall-cmd', `--get-zone-of-interface=${link ?? ''}`]);
+  const said =
+    own.code === 0 ? own.stdout : await mustRun(machine, ['firewall-cmd', '--get-default-zone']);
+  const zone = said.trim();
+  const closed: Opening[] = [];
+  for (const port of ports) {
+    const { code } = await run(machine, [
+      'firewall-cmd',
+      `--zone=${zone}`,
+      `--query-port=${port}/tcp`,
+    ]);
+    if (code !== 0) closed.push({ tool: 'firewalld', port, zone });
+  }
+  return closed;
+}

@@ -1,0 +1,198 @@
+/** Answers `trellis firewall show`: each port of this host, who is let in there, and who asked for that. Pure. */
+import { portRangeText } from '../../crdt/firewall-settings.ts';
+import type { DesiredFirewall } from '../firewall-api.ts';
+import type { Connection } from './connections.ts';
+import type { Opening } from './files.ts';
+import type { Callee, Policy, Rule, Surroundings } from './policy.ts';
+import type { Counted, Counts } from './readings.ts';
+import type { FirewallRow, RefusedRow } from './report-shapes.ts';
+import { othersListeners, rangeOf } from './wall.ts';
+import type { Door, Listener, Wall } from './wall.ts';
+
+export interface Findings {
+  readonly desired: DesiredFirewall;
+  readonly policy: Policy;
+  readonly around: Surroundings;
+  /** The one that counts now. */
+  readonly wall: Wall;
+  /** False: there is no table, and everybody gets in everywhere. */
+  readonly isClosing: boolean;
+  readonly taken: readonly Listener[];
+  readonly listeners: readonly Listener[];
+  readonly opened: readonly Opening[];
+  readonly counts: Counts;
+}
+
+const everybody = ['everybody'];
+const refusedRowsMax = 50;
+
+/** Sorted by port. */
+export function rowsOf(found: Findings): readonly FirewallRow[] {
+  const counted = countedOf(found);
+  return [
+    ...neverClosedRows(found),
+    ...found.policy.rules.map((rule) => counted(ruleRow(rule, found))),
+    ...(found.wall ?? []).map((door) => counted(doorRow(door, found))),
+    ...listenerRows(found).map(counted),
+  ].toSorted((a, b) => Number.parseInt(a.port) - Number.parseInt(b.port));
+}
+
+function neverClosedRows({ policy, around }: Findings): readonly FirewallRow[] {
+  return policy.neverClosed.map((port) => ({
+    kind: 'never-closed',
+    port: `${port}/tcp`,
+    from: everybody,
+    askedBy: `${around.sshPorts.includes(port) || port === 22 ? 'SSH' : 'Trellis itself'}, never closed`,
+  }));
+}
+
+function ruleRow(rule: Rule, { desired, policy, opened, isClosing }: Findings): FirewallRow {
+  const { protocol, port, at, from } = rule;
+  const isExempt = protocol === 'tcp' && policy.neverClosed.includes(port);
+  const tools = opened.filter((one) => protocol === 'tcp' && one.port === port);
+  const hosts = new Set(desired.groups[from?.group ?? 0]);
+  const names =
+    from?.group === 0
+      ? ['members']
+      : desired.members.flatMap(({ host, name }) => (hosts.has(host) ? [name] : [])).toSorted();
+  return {
+    kind: rule.desired.kind,
+    port: `${port}/${protocol}`,
+    ...(at === null ? {} : { at }),
+    from: from === null || isExempt || !isClosing ? everybody : [...names, ...from.networks],
+    askedBy: [rule.desired.askedBy, ...tools.map(({ tool }) => `opened in ${tool}`)].join('; '),
+  };
+}
+
+function doorRow(door: Door, { desired, taken }: Findings): FirewallRow {
+  const port = portRangeText(door);
+  const said = desired.hostPorts.find((one) => portRangeText(one) === port);
+  const listener = taken.find((one) => portRangeText(rangeOf(one)) === port);
+  const from = door.from ?? everybody;
+  if (said === undefined)
+    return { kind: 'taken-over', port, from, askedBy: `taken over: ${programOf(listener)}` };
+  const askedBy = said.from === false ? `${said.askedBy}, which is not kept yet` : said.askedBy;
+  return { kind: 'allowed', port, from, askedBy };
+}
+
+function listenerRows({ listeners, policy, wall, desired }: Findings): readonly FirewallRow[] {
+  const hasDoor = ({ protocol, port }: Listener): boolean =>
+    wall?.some((door) => door.protocol === protocol && door.first <= port && port <= door.last) ===
+    true;
+  return othersListeners(listeners, policy)
+    .filter((one) => !hasDoor(one))
+    .map((one) => {
+      const port = portRangeText(rangeOf(one));
+      const said = desired.hostPorts.find((word) => portRangeText(word) === port);
+      const askedBy = `not ours: ${programOf(one)}`;
+      return wall === null
+        ? { kind: 'foreign', port, from: everybody, askedBy: `${askedBy}, left alone` }
+        : {
+            kind: 'closed',
+            port,
+            from: [],
+            askedBy: `${askedBy}, ${said?.askedBy ?? 'not allowed'}`,
+          };
+    });
+}
+
+function programOf(listener: Listener | undefined): string {
+  const program = listener?.program ?? '';
+  if (program === 'docker-proxy' || program === 'dockerd')
+    return 'a port that the engine publishes';
+  return program === '' ? 'another program' : program;
+}
+
+/** Rows that no table counts stay without numbers. */
+function countedOf({ counts }: Findings): (row: FirewallRow) => FirewallRow {
+  if (counts.let_in === undefined) return (row) => row;
+  const byPort = (...sets: (readonly Counted[] | undefined)[]): ReadonlyMap<string, Counted[]> =>
+    Map.groupBy(
+      sets.flatMap((set) => set ?? []),
+      ({ port }) => port,
+    );
+  const [letIn, refused] = [byPort(counts.let_in), byPort(counts.refused, counts.walled)];
+  const lastRefused = byPort(counts.refused4, counts.refused6);
+  const visitors = byPort(counts.visitors4, counts.visitors6);
+  return (row) => {
+    if (row.kind === 'foreign') return row;
+    const of = (all: ReadonlyMap<string, Counted[]>): readonly Counted[] =>
+      row.port.includes('-')
+        ? [...all].flatMap(([port, some]) => (isWithin(port, row.port) ? some : []))
+        : (all.get(row.port) ?? []);
+    const [last, visitor] = [latestOf(of(lastRefused)), latestOf(of(visitors))];
+    return {
+      ...row,
+      letIn: sumOf(of(letIn)),
+      refused: sumOf(of(refused)),
+      ...(last === undefined ? {} : { lastRefused: last }),
+      ...(visitor === undefined ? {} : { lastVisitor: visitor }),
+    };
+  };
+}
+
+function isWithin(port: string, range: string): boolean {
+  const [first, last, protocol] = range.split(/[-/]/);
+  const number = Number.parseInt(port);
+  return port.endsWith(`/${protocol}`) && Number(first) <= number && number <= Number(last);
+}
+
+function sumOf(all: readonly Counted[]): number {
+  return all.reduce((sum, { packets }) => sum + packets, 0);
+}
+
+function latestOf(all: readonly Counted[]): string | undefined {
+  return all.toSorted((a, b) => b.expiresS - a.expiresS)[0]?.addresses[0];
+}
+
+/** Containers that tried a service which they do not declare. */
+export function heldRows(found: Findings): readonly RefusedRow[] {
+  return refusedRows(
+    found,
+    (found.counts.held ?? []).map(
+      ({ port, addresses: [source = '', destination = ''], packets }) => ({
+        port,
+        source,
+        destination,
+        tries: packets,
+      }),
+    ),
+  );
+}
+
+/** `connections`: those that are there, and that the policy would refuse. */
+export function wouldRefuseRows(
+  found: Findings,
+  connections: readonly Connection[],
+): readonly RefusedRow[] {
+  return refusedRows(
+    found,
+    connections.map((one) => ({ ...one, port: `${one.port}/${one.protocol}` })),
+  );
+}
+
+function refusedRows(
+  { desired, policy, around }: Findings,
+  all: readonly { port: string; source: string; destination: string; tries?: number }[],
+): readonly RefusedRow[] {
+  const rows = new Map<string, RefusedRow>();
+  for (const { port, source, destination, tries } of all) {
+    const instance = around.containers.find(({ address }) => address === source)?.instance;
+    const member = desired.members.find(({ host }) =>
+      around.memberAddresses[host]?.includes(source),
+    );
+    const from = desired.inside?.instances[instance ?? ''] ?? member?.name ?? source;
+    const isMeant = (one: Callee): boolean =>
+      port === `${one.number}/${one.protocol}` ||
+      (port === `${one.port}/${one.protocol}` && one.addresses.includes(destination));
+    const to = policy.callees?.find(isMeant)?.name ?? port;
+    const before = rows.get(`${from} ${to}`)?.tries ?? 0;
+    rows.set(`${from} ${to}`, {
+      from,
+      to,
+      ...(tries === undefined ? {} : { tries: before + tries }),
+    });
+    if (rows.size >= refusedRowsMax) break;
+  }
+  return [...rows.values()];
+}

@@ -1,0 +1,231 @@
+/**
+ * A policy as text for `nft -f`. Pure.
+ *
+ * One base chain stands after connection tracking and before address translation, where port and client are still those that the client
+ * used. A map sends a packet by its port to the chain of those who may; so the number of rules costs a packet nothing.
+ *
+ * A swap empties the chains and fills them again in one transaction. Table, base chain and sets stay: a packet that met a new hook before
+ * the commit and the old one after it would be judged by neither, and the counts would be lost.
+ */
+import { isIpv6 } from './networks.ts';
+import { callersByPlace } from './policy.ts';
+import type { Policy, Rule } from './policy.ts';
+import { dhcpPorts } from './wall.ts';
+import type { Door, Wall } from './wall.ts';
+
+export interface Table {
+  /** Of the chains, without the stamp. */
+  readonly body: string;
+  /** Chains `w0`, `w1` and so on. */
+  readonly numbered: number;
+}
+
+export const baseChain = 'judge';
+const priority = -160;
+
+const port = 'meta l4proto . th dport';
+const portType = 'inet_proto . inet_service';
+
+/** Sets that packets fill. One that is full counts nothing new, and changes no verdict. */
+export const countingSets = {
+  let_in: `type ${portType}; flags dynamic; size 32768;`,
+  refused: `type ${portType}; flags dynamic; size 32768;`,
+  walled: `type ${portType}; flags dynamic, timeout; timeout 1h; size 512;`,
+  refused4: `type ${portType} . ipv4_addr; flags dynamic, timeout; timeout 1d; size 2048;`,
+  refused6: `type ${portType} . ipv6_addr; flags dynamic, timeout; timeout 1d; size 2048;`,
+  visitors4: `type ${portType} . ipv4_addr; flags dynamic, timeout; timeout 1d; size 2048;`,
+  visitors6: `type ${portType} . ipv6_addr; flags dynamic, timeout; timeout 1d; size 2048;`,
+  held: `type ${portType} . ipv4_addr . ipv4_addr; flags dynamic, timeout; timeout 1d; size 512;`,
+} as const;
+
+const verdictChains = {
+  admit: [`update @let_in { ${port} counter }`, 'accept'],
+  visit: [...noting('visitors'), 'goto admit'],
+  refuse: [`update @refused { ${port} counter }`, ...noting('refused'), 'drop'],
+  shut: [`update @walled { ${port} counter }`, 'drop'],
+  hold: [`update @held { ${port} . ip saddr . ip daddr counter }`, 'drop'],
+};
+
+function noting(set: string): readonly string[] {
+  return [`update @${set}4 { ${port} . ip saddr }`, `update @${set}6 { ${port} . ip6 saddr }`];
+}
+
+/** Chains with equal rules are one. */
+class Numbered {
+  readonly texts = new Map<string, string>();
+
+  nameOf(rules: readonly string[]): string {
+    const text = rules.join('\n');
+    const name = this.texts.get(text) ?? `w${this.texts.size}`;
+    this.texts.set(text, name);
+    return name;
+  }
+}
+
+/** `tried`: the wall that counts for as long as the elements of the set `trial` live. */
+export function tableOf(policy: Policy, kept: Wall, tried: Wall = null): Table {
+  const numbered = new Numbered();
+  const chains = {
+    outside: outsideRules(policy, numbered),
+    inside: insideRules(policy, numbered),
+    kept: wallRules(kept),
+    tried: wallRules(tried),
+    ...verdictChains,
+  };
+  const body = [
+    ...Object.entries(chains).map(([name, rules]) => chainText(name, rules.join('\n'))),
+    ...[...numbered.texts].map(([text, name]) => chainText(name, text)),
+  ];
+  return {
+    body: [...entranceRules(policy), '}', ...body].join('\n'),
+    numbered: numbered.texts.size,
+  };
+}
+
+export interface Load {
+  readonly name: string;
+  readonly table: Table;
+  /** Digits by which the table is known again. */
+  readonly stamp: string;
+  /** 0: nothing is on trial. */
+  readonly trialMs: number;
+  /** Numbered chains of the table in the kernel; null: it is made anew, whatever is there. */
+  readonly formerNumbered: number | null;
+}
+
+export function loadText({ name, table, stamp, trialMs, formerNumbered }: Load): string {
+  const ours = `inet ${name}`;
+  const surplus = Array.from(
+    { length: Math.max(0, (formerNumbered ?? 0) - table.numbered) },
+    (_, index) => `delete chain ${ours} w${table.numbered + index}`,
+  );
+  const timeout = `timeout ${Math.ceil(trialMs)}ms`;
+  return [
+    ...(formerNumbered === null
+      ? [removalText(name)]
+      : [`flush table ${ours}`, `flush set ${ours} trial`, ...surplus]),
+    `table ${ours} {`,
+    'set trial { type nf_proto; flags timeout; }',
+    ...Object.entries(countingSets).map(([set, form]) => `set ${set} { ${form} }`),
+    `chain ${baseChain} {`,
+    `type filter hook prerouting priority ${priority}; policy accept;`,
+    `ct state established,related accept comment "${stamp}"`,
+    table.body,
+    '}',
+    ...(trialMs > 0 ? [`add element ${ours} trial { ipv4 ${timeout}, ipv6 ${timeout} }`] : []),
+    '',
+  ].join('\n');
+}
+
+/** The `add` makes sure that there is something to delete. */
+export function removalText(name: string): string {
+  return `add table inet ${name}\ndelete table inet ${name}`;
+}
+
+function chainText(name: string, rules: string): string {
+  return `chain ${name} {\n${rules}\n}`;
+}
+
+/** A rule with an empty list is left out: nft has no word for one. */
+function listing(items: readonly (string | number)[], rule: (list: string) => string): string[] {
+  return items.length === 0 ? [] : [rule(`{ ${items.join(', ')} }`)];
+}
+
+function fromRules(networks: readonly string[], verdict: string, before = ''): string[] {
+  const families = { ip: networks.filter((one) => !isIpv6(one)), ip6: networks.filter(isIpv6) };
+  return Object.entries(families).flatMap(([family, all]) =>
+    // A list is a set of its own in the kernel, and thousands of those take it seconds.
+    all.length <= 4
+      ? all.map((one) => `${before}${family} saddr ${one} ${verdict}`)
+      : listing(all, (list) => `${before}${family} saddr ${list} ${verdict}`),
+  );
+}
+
+function entranceRules({ strangeBridges }: Policy): string[] {
+  const strange = [...new Set(strangeBridges)].map((name) => `"${name}"`);
+  return [
+    'iifname "lo" accept',
+    'meta l4proto != { tcp, udp } accept',
+    ...listing(strange, (list) => `iifname ${list} goto outside`),
+    ...['tr-*', 'br-*', 'docker0'].map((name) => `iifname "${name}" goto inside`),
+    'goto outside',
+  ];
+}
+
+function outsideRules(policy: Policy, numbered: Numbered): string[] {
+  const groups = policy.groups.map((networks) => fromRules(networks, 'goto admit'));
+  const groupChains = new Map<number, string>();
+  const verdictOf = ({ from }: Rule): string => {
+    if (from === null) return 'goto admit';
+    const group =
+      groupChains.get(from.group) ??
+      numbered.nameOf([...(groups[from.group] ?? []), 'goto refuse']);
+    groupChains.set(from.group, group);
+    if (from.networks.length === 0) return `goto ${group}`;
+    return `goto ${numbered.nameOf([...fromRules(from.networks, 'goto admit'), `goto ${group}`])}`;
+  };
+  const map = (key: string, isMeant: (at: string | null) => boolean): string[] =>
+    listing(
+      policy.rules
+        .filter(({ at }) => isMeant(at))
+        .map(
+          (one) =>
+            `${one.at === null ? '' : `${one.at} . `}${one.protocol} . ${one.port} : ${verdictOf(one)}`,
+        ),
+      (list) => `${key} vmap ${list}`,
+    );
+  return [
+    // A neighbour may route these addresses to this host, and would be led on like a container.
+    ...listing(policy.serviceAddresses, (list) => `ip daddr ${list} goto shut`),
+    ...(policy.callees === null ? [] : [`fib daddr oifname "${policy.bridge}" goto shut`]),
+    'fib daddr type != local accept',
+    ...listing(policy.neverClosed, (list) => `tcp dport ${list} accept`),
+    ...map(`ip daddr . ${port}`, (at) => at !== null && !isIpv6(at)),
+    ...map(`ip6 daddr . ${port}`, (at) => at !== null && isIpv6(at)),
+    ...map(port, (at) => at === null),
+    ...listing(dhcpPorts, (list) => `udp dport ${list} accept`),
+    'meta nfproto @trial goto tried',
+    'goto kept',
+  ];
+}
+
+function insideRules({ callees, groups, rules, bridge }: Policy, numbered: Numbered): string[] {
+  const allowed = rules.filter(
+    ({ protocol, from, desired }) =>
+      protocol === 'tcp' && from !== null && desired.kind === 'fixed',
+  );
+  // A container that speaks first after its connection was ended would have it taken up again as one of its own.
+  const ended = listing(
+    [...new Set(allowed.map((rule) => rule.port))],
+    (list) => `iifname "${bridge}" tcp sport ${list} tcp flags & syn == 0 ct state new drop`,
+  );
+  if (callees === null) return [...ended, 'accept'];
+  const { numbers, places } = callersByPlace(callees);
+  const entries = (callers: ReadonlyMap<string, readonly string[]>): string[] =>
+    [...callers].map(
+      ([key, all]) =>
+        `${key} : goto ${numbered.nameOf([...fromRules(all, 'accept'), 'goto hold'])}`,
+    );
+  const byNumber = numbered.nameOf([
+    ...listing(entries(numbers), (list) => `${port} vmap ${list}`),
+    'accept',
+  ]);
+  const members = (groups[0] ?? []).filter((one) => !isIpv6(one));
+  return [
+    ...ended,
+    'meta nfproto ipv6 accept',
+    ...listing(entries(places), (list) => `ip daddr . ${port} vmap ${list}`),
+    `fib daddr type local goto ${byNumber}`,
+    ...listing(members, (list) => `ip daddr ${list} goto ${byNumber}`),
+    'accept',
+  ];
+}
+
+function wallRules(wall: Wall): string[] {
+  return wall === null ? ['accept'] : [...wall.flatMap(doorRules), 'goto shut'];
+}
+
+function doorRules({ protocol, first, last, from }: Door): string[] {
+  const ports = `${protocol} dport ${first}${last === first ? '' : `-${last}`} `;
+  return from === null ? [`${ports}goto visit`] : fromRules(from, 'goto visit', ports);
+}

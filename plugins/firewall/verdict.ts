@@ -1,0 +1,112 @@
+/** The verdict of the table on a connection that is there already, as if it began now. Pure. */
+import { distinctNetworks, isIpv6, matcherOf } from './networks.ts';
+import { callersByPlace, isContainerBridge, ownAddresses, ruleKey } from './policy.ts';
+import type { Interface, Policy, Protocol, Rule } from './policy.ts';
+import { dhcpPorts } from './wall.ts';
+import type { Wall } from './wall.ts';
+
+/** As its client sent it. */
+export interface Attempt {
+  readonly protocol: Protocol;
+  readonly source: string;
+  readonly destination: string;
+  readonly port: number;
+}
+
+export type Judge = (attempt: Attempt) => boolean;
+
+/** True: it is let in, or none of the table's business. The way on which it came is told by its source. */
+export function judgeOf(policy: Policy, wall: Wall, interfaces: readonly Interface[]): Judge {
+  const own = new Set([...ownAddresses(interfaces), ...policy.serviceAddresses]);
+  const networksOf = (isMeant: (name: string) => boolean): ((address: string) => boolean) =>
+    matcherOf(
+      distinctNetworks(
+        interfaces
+          .flatMap((one) => (isMeant(one.name) ? one.addresses : []))
+          .filter((one) => !one.startsWith('fe80:')),
+      ),
+    );
+  const isContainer = networksOf(isContainerBridge);
+  const isOurContainer = networksOf((name) => name === policy.bridge);
+  const serviceAddresses = new Set(policy.serviceAddresses);
+  const [inside, outside] = [insideJudge(policy, own), portJudge(policy, wall)];
+  return (attempt) => {
+    const { source, destination } = attempt;
+    if (own.has(source) || source.startsWith('127.') || source === '::1') return true;
+    if (isContainer(source)) return inside(attempt);
+    if (serviceAddresses.has(destination)) return false;
+    if (own.has(destination)) return outside(attempt);
+    return policy.callees === null || !isOurContainer(destination);
+  };
+}
+
+function insideJudge({ callees, groups }: Policy, own: ReadonlySet<string>): Judge {
+  if (callees === null) return () => true;
+  const { numbers, places } = callersByPlace(callees);
+  const isMember = matcherOf(groups[0] ?? []);
+  return ({ protocol, source, destination, port }) => {
+    if (isIpv6(source)) return true;
+    const isAtHost = own.has(destination) || isMember(destination);
+    const callers =
+      places.get(`${destination} . ${protocol} . ${port}`) ??
+      (isAtHost ? numbers.get(`${protocol} . ${port}`) : undefined);
+    return callers?.includes(source) ?? true;
+  };
+}
+
+function portJudge({ neverClosed, rules, groups }: Policy, wall: Wall): Judge {
+  const byKey = new Map(rules.map((rule) => [ruleKey(rule), rule]));
+  const inGroup = groups.map(matcherOf);
+  const doors = wall?.map((door) => ({ ...door, has: door.from && matcherOf(door.from) }));
+  const admits = ({ from }: Rule, source: string): boolean =>
+    from === null || inGroup[from.group]?.(source) === true || matcherOf(from.networks)(source);
+  return ({ protocol, source, destination, port }) => {
+    if (protocol === 'tcp' && neverClosed.includes(port)) return true;
+    const rule =
+      byKey.get(ruleKey({ protocol, port, at: destination })) ??
+      byKey.get(ruleKey({ protocol, port, at: null }));
+    if (rule !== undefined) return admits(rule, source);
+    if (doors === undefined || (protocol === 'udp' && dhcpPorts.includes(port))) return true;
+    return doors.some(
+      (door) =>
+        door.protocol === protocol &&
+        door.first <= port &&
+        port <= door.last &&
+        (door.has === null || door.has(source)),
+    );
+  };
+}
+
+/** Ports at which `after` may refuse somebody whom `before` let in. */
+export function changedPorts(
+  before: Policy,
+  after: Policy,
+): readonly Pick<Attempt, 'protocol' | 'port'>[] {
+  const groups = new Map<string, number>();
+  const linesOf = (policy: Policy): Map<string, Pick<Attempt, 'protocol' | 'port'>> => {
+    const places = policy.groups.map((networks) => {
+      const place = groups.get(networks.join()) ?? groups.size;
+      groups.set(networks.join(), place);
+      return place;
+    });
+    const lines = new Map<string, Pick<Attempt, 'protocol' | 'port'>>();
+    for (const rule of policy.rules) {
+      const from = rule.from && `${places[rule.from.group]} ${rule.from.networks.join()}`;
+      lines.set(`${ruleKey(rule)} ${from}`, rule);
+    }
+    for (const { protocol, number, port, addresses, callers } of policy.callees ?? [])
+      for (const one of number === null ? [port] : [port, number])
+        lines.set(`${protocol} ${one} ${addresses.join()} < ${callers.join()}`, {
+          protocol,
+          port: one,
+        });
+    return lines;
+  };
+  const [old, now] = [linesOf(before), linesOf(after)];
+  // A port whose rule is gone lies behind the wall, where there is one.
+  const changed = [...now, ...old].filter(([line]) => !old.has(line) || !now.has(line));
+  const ports = changed.map(
+    ([, { protocol, port }]) => [`${protocol}${port}`, { protocol, port }] as const,
+  );
+  return [...new Map(ports).values()];
+}

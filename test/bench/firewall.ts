@@ -1,0 +1,74 @@
+/** The row `firewall-10000`: all rules are swapped while welcome and unwelcome clients keep coming, over IPv4 and IPv6. */
+import { eventually } from '../await.ts';
+import {
+  desired,
+  fixedRule,
+  friend,
+  friends,
+  manyRules,
+  stranger,
+} from '../conformance/firewall/desired.ts';
+import { both, Rig, silenceMs } from '../conformance/firewall/rig.ts';
+import { measureCalm, type Measured, type RowFamily } from './context.ts';
+import { figureOf, isWithin } from './row.ts';
+
+const id = 'firewall-10000';
+/** A first packet that is dropped is sent again after a second: a client that waits less has lost it. */
+const lostAfterMs = 900;
+
+export const firewallFamily: RowFamily = {
+  ids: [id],
+  run: async (context) => context.report(id, await measureCalm(() => measure(context.pick(9, 3)))),
+};
+
+async function measure(rounds: number): Promise<Measured> {
+  const rig = new Rig();
+  try {
+    await rig.box.ask('listen', 80);
+    rig.publish(8080, 80);
+    const daemon = await rig.start();
+    const wanted = (round: number) =>
+      desired({ rules: [fixedRule(8080, friends), ...manyRules(9_999, round)] });
+    await daemon.want(wanted(0));
+    await eventually(
+      async () =>
+        (await rig.lan.outcomes(both(friend, 8080), 'open')).every(
+          ({ outcome }) => outcome === 'open',
+        ),
+      { withinMs: 30_000 },
+    );
+    for (const way of both(friend, 8080))
+      await rig.lan.ask('hammer', way.from, way, 10, lostAfterMs);
+    for (const way of both(stranger, 8080))
+      await rig.lan.ask('hammer', way.from, way, 10, silenceMs);
+    const samples: number[] = [];
+    for (let round = 1; round <= rounds; round++) {
+      const next = wanted(round);
+      const startMs = performance.now();
+      const { failures } = await daemon.want(next);
+      samples.push(performance.now() - startMs);
+      if (failures.length > 0) throw new Error(failures[0]?.message);
+    }
+    const rest = async ({ v4, v6 }: typeof friend) =>
+      (await Promise.all([v4, v6].map((from) => rig.lan.ask('rest', from)))).flat();
+    const [welcome, unwelcome] = await Promise.all([rest(friend), rest(stranger)]);
+    const lost = welcome.filter((outcome) => outcome !== 'open').length;
+    const slipped = unwelcome.filter((outcome) => outcome !== 'silent').length;
+    const back = await backAfterFlush(rig, () =>
+      daemon.want(desired({ rules: [fixedRule(8080, friends)] })),
+    );
+    const ours = figureOf(samples);
+    const note = `${lost} of ${welcome.length} connections lost, ${slipped} of ${unwelcome.length} slipped through; every rule differs from the one before; a small table is back ${Math.round(back)} ms after a flush`;
+    return { ours, ok: isWithin(ours, 1_000) && lost + slipped === 0, note };
+  } finally {
+    await rig.remove();
+  }
+}
+
+async function backAfterFlush(rig: Rig, shrink: () => Promise<unknown>): Promise<number> {
+  await shrink();
+  rig.host.sh('nft flush ruleset');
+  const startMs = performance.now();
+  await eventually(() => rig.host.sh('nft list tables') !== '', { withinMs: 30_000, everyMs: 10 });
+  return performance.now() - startMs;
+}

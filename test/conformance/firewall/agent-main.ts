@@ -1,0 +1,91 @@
+/** Lives in one network namespace of the rig: listens, connects, and says what came of it. One JSON line in, one out. */
+import { createSocket } from 'node:dgram';
+import { connect, createServer, isIPv6, type Socket } from 'node:net';
+import { createInterface } from 'node:readline';
+
+export interface Way {
+  readonly from: string;
+  readonly to: string;
+  readonly port: number;
+  readonly isUdp?: true;
+}
+
+/** `silent`: dropped. `reset`: the packet got through, and nobody listens. */
+export type Outcome = 'open' | 'silent' | 'reset';
+
+const held = new Map<string, { socket: Socket; heard: number }>();
+const hammers = new Map<string, { timer: NodeJS.Timeout; tries: Promise<Outcome>[] }>();
+
+function attempt({ from, to, port, isUdp }: Way, patienceMs: number): Promise<Outcome> {
+  return new Promise((resolve) => {
+    const socket = isUdp
+      ? createSocket(isIPv6(to) ? 'udp6' : 'udp4')
+      : connect({ host: to, port, localAddress: from });
+    const timer = setTimeout(() => done('silent'), patienceMs);
+    const done = (outcome: Outcome): void => {
+      clearTimeout(timer);
+      socket.removeAllListeners().on('error', () => undefined);
+      if ('resetAndDestroy' in socket) socket.destroy();
+      else socket.close();
+      resolve(outcome);
+    };
+    socket.on('error', () => done('reset'));
+    if ('resetAndDestroy' in socket) socket.on('connect', () => done('open'));
+    else socket.on('message', () => done('open')).bind(0, from, () => socket.send('?', port, to));
+  });
+}
+
+const commands = {
+  attempt,
+  /** `chats`: speaks first, fifty times a second. */
+  listen: (port: number, how: 'tcp' | 'udp' | 'chats' = 'tcp') =>
+    new Promise<void>((resolve) => {
+      if (how === 'udp') {
+        const socket = createSocket('udp6');
+        socket.on('message', (_bytes, { port: back, address }) => socket.send('!', back, address));
+        return void socket.bind(port, resolve);
+      }
+      createServer((client) => {
+        const timer = how === 'chats' ? setInterval(() => client.write('.'), 20) : undefined;
+        client.on('error', () => client.destroy()).on('close', () => clearInterval(timer));
+        client.pipe(client);
+      }).listen({ port, backlog: 4_096 }, resolve);
+    }),
+  hold: (name: string, { from, to, port }: Way) =>
+    new Promise<void>((resolve) => {
+      const one = { socket: connect({ host: to, port, localAddress: from }, resolve), heard: 0 };
+      one.socket.on('data', (bytes) => (one.heard += bytes.length)).on('error', () => undefined);
+      held.set(name, one);
+    }),
+  /** Sends on a held connection, and says whether anything came back in time. */
+  answers: (name: string, patienceMs: number) =>
+    new Promise<boolean>((resolve) => {
+      const socket = held.get(name)?.socket;
+      if (socket === undefined || socket.destroyed) return resolve(false);
+      setTimeout(() => resolve(false), patienceMs);
+      socket.once('data', () => resolve(true)).write('?');
+    }),
+  heard: (name: string) => held.get(name)?.heard ?? 0,
+  hammer: (name: string, way: Way, everyMs: number, patienceMs: number) => {
+    const tries: Promise<Outcome>[] = [];
+    const timer = setInterval(() => tries.push(attempt(way, patienceMs)), everyMs);
+    hammers.set(name, { timer, tries });
+  },
+  /** Outcomes in the order of their tries. */
+  rest: (name: string) => {
+    clearInterval(hammers.get(name)?.timer);
+    return Promise.all(hammers.get(name)?.tries ?? []);
+  },
+};
+
+export type Commands = typeof commands;
+
+async function obey(line: string): Promise<void> {
+  const [id, name, ...words] = JSON.parse(line) as [number, keyof Commands, ...unknown[]];
+  const answer = await (commands[name] as (...all: unknown[]) => unknown)(...words);
+  process.stdout.write(`${JSON.stringify([id, answer ?? null])}\n`);
+}
+
+createInterface({ input: process.stdin })
+  .on('line', (line) => void obey(line))
+  .on('close', () => process.exit(0));

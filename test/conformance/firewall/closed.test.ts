@@ -1,0 +1,201 @@
+/** The policy `closed` with real packets: what it takes over, what it never closes, and rules on trial. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import type { DesiredFirewall, DesiredHostPort } from '../../../plugins/firewall-api.ts';
+import type { FirewallPorts } from '../../../plugins/firewall/ports.ts';
+import { eventually } from '../../await.ts';
+import {
+  desired,
+  fixedRule,
+  friend,
+  friends,
+  host,
+  memberId,
+  selfId,
+  stranger,
+} from './desired.ts';
+import { expectWays } from './expect-ways.ts';
+import { both, patienceMs, Rig, silenceMs, way } from './rig.ts';
+import type { Daemon } from './rig.ts';
+
+let rig: Rig;
+const soon = { withinMs: 30_000 };
+const sshPort = 2200;
+
+beforeAll(async () => {
+  rig = new Rig();
+  await Promise.all([
+    ...[sshPort, 3000, 3001, 7440, 7441, 8444].map((port) => rig.host.ask('listen', port)),
+    rig.host.ask('listen', 51_820, 'udp'),
+    rig.box.ask('listen', 80),
+    rig.lan.ask('listen', 80),
+  ]);
+});
+afterEach(() => rig.clear());
+afterAll(() => rig.remove());
+
+function closed(...hostPorts: readonly DesiredHostPort[]): DesiredFirewall {
+  return desired({ policy: 'closed', rules: [fixedRule(8080)], hostPorts });
+}
+
+function said(
+  port: number,
+  from: DesiredHostPort['from'],
+  protocol: 'tcp' | 'udp' = 'tcp',
+): DesiredHostPort {
+  return { protocol, first: port, last: port, from, askedBy: 'an operator' };
+}
+
+/** Ports that lead to a container without anybody listening on the host: nothing takes them over. */
+function publish(...ports: readonly number[]): void {
+  for (const port of ports) rig.publish(port, 80);
+}
+
+const stateOf = async (daemon: Daemon): Promise<string | undefined> =>
+  (await daemon.plugin.describe())?.state;
+const atBoot = (): string => readFileSync(join(rig.stateDir, 'kept.nft'), 'utf8');
+/** Another member, which says nothing. */
+const mute: Partial<FirewallPorts> = {
+  peers: () => [{ host: memberId, isAlive: true, seenAt: [] }],
+};
+
+test('closed takes over what listens, closes the rest, and lets ports be allowed and struck out', async () => {
+  publish(8080, 9000, 9001);
+  const daemon = await rig.start();
+  expect((await daemon.want(closed())).failures).toEqual([]);
+  await expectWays(rig.lan, {
+    open: [3000, 3001, 8080].flatMap((port) => both(stranger, port)),
+    closed: both(stranger, 9000),
+  });
+  await expectWays(rig.host, {
+    open: [way(host.v4, 80, stranger.v4), way(host.v6, 80, stranger.v6)],
+  });
+  rig.lan.sh(
+    `ip neigh flush all; busybox ping -c 1 -W 10 ${host.v4}; busybox ping -c 1 -W 10 ${host.v6}`,
+  );
+  const range = { ...said(9000, friends), last: 9001 };
+  await daemon.want(closed(said(3001, false), range));
+  await expectWays(rig.lan, {
+    open: [...both(friend, 9000), ...both(friend, 9001), way(friend.v4, 3000)],
+    closed: [...both(stranger, 9001), ...both(friend, 3001)],
+  });
+  const report = await daemon.plugin.describe();
+  expect(report?.state).toBe('in-force');
+  expect(report?.rows.filter(({ port }) => /^(300|900)/.test(port))).toMatchObject([
+    {
+      kind: 'taken-over',
+      port: '3000/tcp',
+      askedBy: expect.stringMatching(/^taken over: (node|MainThread)/),
+      letIn: 3,
+    },
+    { kind: 'closed', port: '3001/tcp', from: [], refused: 2 },
+    {
+      kind: 'allowed',
+      port: '9000-9001/tcp',
+      from: friends,
+      letIn: 4,
+      lastVisitor: expect.stringMatching(/[.:]4$/),
+    },
+  ]);
+  await daemon.want(desired({ rules: [fixedRule(8080, friends)] }));
+  await expectWays(rig.lan, { open: [...both(stranger, 9000), ...both(stranger, 3001)] });
+});
+
+test.each([
+  ['sshd', `echo port ${sshPort}`],
+  ['systemctl', `echo 'Listen=[::]:${sshPort} (Stream)'`],
+])(
+  'B05: with everything struck out, our ports and that of SSH stay open, as %s names it',
+  async (tool, script) => {
+    rig.tool(tool, script);
+    await rig.lan.ask('hold', tool, way(stranger.v4, sshPort));
+    const all = [sshPort, 3000, 7440, 7441, 8444];
+    const daemon = await rig.start();
+    await daemon.want({
+      ...closed(...all.map((port) => said(port, false))),
+      rules: [fixedRule(sshPort, [])],
+    });
+    expect(await stateOf(daemon)).toBe('in-force');
+    await expectWays(rig.lan, {
+      open: [sshPort, 7440, 7441, 8444].flatMap((port) => both(stranger, port)),
+      closed: both(stranger, 3000),
+    });
+    expect(await rig.lan.ask('answers', tool, patienceMs)).toBe(true);
+  },
+);
+
+test('rules on trial run out in the kernel when the daemon is gone, and are never those of the next boot', async () => {
+  publish(9000);
+  const daemon = await rig.start({ trialMs: 6_000, ports: mute });
+  await daemon.want({ ...closed(), rules: [fixedRule(3000, friends)] });
+  await daemon.plugin.stop();
+  await expectWays(rig.lan, { closed: both(stranger, 9000) });
+  await expectWays(rig.lan, { open: both(stranger, 9000), closed: both(stranger, 3000) });
+  expect(atBoot()).not.toContain('goto shut');
+});
+
+test('rules are kept when a member has made a new connection, and only then end connections', async () => {
+  rig.host.sh('iptables -A INPUT -m conntrack --ctstate INVALID');
+  await rig.lan.ask('hold', 'struck', way(stranger.v4, 3000));
+  let fact: unknown = { reached: { [selfId]: 'an earlier trial' } };
+  const daemon = await rig.start({ ports: { ...mute, said: () => [{ host: memberId, fact }] } });
+  expect((await daemon.want(closed(said(3000, false)))).failures).toEqual([]);
+  await expectWays(rig.lan, { closed: both(stranger, 3000) });
+  expect(await stateOf(daemon)).toBe('trial');
+  expect(await rig.lan.ask('answers', 'struck', patienceMs)).toBe(true);
+  const { trial } = daemon.fact as { trial: { id: string; asks: string[] } };
+  expect(trial.asks).toEqual([memberId]);
+  fact = { reached: { [selfId]: trial.id } };
+  await eventually(() => daemon.changes.includes('connections of 1 refused clients ended'), soon);
+  expect(await stateOf(daemon)).toBe('in-force');
+  expect(await rig.lan.ask('answers', 'struck', silenceMs)).toBe(false);
+  await daemon.plugin.stop();
+  rig.host.sh(`nft flush ruleset; sh ${rig.stateDir}/restore.sh`);
+  await expectWays(rig.lan, { open: both(stranger, 3001), closed: both(stranger, 3000) });
+});
+
+test('a member that is asked says that it got in only when it did', async () => {
+  let knocks = 0;
+  const fact = { trial: { id: 'abc', asks: [selfId] } };
+  const knock = (): Promise<boolean> => Promise.resolve(++knocks > 1);
+  const daemon = await rig.start({ ports: { said: () => [{ host: memberId, fact }], knock } });
+  await eventually(() => daemon.fact, soon);
+  expect([knocks, daemon.fact]).toEqual([2, { trial: null, reached: { [memberId]: 'abc' } }]);
+});
+
+test('B05: rules that would lock out an SSH session are taken back, the port is named, and a person may keep them', async () => {
+  rig.tool('sshd', `echo port ${sshPort}`);
+  rig.host.sh(`iptables -t nat -A PREROUTING -p tcp --dport 443 -j REDIRECT --to ${sshPort}`);
+  await rig.lan.ask('hold', 'ssh', way(stranger.v4, 443));
+  const daemon = await rig.start({ trialMs: 5_000 });
+  const { failures } = await daemon.want(closed());
+  expect(failures[0]?.message).toContain(`${stranger.v4} has an SSH session by port 443/tcp`);
+  await expectWays(rig.lan, { closed: [way(stranger.v4, 443)] });
+  await eventually(
+    () => /taken back.*port 443\/tcp/.test(daemon.outcome.failures[0]?.message ?? ''),
+    soon,
+  );
+  expect(await stateOf(daemon)).toBe('taken-back');
+  await expectWays(rig.lan, { open: [way(stranger.v4, 443)] });
+  expect(await rig.lan.ask('answers', 'ssh', patienceMs)).toBe(true);
+  expect([
+    await daemon.plugin.keep(),
+    await daemon.plugin.keep(),
+    await daemon.plugin.keep(),
+  ]).toEqual(['again', 'kept', 'nothing']);
+  expect(atBoot()).toContain('goto shut');
+  await expectWays(rig.lan, { closed: [way(stranger.v4, 443)] });
+});
+
+test('a tunnel that may carry an SSH session holds the rules on trial', async () => {
+  rig.tool('sshd', `echo port ${sshPort}`);
+  const daemon = await rig.start();
+  await daemon.want(closed());
+  await rig.lan.ask('hold', 'tunnelled', way(friend.v4, sshPort));
+  await expectWays(rig.lan, { open: [{ ...way(stranger.v4, 51_820), isUdp: true }] });
+  const { failures } = await daemon.want(closed(said(51_820, false, 'udp')));
+  expect(failures[0]?.message).toContain('port 51820/udp');
+  expect(await stateOf(daemon)).toBe('trial');
+  expect(rig.host.sh('conntrack -L -p udp 2>/dev/null')).toBe('');
+});

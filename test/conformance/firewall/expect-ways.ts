@@ -1,0 +1,17 @@
+/** Assertions about packets. */
+import { expect } from 'vitest';
+import type { Way } from './agent-main.ts';
+import type { Namespace } from './rig.ts';
+
+/** Closed means dropped: a reset would show that the packet got through. */
+export async function expectWays(
+  from: Namespace,
+  { open = [], closed = [] }: { readonly open?: readonly Way[]; readonly closed?: readonly Way[] },
+): Promise<void> {
+  expect(await from.outcomes(open, 'open')).toEqual(
+    open.map((one) => ({ ...one, outcome: 'open' })),
+  );
+  expect(await from.outcomes(closed, 'silent')).toEqual(
+    closed.map((one) => ({ ...one, outcome: 'silent' })),
+  );
+}

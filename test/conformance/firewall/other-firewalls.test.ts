@@ -1,0 +1,93 @@
+/** Ports of sites in ufw and firewalld. Both are stand-ins that keep their rules in a file, and answer in the words of the real ones. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import type { DesiredRule } from '../../../plugins/firewall-api.ts';
+import { desired, fixedRule, friends } from './desired.ts';
+import { Rig } from './rig.ts';
+
+let rig: Rig;
+beforeAll(() => void (rig = new Rig()));
+afterEach(() => rig.clear());
+afterAll(() => rig.remove());
+
+const site = (port: number, networks?: readonly string[]): DesiredRule => ({
+  ...fixedRule(port, networks),
+  kind: 'site',
+  askedBy: 'site shop',
+});
+const file = (): string => join(rig.dir, 'rules');
+const rules = (): readonly string[] => readFileSync(file(), 'utf8').split('\n').filter(Boolean);
+
+function ufw(status: string, own: readonly string[]): void {
+  writeFileSync(file(), own.map((line) => `${line}\n`).join(''));
+  rig.tool(
+    'ufw',
+    `case $1 in
+      status) printf 'Status: ${status}\\nDefault: deny (incoming), allow (outgoing), disabled (routed)\\n' ;;
+      show) echo "Added user rules (see 'ufw status' for running firewall):"; cat ${file()} ;;
+      allow) sed -i "\\# $2#d" ${file()}; echo "ufw allow $2 comment '$4'" >>${file()} ;;
+      delete) sed -i "\\#allow $3#d" ${file()} ;;
+    esac`,
+  );
+}
+
+test('ufw: ports of sites are opened and taken back, and rules of the administrator are never changed', async () => {
+  const own = ['ufw allow 80/tcp', 'ufw deny 5432/tcp'];
+  ufw('active', own);
+  const daemon = await rig.start();
+  const { failures } = await daemon.want(
+    desired({ rules: [80, 443, 5432, 6379].map((port) => site(port)) }),
+  );
+  expect(failures).toMatchObject([
+    { message: expect.stringContaining('ufw closes port 5432/tcp') },
+  ]);
+  expect(rules()).toEqual([
+    ...own,
+    "ufw allow 443/tcp comment 'trellis'",
+    "ufw allow 6379/tcp comment 'trellis'",
+  ]);
+  expect(
+    (await daemon.plugin.describe())?.rows.find(({ port }) => port === '443/tcp')?.askedBy,
+  ).toBe('site shop; opened in ufw');
+  await daemon.want(desired({ rules: [site(80), site(443), fixedRule(8080)] }));
+  expect(rules()).toEqual([...own, "ufw allow 443/tcp comment 'trellis'"]);
+  await daemon.plugin.stop();
+  await (await rig.start()).plugin.purge(new AbortController().signal);
+  expect(rules()).toEqual(own);
+});
+
+test('ufw: nothing is opened where it is off, and a port for some networks only while our table guards it', async () => {
+  ufw('inactive', []);
+  await (await rig.start()).want(desired({ rules: [site(443)] }));
+  expect(rules()).toEqual([]);
+  ufw('active', []);
+  const daemon = await rig.start();
+  const wanted = desired({ rules: [site(5432, friends)] });
+  await daemon.want(wanted);
+  expect(rules()).toHaveLength(1);
+  await daemon.want({ ...wanted, policy: 'off' });
+  expect(rules()).toEqual([]);
+});
+
+test('firewalld: ports are opened in the zone of the interface, now and for good, and taken back', async () => {
+  const own = ['public 80/tcp now', 'dmz 443/tcp now'];
+  writeFileSync(file(), `${own.join('\n')}\n`);
+  rig.tool(
+    'firewall-cmd',
+    `line="\${1#*=} \${2#*=} \${3:-now}"
+    case "$1 $2" in
+      '--state ') echo running ;;
+      '--get-zone-of-interface=eth0 ') echo public ;;
+      *--query-port=*) grep -qxF "$line" ${file()} ;;
+      *--add-port=*) echo "$line" >>${file()} ;;
+      *--remove-port=*) sed -i "\\#^$line#d" ${file()} ;;
+      *) exit 2 ;;
+    esac`,
+  );
+  const daemon = await rig.start();
+  expect((await daemon.want(desired({ rules: [site(80), site(443)] }))).failures).toEqual([]);
+  expect(rules()).toEqual([...own, 'public 443/tcp now', 'public 443/tcp --permanent']);
+  await daemon.plugin.purge(new AbortController().signal);
+  expect(rules()).toEqual(own);
+});

@@ -1,0 +1,370 @@
+/** The policies `own` and `declared` with real packets. */
+import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import type { DesiredInside } from '../../../plugins/firewall-api.ts';
+import { eventually, measureFor } from '../../await.ts';
+import { extent } from '../../run/extent.ts';
+import {
+  boxes,
+  dbAddress,
+  desired,
+  fixedRule,
+  friend,
+  friends,
+  host,
+  manyRules,
+  member,
+  memberId,
+  numberRule,
+  other,
+  stranger,
+  virtualAddress,
+} from './desired.ts';
+import { expectWays } from './expect-ways.ts';
+import { both, Namespace, patienceMs, Rig, silenceMs, tableName, way } from './rig.ts';
+
+let rig: Rig;
+const soon = { withinMs: 20_000 };
+
+beforeAll(async () => {
+  rig = new Rig();
+  await Promise.all([
+    ...[443, 5432].map((port) => rig.box.ask('listen', port)),
+    ...[3000, 5000].map((port) => rig.host.ask('listen', port)),
+    rig.host.ask('listen', 5353, 'udp'),
+    rig.host.ask('listen', 6001, 'chats'),
+    rig.box.ask('listen', 6000, 'chats'),
+    rig.lan.ask('listen', 20_003),
+  ]);
+});
+afterEach(() => rig.clear());
+afterAll(() => rig.remove());
+
+const tables = (): string => rig.host.sh('nft list tables');
+
+test('own: a number is for members, the addresses of services for nobody outside, and a foreign port is left alone', async () => {
+  rig.publish(20_003, 5432);
+  const sneaking = [way(stranger.v4, 20_003, virtualAddress), way(member.v4, 20_003, dbAddress)];
+  await expectWays(rig.lan, { open: [way(stranger.v4, 20_003), ...sneaking] });
+  const daemon = await rig.start();
+  const wanted = desired({
+    rules: [numberRule(20_003)],
+    serviceAddresses: [virtualAddress, dbAddress],
+  });
+  expect((await daemon.want(wanted)).failures).toEqual([]);
+  await expectWays(rig.lan, {
+    open: [way(member.v4, 20_003), way(other.v4, 20_003), ...both(stranger, 3000)],
+    closed: [way(stranger.v4, 20_003), ...sneaking],
+  });
+  const report = await daemon.plugin.describe();
+  expect(report?.state).toBe('in-force');
+  expect(report?.rows).toContainEqual({
+    kind: 'number',
+    port: '20003/tcp',
+    at: host.v4,
+    from: ['members'],
+    askedBy: 'db/sql',
+    letIn: 2,
+    refused: 3,
+    lastRefused: stranger.v4,
+  });
+  expect(report?.rows.find(({ port }) => port === '3000/tcp')).toMatchObject({
+    kind: 'foreign',
+    from: ['everybody'],
+  });
+});
+
+test('a number is closed only at the address at which it was opened, and at all where that is translated', async () => {
+  const daemon = await rig.start();
+  await daemon.want(desired({ rules: [numberRule(5000)] }));
+  await expectWays(rig.lan, { open: [way(stranger.v6, 5000)], closed: [way(stranger.v4, 5000)] });
+  const advertise = '203.0.113.7';
+  await daemon.want(desired({ advertise, rules: [{ ...numberRule(5000), at: advertise }] }));
+  await expectWays(rig.lan, { open: both(member, 5000), closed: both(stranger, 5000) });
+});
+
+test('B01: a published port lets one client in and not the other, over IPv4 and IPv6, also when it is published anew', async () => {
+  rig.publish(8080, 443);
+  await expectWays(rig.lan, { open: both(stranger, 8080) });
+  const udp = { ...fixedRule(5353, friends), protocol: 'udp' } as const;
+  await (await rig.start()).want(desired({ rules: [fixedRule(8080, friends), udp] }));
+  const datagrams = (from: typeof friend) =>
+    both(from, 5353).map((one) => ({ ...one, isUdp: true as const }));
+  const ways = {
+    open: [...both(friend, 8080), ...both(member, 8080), ...datagrams(friend)],
+    closed: [...both(stranger, 8080), ...datagrams(stranger)],
+  };
+  await expectWays(rig.lan, ways);
+  rig.host.sh('iptables -t nat -F; ip6tables -t nat -F; iptables -I FORWARD -j ACCEPT');
+  rig.publish(8080, 5432);
+  await expectWays(rig.lan, ways);
+});
+
+test('B02: a rule is about the published port, not about the one inside the container', async () => {
+  rig.publish(8443, 443);
+  rig.publish(9443, 443);
+  await (
+    await rig.start()
+  ).want(desired({ rules: [fixedRule(8443, friends), fixedRule(9443, [])] }));
+  await expectWays(rig.lan, {
+    open: both(friend, 8443),
+    closed: [...both(friend, 9443), ...both(stranger, 8443)],
+  });
+});
+
+test('B03: the table is back after a flush and after a deleted rule, and the rules of the administrator stay', async () => {
+  const daemon = await rig.start();
+  await daemon.want(desired({ rules: [fixedRule(5000, friends)] }));
+  const theirs =
+    'table inet theirs { chain input { type filter hook input priority 0; policy drop; meta l4proto { tcp, icmpv6 } accept; }; }';
+  for (const deed of [
+    `flush ruleset; ${theirs}`,
+    `flush chain inet ${tableName} outside`,
+    `flush table inet ${tableName}`,
+  ]) {
+    daemon.changes.length = 0;
+    rig.host.sh('nft -f -', deed);
+    await eventually(() => daemon.changes.some((one) => one.includes('brought back')), soon);
+    await expectWays(rig.lan, { open: both(friend, 5000), closed: both(stranger, 5000) });
+  }
+  expect(rig.host.sh('nft list table inet theirs')).toContain('policy drop');
+  expect((await daemon.plugin.describe())?.others).toEqual(['table inet theirs, chain input']);
+});
+
+test('B04: a machine behind a bridge of its own keeps its network before, with and after the strictest policy', async () => {
+  const guest = new Namespace('g');
+  try {
+    rig.host
+      .sh(`ip link add virbr0 type bridge; ip link add guest type veth peer name eth0 netns ${guest.name}
+      ip link set guest master virbr0 up; ip addr add 10.97.0.1/24 dev virbr0; ip link set virbr0 up`);
+    guest.sh(
+      'ip addr add 10.97.0.2/24 dev eth0; ip link set eth0 up; ip route add default via 10.97.0.1',
+    );
+    await guest.ask('listen', 5000);
+    const works = async (): Promise<void> => {
+      guest.sh(`busybox ping -c 1 -W 10 ${stranger.v4}`);
+      await expectWays(guest, { open: [way('10.97.0.2', 20_003, stranger.v4)] });
+      await expectWays(rig.lan, { open: [way(stranger.v4, 5000, '10.97.0.2')] });
+    };
+    await works();
+    const before = rig.host.sh('nft list ruleset');
+    const daemon = await rig.start();
+    const rules = [fixedRule(5000, []), numberRule(20_003)];
+    await daemon.want(desired({ policy: 'closed', rules, inside: { instances: {}, callees: [] } }));
+    await expectWays(rig.lan, { closed: both(stranger, 5000) });
+    await works();
+    await daemon.plugin.purge(new AbortController().signal);
+    await works();
+    expect(rig.host.sh('nft list ruleset')).toBe(before);
+    expect(existsSync(join(rig.stateDir, 'restore.sh'))).toBe(false);
+  } finally {
+    rig.host.sh('ip link del virbr0');
+    guest.remove();
+  }
+});
+
+test('declared: only the hosts and the containers of callers get through, also a container that comes later', async () => {
+  rig.publish(20_003, 5432);
+  rig.publish(5432, 5432);
+  rig.host.sh('iptables -t nat -A POSTROUTING -s 10.99.0.0/24 -j MASQUERADE');
+  const inside: DesiredInside = {
+    instances: { 'shop-0': 'shop', 'shop-1': 'shop', 'blog-0': 'blog' },
+    callees: [
+      {
+        service: 'db',
+        portName: 'sql',
+        protocol: 'tcp',
+        number: 20_003,
+        container: 5432,
+        address: dbAddress,
+        callers: ['shop'],
+      },
+    ],
+  };
+  const calls = (from: string) => [
+    way(from, 5432, dbAddress),
+    ...[virtualAddress, host.v4, member.v4].map((to) => way(from, 20_003, to)),
+  ];
+  const direct = way(stranger.v4, 5432, boxes.db);
+  await expectWays(rig.box, { open: calls(boxes.blog) });
+  await expectWays(rig.lan, { open: [direct] });
+  let containers = [
+    { instance: 'shop-0', address: boxes.shop },
+    { instance: 'blog-0', address: boxes.blog },
+  ];
+  const daemon = await rig.start({ ports: { containers: () => containers } });
+  const wanted = desired({
+    policy: 'declared',
+    rules: [numberRule(20_003, 1)],
+    serviceAddresses: [virtualAddress, dbAddress],
+    inside,
+  });
+  expect((await daemon.plugin.suppose(wanted)).refused).toContainEqual({
+    from: 'blog',
+    to: 'db/sql',
+  });
+  await daemon.want(wanted);
+  await expectWays(rig.lan, {
+    open: [way(member.v4, 20_003)],
+    closed: [way(other.v4, 20_003), way(stranger.v4, 20_003), direct],
+  });
+  await expectWays(rig.box, {
+    open: [...calls(boxes.shop), way(boxes.blog, 20_003, stranger.v4)],
+    closed: calls(boxes.blog),
+  });
+  expect((await daemon.plugin.describe())?.refused).toEqual([
+    { from: 'blog', to: 'db/sql', tries: 4 },
+  ]);
+  containers = [{ instance: 'shop-1', address: boxes.blog }];
+  await expectWays(rig.box, { open: calls(boxes.blog), closed: calls(boxes.shop) });
+});
+
+test('connections that a change forbids are ended, also where the server speaks first, and others go on', async () => {
+  rig.publish(6000, 6000);
+  const daemon = await rig.start();
+  const ports = [5000, 6000, 6001];
+  await daemon.want(
+    desired({ rules: ports.map((port) => fixedRule(port, ['10.98.0.0/24', 'fd98::/64'])) }),
+  );
+  const [ended, kept] = [stranger, friend].map((from) => ports.flatMap((port) => both(from, port)));
+  const name = JSON.stringify;
+  for (const one of [...ended!, ...kept!]) await rig.lan.ask('hold', name(one), one);
+  await daemon.want(desired({ rules: ports.map((port) => fixedRule(port, friends)) }));
+  expect(daemon.changes).toContain('connections of 6 refused clients ended');
+  for (const one of kept!)
+    expect(await rig.lan.ask('answers', name(one), patienceMs), name(one)).toBe(true);
+  const answering = await Promise.all(
+    ended!.map((one) => rig.lan.ask('answers', name(one), silenceMs)),
+  );
+  expect(ended!.filter((_, index) => answering[index])).toEqual([]);
+});
+
+test('a member gets in from where its connections come, also when it has not been heard since; after a move only from the new place', async () => {
+  const rules = [fixedRule(5000, [])];
+  const peers = () => [{ host: memberId, isAlive: true, seenAt: [friend.v4] }];
+  const first = await rig.start({ ports: { peers } });
+  await first.want(desired({ rules }));
+  await first.plugin.stop();
+  const at = (addresses: readonly string[]) =>
+    desired({ rules, members: [{ host: memberId, name: 'h2', addresses }] });
+  const second = await rig.start();
+  await second.want(at([]));
+  await expectWays(rig.lan, {
+    open: [way(member.v4, 5000), way(friend.v4, 5000)],
+    closed: [way(stranger.v4, 5000), way(other.v4, 5000)],
+  });
+  await second.want(at([stranger.v4]));
+  await expectWays(rig.lan, {
+    open: [way(stranger.v4, 5000)],
+    closed: [way(member.v4, 5000), way(friend.v4, 5000)],
+  });
+});
+
+test('the rules are loaded at boot without a daemon, and a daemon that finds them in force changes nothing', async () => {
+  const wanted = desired({ rules: [fixedRule(5000, friends)] });
+  const first = await rig.start();
+  await first.want(wanted);
+  await first.plugin.stop();
+  rig.host.sh(`nft flush ruleset; sh ${rig.stateDir}/restore.sh; sh ${rig.stateDir}/restore.sh`);
+  await expectWays(rig.lan, { open: both(friend, 5000), closed: both(stranger, 5000) });
+  const second = await rig.start();
+  expect(await second.want(wanted)).toEqual({ changes: [], failures: [] });
+  await second.plugin.stop();
+  rig.host.sh('nft flush ruleset');
+  await (await rig.start()).want(desired(), true);
+  await expectWays(rig.lan, { open: both(friend, 5000), closed: both(stranger, 5000) });
+});
+
+test('no table where nothing is closed, the firewall is off or the level too low; and no tool runs while nothing changes', async () => {
+  const calls = join(rig.dir, 'calls');
+  for (const name of ['nft', 'ss', 'conntrack'])
+    rig.tool(
+      name,
+      `echo ${name} "$1" >>${calls}; exec ${rig.host.sh(`command -v ${name}`).trim()} "$@"`,
+    );
+  const daemon = await rig.start();
+  await daemon.want(undefined);
+  await daemon.want(desired({ rules: [fixedRule(5000)] }));
+  expect(existsSync(calls)).toBe(false);
+  const wanted = desired({ rules: [numberRule(5000)] });
+  for (const without of [undefined, { ...wanted, policy: 'off' } as const, desired()]) {
+    await daemon.want(wanted);
+    expect(tables()).toContain(tableName);
+    await daemon.want(without);
+    expect(tables()).toBe('');
+  }
+  await daemon.want(wanted);
+  expect(readFileSync(calls, 'utf8')).toContain('nft -c\nnft -f\n');
+  await eventually(async () => {
+    rmSync(calls, { force: true });
+    for (let round = 0; round < 20; round++) await daemon.want(structuredClone(wanted));
+    return !existsSync(calls);
+  }, soon);
+});
+
+test('without nft the package is named, rules that nft refuses leave the former ones, and a lack of right is no alarm by default', async () => {
+  const wanted = desired({ rules: [numberRule(5000)] });
+  const without = await rig.start({ hasRight: false });
+  expect(await without.want(wanted)).toEqual({ changes: [], failures: [] });
+  expect(
+    (await without.want(desired({ rules: [fixedRule(5000, friends)] }))).failures,
+  ).toMatchObject([{ isTransient: false }]);
+  expect(tables()).toBe('');
+  rig.tool('nft', 'exit 127');
+  const daemon = await rig.start();
+  expect((await daemon.want(wanted)).failures).toMatchObject([
+    {
+      code: 'TOOL_MISSING',
+      message: expect.stringContaining('install nftables'),
+      isTransient: false,
+    },
+  ]);
+  const report = await daemon.plugin.describe();
+  expect(report?.state).toBe('failed');
+  expect(report?.rows.find(({ port }) => port === '5000/tcp')?.from).toEqual(['everybody']);
+  rig.tool(
+    'nft',
+    `[ "$1" != -c ] || ! grep -q 3000 "$3" || { echo refused >&2; exit 1; }; exec ${rig.host.sh('command -v nft').trim()} "$@"`,
+  );
+  expect((await daemon.want(wanted)).failures).toEqual([]);
+  expect((await daemon.want(desired({ rules: [numberRule(3000)] }))).failures).toMatchObject([
+    { code: 'COMMAND_FAILED' },
+  ]);
+  await expectWays(rig.lan, { open: [way(stranger.v4, 3000)], closed: [way(stranger.v4, 5000)] });
+  expect(readFileSync(join(rig.stateDir, 'kept.nft'), 'utf8')).not.toContain('3000');
+});
+
+test(
+  'before, during and after swaps of 10,000 rules nobody slips through, nobody is lost, and the counts go on',
+  { timeout: 180_000 },
+  async () => {
+    rig.publish(8080, 443);
+    const daemon = await rig.start();
+    const wanted = (round: number) =>
+      desired({ rules: [fixedRule(8080, friends), ...manyRules(9_999, round)] });
+    await daemon.want(desired({ rules: [fixedRule(8080, friends)] }));
+    const [welcome, unwelcome] = [both(friend, 8080), both(stranger, 8080)];
+    for (const one of welcome) await rig.lan.ask('hammer', one.from, one, 10, patienceMs);
+    for (const one of unwelcome) await rig.lan.ask('hammer', one.from, one, 5, silenceMs);
+    await measureFor(200);
+    for (let round = 0; round < extent({ quick: 2, full: 6 }); round++) {
+      daemon.changes.length = 0;
+      expect((await daemon.want(wanted(round))).failures).toEqual([]);
+      expect(daemon.changes).toEqual(['firewall rules for 10000 ports loaded']);
+    }
+    await measureFor(200);
+    const [passed, tried] = await Promise.all(
+      [welcome, unwelcome].map(async (ways) =>
+        (await Promise.all(ways.map(({ from }) => rig.lan.ask('rest', from)))).flat(),
+      ),
+    );
+    expect(new Set(passed)).toEqual(new Set(['open']));
+    expect(new Set(tried)).toEqual(new Set(['silent']));
+    await expectWays(rig.lan, { closed: both(stranger, 39_998) });
+    // A first packet that was dropped would have been sent again, and counted as refused or once more.
+    const row = (await daemon.plugin.describe())?.rows.find(({ port }) => port === '8080/tcp');
+    expect(row?.letIn).toBe(passed?.length);
+    expect(row?.refused).toBe(tried?.length);
+  },
+);

@@ -1,0 +1,272 @@
+/**
+ * A host with the real plugin, a network outside it, and containers behind its bridge: three network namespaces. Rules are loaded in the
+ * host's namespace only.
+ */
+import { execFileSync, spawn } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { isIPv6 } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import type { DesiredView, PluginContext, ReconcileOutcome } from '../../../plugins/api.ts';
+import type { DesiredFirewall } from '../../../plugins/firewall-api.ts';
+import { tableNameOf } from '../../../plugins/firewall/kernel-table.ts';
+import type { Machine } from '../../../plugins/firewall/machine.ts';
+import { firewallPlugin } from '../../../plugins/firewall/plugin.ts';
+import type { RunningFirewall } from '../../../plugins/firewall/plugin.ts';
+import type { FirewallPorts } from '../../../plugins/firewall/ports.ts';
+import { bridgeNameOf } from '../../../plugins/shared/bridge.ts';
+import type { Commands, Outcome, Way } from './agent-main.ts';
+import {
+  boxes,
+  clusterId,
+  dbAddress,
+  friend,
+  host,
+  member,
+  other,
+  selfId,
+  stranger,
+  virtualAddress,
+} from './desired.ts';
+import type { Place } from './desired.ts';
+
+const self = { clusterId, hostId: selfId, env: 'default' };
+export const bridge = bridgeNameOf(self);
+export const tableName = tableNameOf(self);
+
+/** An answer on these links takes well under a millisecond; one that has not come by then was dropped. */
+export const silenceMs = 400;
+export const patienceMs = 15_000;
+
+const quiet = (): void => undefined;
+
+export class Namespace {
+  readonly name: string;
+  readonly enter: readonly string[];
+  #agent: ReturnType<typeof spawn> | null = null;
+  readonly #waiting = new Map<number, (answer: unknown) => void>();
+  #asked = 0;
+
+  constructor(word: string) {
+    this.name = `fw${process.pid}${word}`;
+    this.enter = ['nsenter', `--net=/run/netns/${this.name}`];
+    execFileSync('ip', ['netns', 'add', this.name]);
+    this.sh('ip link set lo up');
+  }
+
+  sh(script: string, input = ''): string {
+    const words = [...this.enter.slice(1), 'sh', '-ec', script];
+    return execFileSync('nsenter', words, {
+      encoding: 'utf8',
+      input,
+      maxBuffer: 64 << 20,
+      stdio: 'pipe',
+    });
+  }
+
+  ask<Name extends keyof Commands>(
+    name: Name,
+    ...words: Parameters<Commands[Name]>
+  ): Promise<Awaited<ReturnType<Commands[Name]>>> {
+    this.#agent ??= this.#startAgent();
+    const id = this.#asked++;
+    this.#agent.stdin?.write(`${JSON.stringify([id, name, ...words])}\n`);
+    return new Promise((resolve) => this.#waiting.set(id, resolve as (answer: unknown) => void));
+  }
+
+  /** The outcome of each way, for `toEqual`. Those that are expected to be open get all the time that they need. */
+  async outcomes(
+    ways: readonly Way[],
+    expected: Outcome,
+  ): Promise<readonly (Way & { outcome: Outcome })[]> {
+    const waitMs = expected === 'silent' ? silenceMs : patienceMs;
+    return Promise.all(
+      ways.map(async (way) => ({ ...way, outcome: await this.ask('attempt', way, waitMs) })),
+    );
+  }
+
+  remove(): void {
+    this.#agent?.stdin?.end();
+    execFileSync('ip', ['netns', 'del', this.name]);
+  }
+
+  #startAgent(): ReturnType<typeof spawn> {
+    const main = join(import.meta.dirname, 'agent-main.ts');
+    const child = spawn('nsenter', [...this.enter.slice(1), process.execPath, main], {
+      stdio: ['pipe', 'pipe', 'inherit'],
+    });
+    createInterface({ input: child.stdout }).on('line', (line) => {
+      const [id, answer] = JSON.parse(line) as [number, unknown];
+      this.#waiting.get(id)?.(answer);
+      this.#waiting.delete(id);
+    });
+    return child;
+  }
+}
+
+/** To the host, over both protocols. */
+export function both(from: Place, port: number): readonly Way[] {
+  return [way(from.v4, port), way(from.v6, port)];
+}
+
+export function way(from: string, port: number, to = isIPv6(from) ? host.v6 : host.v4): Way {
+  return { from, to, port };
+}
+
+export class Rig {
+  readonly host = new Namespace('h');
+  readonly lan = new Namespace('l');
+  readonly box = new Namespace('b');
+  readonly dir = mkdtempSync(join(tmpdir(), 'trellis-firewall-'));
+  readonly #daemons: Daemon[] = [];
+
+  constructor() {
+    this.host.sh(`
+      sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1 net.ipv6.conf.default.accept_dad=0
+      ip link add eth0 type veth peer name eth0 netns ${this.lan.name}
+      ip link add ${bridge} type bridge
+      ip link add box type veth peer name eth0 netns ${this.box.name}
+      ip link set box master ${bridge} up; bridge link set dev box hairpin on
+      ip addr add ${host.v4}/24 dev eth0; ip addr add ${host.v6}/64 dev eth0; ip link set eth0 up
+      ip addr add 10.99.0.1/24 dev ${bridge}; ip addr add fd99::1/64 dev ${bridge}; ip link set ${bridge} up
+      ip addr add ${virtualAddress}/32 dev lo scope host; ip route add local ${dbAddress} dev lo`);
+    const lan = [member, other, friend, stranger].flatMap(({ v4, v6 }) => [
+      `${v4}/24`,
+      `${v6}/64 nodad`,
+    ]);
+    this.lan.sh(linkScript(lan, [host.v4, host.v6]));
+    const inside = [...Object.values(boxes).map((one) => `${one}/24`), 'fd99::2/64 nodad'];
+    this.box.sh(linkScript(inside, ['10.99.0.1', 'fd99::1']));
+  }
+
+  /** As an engine or the forwarding rules do it: the port leads to the first container, over both protocols. */
+  publish(port: number, inside: number): void {
+    const rule = `-t nat -A PREROUTING -m addrtype --dst-type LOCAL -p tcp --dport ${port} -j DNAT --to`;
+    this.host.sh(`iptables ${rule} ${boxes.db}:${inside}; ip6tables ${rule} [fd99::2]:${inside}`);
+  }
+
+  /** Puts a program of this name ahead of those of the machine. */
+  tool(name: string, script: string): void {
+    mkdirSync(join(this.dir, 'bin'), { recursive: true });
+    writeFileSync(join(this.dir, 'bin', name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  }
+
+  get stateDir(): string {
+    return join(this.dir, 'state');
+  }
+
+  /** On the state directory of the one before, if there was one. */
+  async start(options: DaemonOptions = {}): Promise<Daemon> {
+    // Other firewalls and SSH of the machine itself are never asked.
+    const absent = ['ufw', 'firewall-cmd', 'firewall-offline-cmd', 'sshd', 'systemctl'];
+    mkdirSync(join(this.dir, 'absent'), { recursive: true });
+    for (const name of absent)
+      writeFileSync(join(this.dir, 'absent', name), '#!/bin/sh\nexit 127\n', { mode: 0o755 });
+    const path = `PATH=${this.dir}/bin:${this.dir}/absent:${process.env['PATH']}`;
+    const machine: Machine = {
+      enter: [...this.host.enter, 'env', path],
+      hasRight: options.hasRight ?? true,
+      interfaces: () => this.#interfaces(),
+    };
+    const daemon = new Daemon();
+    await daemon.start(machine, this.stateDir, options);
+    this.#daemons.push(daemon);
+    return daemon;
+  }
+
+  /** Between tests. Listeners stay. */
+  async clear(): Promise<void> {
+    for (const daemon of this.#daemons.splice(0)) await daemon.plugin.stop();
+    this.host.sh('nft flush ruleset; conntrack -F 2>/dev/null');
+    for (const name of ['state', 'bin'])
+      rmSync(join(this.dir, name), { recursive: true, force: true });
+  }
+
+  async remove(): Promise<void> {
+    await this.clear();
+    for (const one of [this.host, this.lan, this.box]) one.remove();
+    rmSync(this.dir, { recursive: true, force: true });
+  }
+
+  #interfaces(): ReturnType<Machine['interfaces']> {
+    type Link = { ifname: string; addr_info: { local: string; prefixlen: number }[] };
+    return (JSON.parse(this.host.sh('ip -j addr')) as Link[]).map(({ ifname, addr_info: all }) => ({
+      name: ifname,
+      addresses: all.map(({ local, prefixlen }) => `${local}/${prefixlen}`),
+    }));
+  }
+}
+
+function linkScript(addresses: readonly string[], gateways: readonly string[]): string {
+  return [
+    'sysctl -qw net.ipv6.conf.eth0.accept_dad=0',
+    ...addresses.map((one) => `ip addr add ${one} dev eth0`),
+    'ip link set eth0 up',
+    ...gateways.map((one) => `ip route add default via ${one}`),
+  ].join('\n');
+}
+
+interface DaemonOptions {
+  readonly trialMs?: number;
+  readonly hasRight?: boolean;
+  /** Absent ones: a host that is alone, without containers. */
+  readonly ports?: Partial<FirewallPorts>;
+}
+
+/** As much of a daemon as the plugin needs: it reconciles the last view whenever the plugin asks for that. */
+export class Daemon {
+  plugin!: RunningFirewall;
+  /** Of the newest reconcile. */
+  outcome: ReconcileOutcome = { changes: [], failures: [] };
+  readonly changes: string[] = [];
+  fact: unknown = null;
+  #view: DesiredView | null = null;
+  #isDue = false;
+  #running: Promise<unknown> = Promise.resolve();
+
+  async start(
+    machine: Machine,
+    stateDir: string,
+    { trialMs, ports }: DaemonOptions,
+  ): Promise<void> {
+    const context = {
+      self,
+      clock: { monotonicMs: () => performance.now(), wallMs: () => Date.now() },
+      log: { debug: quiet, info: quiet, warn: quiet, error: quiet },
+      stateDir,
+      requestReconcile: () => void (this.#isDue || this.#reconcile()),
+      publish: (value) => void (this.fact = value),
+    } satisfies Omit<PluginContext, 'blobs'>;
+    const alone: FirewallPorts = {
+      peers: () => [],
+      said: () => [],
+      knock: () => Promise.resolve(false),
+      ownPorts: () => [7440, 7441, 8444],
+      containers: () => [],
+    };
+    const plugin = firewallPlugin({ ...alone, ...ports }, machine);
+    this.plugin = await plugin.start(
+      context as unknown as PluginContext,
+      plugin.parseConfig({ trialMs }),
+    );
+  }
+
+  want(firewall: DesiredFirewall | undefined, isEarly = false): Promise<ReconcileOutcome> {
+    this.#view = { firewall, isEarly } as DesiredView;
+    return this.#reconcile();
+  }
+
+  #reconcile(): Promise<ReconcileOutcome> {
+    this.#isDue = true;
+    const done = this.#running.then(async () => {
+      this.#isDue = false;
+      if (this.#view === null) return this.outcome;
+      this.outcome = await this.plugin.reconcile(this.#view, new AbortController().signal);
+      this.changes.push(...this.outcome.changes);
+      return this.outcome;
+    });
+    this.#running = done;
+    return done;
+  }
+}
