@@ -26,7 +26,7 @@ export async function describeInForce(
   const policy = inForce?.policy ?? policyOf(desired, around);
   const isTried = inForce?.trial != null && inForce.trial.leftMs() > 0;
   const found: Findings = {
-    desired,
+    desired: inForce?.desired ?? desired,
     // SSH is not asked for its ports while no rule could close them.
     policy: {
       ...policy,

@@ -30,6 +30,7 @@ export interface Parts {
 }
 
 export interface InForce {
+  readonly desired: DesiredFirewall;
   readonly policy: Policy;
   readonly around: Surroundings;
   readonly kept: Wall;
@@ -46,6 +47,8 @@ export class Keeper {
   #mayHaveTable: boolean;
   /** Ports whose connections are still to be looked at; null: all. */
   #unswept: readonly Pick<Attempt, 'protocol' | 'port'>[] | null = [];
+  /** Since the last load. */
+  #sweeps = 0;
 
   constructor(parts: Parts, hasKeptRules: boolean) {
     this.#parts = parts;
@@ -71,14 +74,15 @@ export class Keeper {
     else if (state.now.taken === null)
       await state.save({ taken: othersListeners(await listenersOf(this.#parts.machine), policy) });
     await trials.want(isClosed ? wallOf(state.now.taken ?? [], desired.hostPorts) : null);
-    const changes = await this.#load(policy, around, world);
+    const wanted = { desired, policy, around };
+    const changes = await this.#load(wanted, world);
     const trial = trials.running;
     witness.ask(trial?.id ?? null);
     if (trial === null) return changes;
     if (trials.doubt?.mayPass !== false) trials.doubt = await this.#doubtOf(trial, policy, around);
     if (trials.doubt !== null || !(await trials.confirm())) return changes;
     witness.ask(null);
-    return [...changes, ...(await this.#load(policy, around, world))];
+    return [...changes, ...(await this.#load(wanted, world))];
   }
 
   async remove(): Promise<readonly string[]> {
@@ -101,13 +105,14 @@ export class Keeper {
     const all = await connectionsOf(machine, this.#unswept);
     const forbidden = all.filter((one) => one.isOpen && !admits(one));
     for (const one of forbidden.slice(0, endedMax)) await endConnection(machine, one);
-    if (forbidden.length <= endedMax) this.#unswept = [];
+    if (forbidden.length <= endedMax || ++this.#sweeps >= sweepsMax) this.#unswept = [];
     else context.requestReconcile('more connections are to be ended');
     const count = Math.min(forbidden.length, endedMax);
     return count === 0 ? [] : [`connections of ${count} refused clients ended`];
   }
 
-  async #load(policy: Policy, around: Surroundings, world: string): Promise<readonly string[]> {
+  async #load(wanted: Omit<InForce, 'kept' | 'trial'>, world: string): Promise<readonly string[]> {
+    const { policy } = wanted;
     const { table, trials, state } = this.#parts;
     const [{ kept }, trial, before] = [state.now, trials.running, this.inForce];
     const walls = JSON.stringify([kept, trial?.id]);
@@ -115,15 +120,16 @@ export class Keeper {
     if (before !== null && isSame && table.isTrusted) return [];
     const atBoot = tableOf(policy, kept);
     const now = trial === null ? atBoot : tableOf(policy, kept, trial.wall);
+    this.#mayHaveTable = true;
     const loaded = await table.keep({ table: now, atBoot, trial }).catch((error: unknown) => {
       // Rules that were never in force have not been tried.
       if (trial !== null && trial !== before?.trial) trials.forget();
       throw error;
     });
-    this.#mayHaveTable = true;
-    this.inForce = { policy, around, kept, trial };
+    this.inForce = { ...wanted, kept, trial };
     this.#keys = { world, walls };
     if (loaded === 'same') return [];
+    this.#sweeps = 0;
     const isAll = loaded === 'made' || before === null || isNarrower(kept, before.kept);
     this.#unswept =
       isAll || this.#unswept === null
@@ -181,3 +187,5 @@ export class Keeper {
 
 /** More than `connectionsOf` asks for one by one: with so many it reads all. */
 const unsweptMax = 16;
+/** Connections that are still there after so many rounds cannot be ended. */
+const sweepsMax = 200;

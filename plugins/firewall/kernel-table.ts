@@ -24,8 +24,20 @@ export type Loaded = 'same' | 'swapped' | 'made';
 /** The table is looked at so often although the monitor says nothing; a little less than the daemon's own round. */
 const trustMs = 20_000;
 
-export function tableNameOf({ clusterId, hostId }: PluginContext['self']): string {
+export function tableNameOf({
+  clusterId,
+  hostId,
+}: {
+  readonly clusterId: string;
+  readonly hostId: string;
+}): string {
   return `trellis_fw_${clusterId.slice(0, 8)}_${hostId.slice(0, 4)}`;
+}
+
+/** Fine where it is not there; without nft there is no table of ours either. */
+export async function removeTable(machine: Machine, name: string): Promise<void> {
+  const ended = await run(machine, ['nft', removalText(name).replace('\n', '; ')]);
+  if (ended.code !== 0 && !isMissing(ended)) throw errorOf('nft', ended);
 }
 
 export class KernelTable {
@@ -57,17 +69,15 @@ export class KernelTable {
   /** Rejects TOOL_MISSING, COMMAND_FAILED: the former rules stay then. */
   async keep({ table, atBoot, trial }: Wanted): Promise<Loaded> {
     const stamp = stampOf(table, trial?.id);
-    this.#seenMs = this.#context.clock.monotonicMs();
     try {
-      const found = await this.#look();
       const known = this.#loaded;
-      const isWhole = found !== null && this.#highestDeleted < found.firstHandle;
-      if (isWhole && found.stamp === stamp) {
+      const found = this.isTrusted ? known?.stamp : await this.#wholeStamp();
+      if (found === stamp) {
         this.#loaded = { stamp, numbered: table.numbered };
         this.#monitor.start();
         return 'same';
       }
-      const isKnown = isWhole && found.stamp === known?.stamp;
+      const isKnown = known !== null && found === known.stamp;
       const load = {
         name: this.name,
         table,
@@ -93,13 +103,12 @@ export class KernelTable {
     await mustRun(this.#machine, ['nft', '-f', this.#path(bootRulesName)]);
   }
 
-  /** Without nft there is no table of ours either. */
   async remove(): Promise<void> {
     this.#monitor.stop();
     this.#loaded = null;
     this.#highestDeleted = 0;
-    const ended = await run(this.#machine, ['nft', removalText(this.name).replace('\n', '; ')]);
-    if (ended.code !== 0 && !isMissing(ended)) throw errorOf('nft', ended);
+    this.#seenMs = -Infinity;
+    await removeTable(this.#machine, this.name);
     for (const name of [bootScriptName, bootRulesName, nextName])
       await rm(this.#path(name), { force: true });
   }
@@ -119,6 +128,13 @@ export class KernelTable {
     await keepFile(this.#path(bootRulesName), loadText({ name: this.name, ...boot }), 0o600);
     await keepFile(this.#path(bootScriptName), bootScript, 0o755);
     await mustRun(this.#machine, ['nft', '-f', next]);
+  }
+
+  /** Null: the table is not there, or rules of it were deleted. */
+  async #wholeStamp(): Promise<string | null> {
+    this.#seenMs = this.#context.clock.monotonicMs();
+    const found = await this.#look();
+    return found !== null && this.#highestDeleted < found.firstHandle ? found.stamp : null;
   }
 
   /** Null: the table is not there, or its first rule is not. */

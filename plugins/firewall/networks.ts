@@ -46,6 +46,12 @@ export function matcherOf(networks: readonly string[]): (address: string) => boo
   };
 }
 
+/** '255.255.255.0' for the length 24. */
+export function maskOf(isV6: boolean, length: number): string {
+  const ones = isV6 ? 'ffff:'.repeat(7).concat('ffff') : '255.255.255.255';
+  return readNetwork(`${ones}/${length}`)?.split('/')[0] ?? ones;
+}
+
 function spanOf(network: string): Span {
   const [address = '', length] = network.split('/');
   const first = numberOf(address);

@@ -20,7 +20,7 @@ import { describeInForce, describeSupposed } from './describe.ts';
 import { bootRulesName, readText, StateFile } from './files.ts';
 import { Keeper } from './keeper.ts';
 import type { Parts } from './keeper.ts';
-import { KernelTable } from './kernel-table.ts';
+import { KernelTable, removeTable, tableNameOf } from './kernel-table.ts';
 import { Lookout } from './lookout.ts';
 import { thisMachine } from './machine.ts';
 import type { Machine } from './machine.ts';
@@ -37,6 +37,8 @@ export interface RunningFirewall extends RunningPlugin {
   suppose(desired: DesiredFirewall): Promise<FirewallReport>;
   /** A person's word that the rules on trial lock nobody out. Rejects as `suppose`. */
   keep(): Promise<Kept>;
+  /** Takes away the table of a member that this host was, soon: it would go on refusing by an old list. */
+  forget(member: Parameters<typeof tableNameOf>[0]): void;
 }
 
 export interface FirewallConfig {
@@ -93,6 +95,8 @@ class Firewall implements RunningFirewall {
   /** `keep` comes from outside the reconciler's loop: at most one of each waits here for the other. */
   #turn: Promise<unknown> = Promise.resolve();
   #isStopped = false;
+  /** Tables of members that this host was. */
+  readonly #former = new Set<string>();
 
   constructor(parts: Parts, hasKeptRules: boolean) {
     this.#parts = parts;
@@ -122,6 +126,7 @@ class Firewall implements RunningFirewall {
           return outcome.failures.at(-1) ?? null;
         }
       };
+      await step('former-firewall', this.#dropFormer());
       this.#fault = await step('firewall', this.#keeper.keep(view.firewall));
       const unswept = await step('firewall-connections', this.#keeper.sweep());
       // Without conntrack, which `doctor` names, that is worth an alert only where somebody has asked for a rule.
@@ -154,6 +159,12 @@ class Firewall implements RunningFirewall {
     });
   }
 
+  forget(member: Parameters<typeof tableNameOf>[0]): void {
+    if (tableNameOf(member) === this.#parts.table.name) return;
+    this.#former.add(tableNameOf(member));
+    this.#parts.context.requestReconcile('this host was another member before');
+  }
+
   /** The table stays, and rules on trial run out. */
   async stop(): Promise<void> {
     this.#isStopped = true;
@@ -175,6 +186,14 @@ class Firewall implements RunningFirewall {
     const done = this.#turn.then(work, work);
     this.#turn = done;
     return done;
+  }
+
+  async #dropFormer(): Promise<readonly string[]> {
+    for (const name of this.#former) {
+      await removeTable(this.#parts.machine, name);
+      this.#former.delete(name);
+    }
+    return [];
   }
 
   async #whileEarly(): Promise<ReconcileOutcome> {
@@ -311,6 +330,7 @@ function conflict(item: string, reason: string, todo: string): ItemFailure {
 
 const consequences = {
   firewall: 'the firewall rules are not in force',
+  'former-firewall': 'rules that this host had as another member may still close ports',
   'firewall-connections': 'connections that the firewall forbids now may live on',
   'other-firewall': 'ports of sites may be closed by another firewall',
 };

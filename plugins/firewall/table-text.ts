@@ -2,12 +2,12 @@
  * A policy as text for `nft -f`. Pure.
  *
  * One base chain stands after connection tracking and before address translation, where port and client are still those that the client
- * used. A map sends a packet by its port to the chain of those who may; so the number of rules costs a packet nothing.
+ * used. Ports are looked up in hashes, so that their number costs a packet nothing.
  *
  * A swap empties the chains and fills them again in one transaction. Table, base chain and sets stay: a packet that met a new hook before
  * the commit and the old one after it would be judged by neither, and the counts would be lost.
  */
-import { isIpv6 } from './networks.ts';
+import { isIpv6, maskOf } from './networks.ts';
 import { callersByPlace } from './policy.ts';
 import type { Policy, Rule } from './policy.ts';
 import { dhcpPorts } from './wall.ts';
@@ -153,40 +153,62 @@ function entranceRules({ strangeBridges }: Policy): string[] {
 }
 
 function outsideRules(policy: Policy, numbered: Numbered): string[] {
-  const groups = policy.groups.map((networks) => fromRules(networks, 'goto admit'));
-  const groupChains = new Map<number, string>();
+  const chains = new Map<number, string>();
   const verdictOf = ({ from }: Rule): string => {
     if (from === null) return 'goto admit';
-    const group =
-      groupChains.get(from.group) ??
-      numbered.nameOf([...(groups[from.group] ?? []), 'goto refuse']);
-    groupChains.set(from.group, group);
-    if (from.networks.length === 0) return `goto ${group}`;
-    return `goto ${numbered.nameOf([...fromRules(from.networks, 'goto admit'), `goto ${group}`])}`;
+    const chain =
+      chains.get(from.group) ??
+      numbered.nameOf([...fromRules(policy.groups[from.group] ?? [], 'goto admit'), 'goto refuse']);
+    chains.set(from.group, chain);
+    return `goto ${chain}`;
   };
-  const map = (key: string, isMeant: (at: string | null) => boolean): string[] =>
-    listing(
-      policy.rules
-        .filter(({ at }) => isMeant(at))
-        .map(
-          (one) =>
-            `${one.at === null ? '' : `${one.at} . `}${one.protocol} . ${one.port} : ${verdictOf(one)}`,
-        ),
-      (list) => `${key} vmap ${list}`,
-    );
+  const byPlace = Map.groupBy(policy.rules, ({ at }) => (at === null ? '' : familyOf(at)));
+  // Those at one address first.
+  const portRules = (['ip', 'ip6', ''] as const).flatMap((family) => {
+    const [rules, key] = [byPlace.get(family) ?? [], `${family && `${family} daddr . `}${port}`];
+    const entries = rules.map((rule) => `${placeOf(rule)} : ${verdictOf(rule)}`);
+    return [...networkRules(rules, key), ...listing(entries, (list) => `${key} vmap ${list}`)];
+  });
   return [
     // A neighbour may route these addresses to this host, and would be led on like a container.
     ...listing(policy.serviceAddresses, (list) => `ip daddr ${list} goto shut`),
     ...(policy.callees === null ? [] : [`fib daddr oifname "${policy.bridge}" goto shut`]),
     'fib daddr type != local accept',
     ...listing(policy.neverClosed, (list) => `tcp dport ${list} accept`),
-    ...map(`ip daddr . ${port}`, (at) => at !== null && !isIpv6(at)),
-    ...map(`ip6 daddr . ${port}`, (at) => at !== null && isIpv6(at)),
-    ...map(port, (at) => at === null),
+    ...portRules,
     ...listing(dhcpPorts, (list) => `udp dport ${list} accept`),
     'meta nfproto @trial goto tried',
     'goto kept',
   ];
+}
+
+function familyOf(address: string): 'ip' | 'ip6' {
+  return isIpv6(address) ? 'ip6' : 'ip';
+}
+
+function placeOf({ at, protocol, port: number }: Rule): string {
+  return `${at === null ? '' : `${at} . `}${protocol} . ${number}`;
+}
+
+/**
+ * One hash of ports and networks for each length that networks have. The kernel takes a second to load ten thousand chains, or ranges
+ * within one set; these it loads in a tenth.
+ */
+function networkRules(rules: readonly Rule[], key: string): string[] {
+  const byLength = new Map<string, string[]>();
+  for (const rule of rules)
+    for (const network of rule.from?.networks ?? []) {
+      if (rule.at !== null && isIpv6(rule.at) !== isIpv6(network)) continue;
+      const [address, length] = network.split('/');
+      const kind = `${familyOf(network)} ${length}`;
+      if (!byLength.has(kind)) byLength.set(kind, []);
+      byLength.get(kind)?.push(`${placeOf(rule)} . ${address}`);
+    }
+  return [...byLength].flatMap(([kind, entries]) => {
+    const [family, length] = kind.split(' ');
+    const mask = maskOf(family === 'ip6', Number(length));
+    return listing(entries, (list) => `${key} . ${family} saddr & ${mask} ${list} goto admit`);
+  });
 }
 
 function insideRules({ callees, groups, rules, bridge }: Policy, numbered: Numbered): string[] {
@@ -196,8 +218,10 @@ function insideRules({ callees, groups, rules, bridge }: Policy, numbered: Numbe
   );
   // A container that speaks first after its connection was ended would have it taken up again as one of its own.
   const ended = listing(
-    [...new Set(allowed.map((rule) => rule.port))],
-    (list) => `iifname "${bridge}" tcp sport ${list} tcp flags & syn == 0 ct state new drop`,
+    // With the protocol: bare ports would go into a bitmap, which is slow to fill.
+    [...new Set(allowed.map((rule) => `tcp . ${rule.port}`))],
+    (list) =>
+      `iifname "${bridge}" meta l4proto . th sport ${list} tcp flags & syn == 0 ct state new drop`,
   );
   if (callees === null) return [...ended, 'accept'];
   const { numbers, places } = callersByPlace(callees);

@@ -25,7 +25,7 @@ import { Words } from '../parts/words.tsx';
 import { route } from '../route.ts';
 
 /** Packets are counted all the time, and the stream does not tell of them. */
-const lookEveryMs = 5_000;
+const lookEveryMs = 10_000;
 /** More are found by the filter. */
 const rowsShown = 200;
 

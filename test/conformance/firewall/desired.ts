@@ -60,7 +60,7 @@ export function fixedRule(port: number, networks?: readonly string[]): DesiredRu
   return { kind: 'fixed', protocol: 'tcp', port, ...from, askedBy: 'shop/http, its fixed port' };
 }
 
-/** Ports from 30000 on, each for a network of its own: no two rules share a chain. */
+/** Ports from 30000 on, each for a network of its own. */
 export function manyRules(count: number, round: number): readonly DesiredRule[] {
   return Array.from({ length: count }, (_, index) =>
     fixedRule(30_000 + index, [`${100 + round}.${index >> 8}.${index & 255}.0/24`]),

@@ -2,11 +2,14 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { hostFaults } from '../../../daemon/alerts/host-faults.ts';
 import type { DesiredInside } from '../../../plugins/firewall-api.ts';
+import { tableNameOf } from '../../../plugins/firewall/kernel-table.ts';
 import { eventually, measureFor } from '../../await.ts';
 import { extent } from '../../run/extent.ts';
 import {
   boxes,
+  clusterId,
   dbAddress,
   desired,
   fixedRule,
@@ -276,6 +279,17 @@ test('the rules are loaded at boot without a daemon, and a daemon that finds the
   await expectWays(rig.lan, { open: both(friend, 5000), closed: both(stranger, 5000) });
 });
 
+test('the tables of two daemons on one machine stand beside each other, until one is known to be of a former member', async () => {
+  const former = { clusterId, hostId: memberId };
+  const theirs = `table inet ${tableNameOf(former)} { chain c { type filter hook prerouting priority -160; tcp dport 3000 drop; }; }`;
+  rig.host.sh('nft -f -', theirs);
+  const daemon = await rig.start();
+  await daemon.want(desired({ rules: [fixedRule(5000, friends)] }));
+  await expectWays(rig.lan, { closed: [way(stranger.v4, 3000), way(stranger.v4, 5000)] });
+  daemon.plugin.forget(former);
+  await expectWays(rig.lan, { open: [way(stranger.v4, 3000)], closed: [way(stranger.v4, 5000)] });
+});
+
 test('no table where nothing is closed, the firewall is off or the level too low; and no tool runs while nothing changes', async () => {
   const calls = join(rig.dir, 'calls');
   for (const name of ['nft', 'ss', 'conntrack'])
@@ -318,6 +332,14 @@ test('without nft the package is named, rules that nft refuses leave the former 
       code: 'TOOL_MISSING',
       message: expect.stringContaining('install nftables'),
       isTransient: false,
+    },
+  ]);
+  const failures = daemon.outcome.failures.map((one) => ({ ...one, plugin: 'firewall' }));
+  expect(hostFaults({ failures, disabled: new Map() })).toEqual([
+    {
+      subject: 'firewall',
+      text: 'the firewall rules are not in force: nft is missing',
+      todo: expect.stringMatching(/ nftables$/),
     },
   ]);
   const report = await daemon.plugin.describe();

@@ -1,5 +1,6 @@
 /** Runs a table as the kernel has it, from what `nft -j list table` prints. An expression that it does not know is an error. */
 import { BlockList, isIPv6 } from 'node:net';
+import { groupsOf, written } from '../../../crdt/addresses/host-address.ts';
 import type { Attempt } from '../../../plugins/firewall/verdict.ts';
 
 export interface Packet extends Attempt {
@@ -23,6 +24,12 @@ export function isIn(address: string, network: string): boolean {
   return all.check(address, family);
 }
 
+function maskedBy(address: string, mask: string): string {
+  const partsOf = isIPv6(address) ? groupsOf : (text: string) => text.split('.').map(Number);
+  const parts = partsOf(address)!.map((part, at) => part & partsOf(mask)![at]!);
+  return isIPv6(address) ? written(parts) : parts.join('.');
+}
+
 /** Null: the packet has no such field, and no rule about it applies. */
 function valueOf(expression: Json | undefined, packet: Packet): Json {
   const { meta, payload, fib, ct, concat, '&': masked } = fields(expression);
@@ -31,8 +38,10 @@ function valueOf(expression: Json | undefined, packet: Packet): Json {
     const parts = list(concat).map((part) => valueOf(part, packet));
     return parts.includes(null) ? null : parts;
   }
-  // The packet is the first of its connection, so SYN is set.
-  if (masked !== undefined) return 2;
+  if (masked !== undefined) {
+    const value = valueOf(list(masked)[0], packet);
+    return value === null ? null : maskedBy(value as string, list(masked)[1] as string);
+  }
   if (ct !== undefined) return 'new';
   if (fib !== undefined)
     return fields(fib)['result'] === 'oifname'

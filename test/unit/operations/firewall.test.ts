@@ -1,0 +1,132 @@
+/** `env set firewall` and `firewall allow | strike`: what they write, refuse and say. */
+import { expect, test } from 'vitest';
+import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { EnvDetails } from '../../../daemon/operations/environments/env-answers.ts';
+import { envOperations } from '../../../daemon/operations/environments/env.ts';
+import type { FirewallAnswer } from '../../../daemon/operations/firewall/firewall-answers.ts';
+import { firewallOperations } from '../../../daemon/operations/firewall/firewall.ts';
+import { shownFirewall } from '../../../daemon/operations/firewall/policy-setting.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { firewallViews } from '../../../daemon/cli/views-firewall.ts';
+import { makeStyle } from '../../../daemon/cli/terminal.ts';
+import { FakeNode, runOperation } from './fake-node.ts';
+
+const operations = [...envOperations, ...firewallOperations({} as HostTools)];
+
+const answer: FirewallAnswer = {
+  host: 'h1',
+  policy: 'closed',
+  hosts: 'potential',
+  state: 'trial',
+  leftMs: 41_200,
+  rows: [
+    {
+      kind: 'site',
+      port: '443/tcp',
+      from: ['everybody'],
+      askedBy: 'site shop.example.com',
+      letIn: 12_031,
+      refused: 0,
+    },
+    { kind: 'taken-over', port: '3306/tcp', from: ['everybody'], askedBy: 'taken over: mysqld' },
+    {
+      kind: 'closed',
+      port: '111/udp',
+      from: [],
+      askedBy: 'not ours: rpcbind',
+      refused: 17,
+      lastRefused: '198.51.100.9',
+    },
+  ],
+  refused: [{ from: 'blog', to: 'db/sql' }],
+  others: ['table ip filter, chain INPUT'],
+};
+
+function cluster() {
+  const node = new FakeNode(['h1', 'h2']);
+  const remote = (host: string) =>
+    host === node.self.host ? Promise.resolve(answer) : Promise.reject(new Error('ss is missing'));
+  const run = (name: string, given: object) =>
+    runOperation(operations, name, given, { node, remote }) as Promise<EditAnswer>;
+  const said = () =>
+    node
+      .envView()
+      .firewall?.ports.map(({ scope, first, from }) => [
+        scope.replace(node.host('h2').id, 'h2'),
+        first,
+        from,
+      ]);
+  return { node, run, said };
+}
+
+test('policy and hosts are set together or apart, the defaults leave nothing behind, and other words are refused', async () => {
+  const { node, run } = cluster();
+  const set = async (value: string): Promise<EnvDetails['settings']> => {
+    await run('env/set', { key: 'firewall', value });
+    return shownFirewall(node.envView());
+  };
+  expect(await set('declared actual')).toEqual({ firewall: 'declared actual' });
+  expect(await set('off')).toEqual({ firewall: 'off actual' });
+  expect(await set('potential own')).toEqual({});
+  expect(node.envView().firewall).toBeUndefined();
+  for (const value of ['open', 'own closed', 'closed now'])
+    await expect(set(value)).rejects.toMatchObject({ code: 'INVALID' });
+});
+
+test('a dry run says what each host would refuse and take over, and which host cannot tell', async () => {
+  const { node, run } = cluster();
+  const { warnings } = await run('env/set', { key: 'firewall', value: 'closed', dryRun: true });
+  expect(warnings).toEqual([
+    expect.stringMatching(/^h1 has seen .*: blog to db\/sql;/),
+    expect.stringMatching(/^h1 leaves open what listens now: 3306\/tcp \(mysqld\);/),
+    'h2 cannot say what it would refuse: ss is missing',
+  ]);
+  expect([node.envView().firewall, node.committedPlan()]).toEqual([undefined, null]);
+});
+
+test('a word on all hosts overrules earlier ones on single hosts, and one that has no effect says so', async () => {
+  const { run, said } = cluster();
+  const first = await run('firewall/allow', {
+    port: '9100',
+    host: 'h2',
+    from: ['10.1.2.3/8,fd00::1'],
+  });
+  expect(first.warnings).toEqual([expect.stringContaining('`trellis env set firewall closed`')]);
+  expect(said()).toEqual([['host h2', 9100, ['10.0.0.0/8', 'fd00::1/128']]]);
+  await run('env/set', { key: 'firewall', value: 'closed' });
+  expect((await run('firewall/strike', { port: '9100/tcp' })).warnings).toEqual([]);
+  expect(said()).toEqual([['all', 9100, false]]);
+  await run('firewall/allow', { port: '7000-8000' });
+  expect((await run('firewall/strike', { port: '7440' })).warnings).toEqual([
+    expect.stringContaining('never closed'),
+    expect.stringContaining('7000-8000/tcp is allowed too'),
+  ]);
+});
+
+test.each([
+  [{ port: '0' }, 'INVALID'],
+  [{ port: '80; flush ruleset' }, 'INVALID'],
+  [{ port: '80', from: ['example.com'] }, 'INVALID'],
+  [{ port: '80', host: 'h1', role: 'web' }, 'INVALID'],
+  [{ port: '80', role: 'nobody' }, 'NOT_FOUND'],
+])('allow %j is refused', async (given, code) => {
+  const { run, said } = cluster();
+  await expect(run('firewall/allow', given)).rejects.toMatchObject({ code });
+  expect(said()).toBeUndefined();
+});
+
+test('people see each port with who is let in, who asked, and the counts', () => {
+  expect(
+    firewallViews['firewallShow']?.(answer as never, { style: makeStyle(false), params: {} }).split(
+      '\n',
+    ),
+  ).toEqual([
+    'h1: firewall closed, on trial for 42 s more',
+    'PORT      OPEN TO    ASKED FOR BY',
+    '443/tcp   everybody  site shop.example.com  12,031 let in',
+    '3306/tcp  everybody  taken over: mysqld',
+    '111/udp   nobody     not ours: rpcbind      17 refused, last 198.51.100.9',
+    'blog has connected to db/sql, and would be refused',
+    'another firewall drops what it does not accept: table ip filter, chain INPUT',
+  ]);
+});
