@@ -258,7 +258,7 @@ function envSetCommand(): Command {
   return {
     words: ['env', 'set'],
     section: 'leases',
-    summary: 'change a setting: voters, freeze, planning, level, window, firewall, certificates',
+    summary: 'change a setting: voters, freeze, planning, level, window, firewall, sites',
     about:
       '`voters auto`: 1, 3 or 5 of the hosts, chosen by themselves. `voters pair`: both of two hosts; a holder goes on ' +
       'without the other, nobody takes over by itself. `voters witness H`: two hosts and H, which only votes. ' +

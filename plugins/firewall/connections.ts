@@ -16,7 +16,7 @@ const portsMax = 4;
 /** Clients whose connections one round ends; two processes for each. */
 export const endedMax = 100;
 
-/** Those that were answered, one for each client and port. `ports` null: all. Rejects TOOL_MISSING, COMMAND_FAILED. */
+/** Answered connections, one for each client and port. `ports` null: all. Rejects TOOL_MISSING, COMMAND_FAILED. */
 export async function connectionsOf(
   machine: Machine,
   ports: readonly Pick<Attempt, 'protocol' | 'port'>[] | null,

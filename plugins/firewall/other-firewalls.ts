@@ -97,12 +97,11 @@ async function closedByFirewalld(
   const zone = said.trim();
   const closed: Opening[] = [];
   for (const port of ports) {
-    const { code } = await run(machine, [
-      'firewall-cmd',
-      `--zone=${zone}`,
-      `--query-port=${port}/tcp`,
-    ]);
-    if (code !== 0) closed.push({ tool: 'firewalld', port, zone });
+    const query = ['firewall-cmd', `--zone=${zone}`, `--query-port=${port}/tcp`];
+    const isSaid =
+      (await run(machine, query)).code === 0 ||
+      (await run(machine, [...query, '--permanent'])).code === 0;
+    if (!isSaid) closed.push({ tool: 'firewalld', port, zone });
   }
   return closed;
 }

@@ -6,6 +6,7 @@ import type { Opening } from './files.ts';
 import type { Callee, Policy, Rule, Surroundings } from './policy.ts';
 import type { Counted, Counts } from './readings.ts';
 import type { FirewallRow, RefusedRow } from './report-shapes.ts';
+import { judgeOf } from './verdict.ts';
 import { othersListeners, rangeOf } from './wall.ts';
 import type { Door, Listener, Wall } from './wall.ts';
 
@@ -145,19 +146,16 @@ function latestOf(all: readonly Counted[]): string | undefined {
   return all.toSorted((a, b) => b.expiresS - a.expiresS)[0]?.addresses[0];
 }
 
-/** Containers that tried a service which they do not declare. */
+/** Containers that tried a service which they do not declare. The kernel also remembers those that may use it by now. */
 export function heldRows(found: Findings): readonly RefusedRow[] {
-  return refusedRows(
-    found,
-    (found.counts.held ?? []).map(
-      ({ port, addresses: [source = '', destination = ''], packets }) => ({
-        port,
-        source,
-        destination,
-        tries: packets,
-      }),
-    ),
-  );
+  const admits = judgeOf(found.policy, found.wall, found.around.interfaces);
+  const held = (found.counts.held ?? []).flatMap(({ port, addresses, packets: tries }) => {
+    const [source = '', destination = ''] = addresses;
+    const protocol = port.endsWith('/udp') ? 'udp' : 'tcp';
+    const isAdmitted = admits({ protocol, source, destination, port: Number.parseInt(port) });
+    return isAdmitted ? [] : [{ port, source, destination, tries }];
+  });
+  return refusedRows(found, held);
 }
 
 /** `connections`: those that are there, and that the policy would refuse. */

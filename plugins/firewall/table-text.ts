@@ -163,7 +163,7 @@ function outsideRules(policy: Policy, numbered: Numbered): string[] {
     return `goto ${chain}`;
   };
   const byPlace = Map.groupBy(policy.rules, ({ at }) => (at === null ? '' : familyOf(at)));
-  // Those at one address first.
+  // A rule for one address comes before one for all.
   const portRules = (['ip', 'ip6', ''] as const).flatMap((family) => {
     const [rules, key] = [byPlace.get(family) ?? [], `${family && `${family} daddr . `}${port}`];
     const entries = rules.map((rule) => `${placeOf(rule)} : ${verdictOf(rule)}`);

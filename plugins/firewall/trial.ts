@@ -17,7 +17,7 @@ export interface Trial {
 /** Why a trial is not kept by itself. */
 export interface Doubt {
   readonly reason: string;
-  /** It may pass without a person, so that the trial is worth repeating. */
+  /** The doubt may pass without a person, so that the trial is worth repeating. */
   readonly mayPass: boolean;
 }
 

@@ -28,7 +28,7 @@ export class Witness {
   ask(id: string | null): void {
     if (id === null && this.#trial === null) return;
     const { hostId } = this.#context.self;
-    // Those after this host in the order of ids, so that not all hosts ask the same ones.
+    // Members after this one in the order of ids, so that not all hosts ask the same ones.
     const alive = this.#ports.peers().flatMap(({ host, isAlive }) => (isAlive ? [host] : []));
     const [after, before] = [
       alive.filter((one) => one > hostId),

@@ -173,7 +173,7 @@ async function set(context: OperationContext, given: SetGiven): Promise<EditAnsw
   // Voters change by their own votes.
   const without = lost === null ? null : `no majority of the voters answers${whenGone(lost)}`;
   if (without !== null && given.wait && !given.dryRun) throw refused(node.env, without);
-  // These are no part of a plan, and must not commit edits that nobody has applied.
+  // Such settings are no part of a plan, and must not commit edits that nobody has applied.
   const noPlan = ['frozen', 'window', ...siteSettingKeys].includes(key) && isPlanStale(node);
   const answer = await editAndPlan(context, { ...given, noPlan }, { message, puts: [put] });
   const notes = [

@@ -71,7 +71,7 @@ test('ufw: nothing is opened where it is off, and a port for some networks only 
 });
 
 test('firewalld: ports are opened in the zone of the interface, now and for good, and taken back', async () => {
-  const own = ['public 80/tcp now', 'dmz 443/tcp now'];
+  const own = ['public 80/tcp now', 'public 81/tcp --permanent', 'dmz 443/tcp now'];
   writeFileSync(file(), `${own.join('\n')}\n`);
   rig.tool(
     'firewall-cmd',
@@ -86,7 +86,9 @@ test('firewalld: ports are opened in the zone of the interface, now and for good
     esac`,
   );
   const daemon = await rig.start();
-  expect((await daemon.want(desired({ rules: [site(80), site(443)] }))).failures).toEqual([]);
+  expect((await daemon.want(desired({ rules: [site(80), site(81), site(443)] }))).failures).toEqual(
+    [],
+  );
   expect(rules()).toEqual([...own, 'public 443/tcp now', 'public 443/tcp --permanent']);
   await daemon.plugin.purge(new AbortController().signal);
   expect(rules()).toEqual(own);

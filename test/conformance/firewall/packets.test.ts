@@ -221,6 +221,7 @@ test('declared: only the hosts and the containers of callers get through, also a
   ]);
   containers = [{ instance: 'shop-1', address: boxes.blog }];
   await expectWays(rig.box, { open: calls(boxes.blog), closed: calls(boxes.shop) });
+  expect((await daemon.plugin.describe())?.refused.map(({ from }) => from)).toEqual([boxes.shop]);
 });
 
 test('connections that a change forbids are ended, also where the server speaks first, and others go on', async () => {

@@ -1,0 +1,88 @@
+/** The view of the firewall. Simulated hosts have no kernel, so the report is given; all that the view writes goes to the real API. */
+import type { Browser } from 'playwright-core';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { FirewallAnswer } from '../../daemon/operations/firewall/firewall-answers.ts';
+import { launch, pageOf } from './browser.ts';
+import { PageWorld } from './world.ts';
+
+let world: PageWorld;
+let base: string;
+let browser: Browser;
+
+const hostile = '<img src=x onerror=alert(1)>';
+const data: FirewallAnswer = {
+  host: 'h1',
+  policy: 'closed',
+  hosts: 'potential',
+  state: 'trial',
+  leftMs: 30_000,
+  reason: 'log in anew, and run `trellis firewall keep` in that session',
+  rows: [
+    {
+      kind: 'site',
+      port: '443/tcp',
+      from: ['everybody'],
+      askedBy: 'site shop.example.com',
+      letIn: 12_031,
+    },
+    {
+      kind: 'taken-over',
+      port: '3306/tcp',
+      from: ['everybody'],
+      askedBy: `taken over: ${hostile}`,
+    },
+    {
+      kind: 'number',
+      port: '20003/tcp',
+      at: '10.0.0.1',
+      from: ['h1', 'h2'],
+      askedBy: 'db/sql',
+      refused: 17,
+      lastRefused: '2001:db8:1234:5678:9abc:def0:1234:5678',
+    },
+  ],
+  refused: [{ from: 'blog', to: 'db/sql', tries: 3 }],
+  others: [],
+};
+
+beforeAll(async () => {
+  const options = { hostCount: 2, roles: ['web'], startWallMs: Date.now() - 60_000 };
+  [world, browser] = await Promise.all([PageWorld.make('walls', options), launch()]);
+  base = await world.open();
+});
+afterAll(async () => {
+  await browser?.close();
+  await world?.stop();
+});
+
+test('ports are listed with their counts and fit a telephone; one is struck out, and the policy changed', async () => {
+  const { page, go, errors } = await pageOf(
+    browser,
+    { world, base },
+    {},
+    { viewport: { width: 360, height: 740 } },
+  );
+  await page.route('**/api/v1/firewall/show', (route) => route.fulfill({ json: data }));
+  await go('firewall');
+  await page.getByRole('heading', { name: 'h1: closed, on trial for 30 s more' }).waitFor();
+  expect(
+    await page.getByRole('region', { name: 'Ports of h1' }).getByRole('listitem').allInnerTexts(),
+  ).toEqual([
+    expect.stringMatching(
+      /^443\/tcp is open to everybody\s+site shop.example.com · 12,031 let in$/,
+    ),
+    expect.stringContaining(hostile),
+    expect.stringMatching(
+      /^20003\/tcp at 10.0.0.1 is open to h1, h2\s+db\/sql · 17 refused, last 2001:/,
+    ),
+  ]);
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(360);
+  const settings = () => world.sim.node(0).node.envView().firewall;
+  for (const name of ['Close 3306/tcp', 'Set to declared']) {
+    await page.getByRole('button', { name }).click();
+    await page.getByRole('dialog').getByRole('button', { name, disabled: false }).click();
+    await page.getByRole('dialog').waitFor({ state: 'hidden' });
+  }
+  expect(settings()).toMatchObject({ policy: 'declared', ports: [{ first: 3306, from: false }] });
+  expect(errors).toEqual([]);
+});
