@@ -21,7 +21,7 @@ services:
     role: web
     image: demo/site:1
     dependsOn: [ { service: db } ]
-    health: { exec: [ wget, -q, -T, '2', -O, /dev/null, 'http://db/' ], interval: 1s, timeout: 3s }
+    health: { exec: [ timeout, '2', wget, -q, -O, /dev/null, 'http://db/' ], interval: 1s, timeout: 3s }
     ports: [ { name: http, container: 80, host: 8080, expose: public } ]
     allow: [ ${allow} ]
     stopGrace: 1s
@@ -110,7 +110,7 @@ describe('the firewall', { timeout: 300_000 }, () => {
     await out.mustExec(`ip route add ${ownAddress} via ${h2.ip}`);
     await isKeptFrom(out, ownAddress);
     await h2.mustExec(
-      `docker run --rm demo/site:1 wget -q -T 10 -O /dev/null http://${ownAddress}/`,
+      `docker run --rm demo/site:1 timeout 20 wget -q -O /dev/null http://${ownAddress}/`,
     );
     const { stdout } = await cluster.trellis(0, ['firewall', 'show', '--host', h2.name]);
     expect(stdout).toMatch(
@@ -137,7 +137,8 @@ describe('the firewall', { timeout: 300_000 }, () => {
       'declared',
       '--dry-run',
     ]);
-    expect(warnings).toEqual([expect.stringMatching(/refuses then: blog to db\/http;/)]);
+    // The other host may name the foreign container that has called db.
+    expect(warnings?.[0]).toMatch(/^h1 .* refuses then: blog to db\/http;/);
     await cluster.json(0, ['env', 'set', 'firewall', 'declared']);
     await isKeptFrom(h1, db, await inside(h1, 'blog'));
     await isKeptFrom(h1, `${h2.ip}:${dbNumber}`, await inside(h1, 'blog'));
