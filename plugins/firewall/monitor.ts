@@ -4,8 +4,9 @@ import type { Machine } from './machine.ts';
 
 const restartMsMin = 200;
 const restartMsMax = 30_000;
-/** Until it listens, nothing is heard: the table is looked at once more after this time. */
+/** Until it listens, nothing is heard: the table is looked at after this time, and after the longer one for a busy host. */
 const listensAfterMs = 300;
+const listensAfterMsMax = 3_000;
 const lineCharsMax = 1_000;
 
 /** Ends the monitor when its input does, so that a daemon that is killed leaves none behind. */
@@ -68,7 +69,10 @@ export class Monitor {
     });
     for (const one of [child, child.stdin, child.stdout] as unknown as NodeJS.Timeout[])
       one.unref();
-    this.#later(listensAfterMs, () => this.#onNews(null));
+    this.#later(listensAfterMs, () => {
+      this.#later(listensAfterMsMax, () => this.#onNews(null));
+      this.#onNews(null);
+    });
   }
 
   #hear(lines: string): void {

@@ -53,6 +53,8 @@ export interface FirewallPlugin extends Plugin<FirewallConfig> {
 export const firewallName = 'firewall';
 
 const tickMs = 500;
+/** A load that failed is tried again at so many ticks, and then with the daemon's rounds: ports may be open meanwhile. */
+const retriesMax = 3;
 /** Other firewalls are asked so often while the ports of sites stay the same: somebody may switch one on. */
 const openEveryMs = 60_000;
 
@@ -95,6 +97,8 @@ class Firewall implements RunningFirewall {
   /** `keep` comes from outside the reconciler's loop: at most one of each waits here for the other. */
   #turn: Promise<unknown> = Promise.resolve();
   #isStopped = false;
+  #isBusy = false;
+  #retries = 0;
   /** Tables of members that this host was. */
   readonly #former = new Set<string>();
 
@@ -183,7 +187,11 @@ class Firewall implements RunningFirewall {
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#turn.then(work, work);
+    const marked = (): Promise<T> => {
+      this.#isBusy = true;
+      return work().finally(() => (this.#isBusy = false));
+    };
+    const done = this.#turn.then(marked, marked);
     this.#turn = done;
     return done;
   }
@@ -209,6 +217,9 @@ class Firewall implements RunningFirewall {
   #tick(): void {
     const { context, lookout, trials, witness } = this.#parts;
     witness.answer();
+    if (this.#fault === null) this.#retries = 0;
+    else if (this.#fault.code === 'COMMAND_FAILED' && !this.#isBusy && this.#retries++ < retriesMax)
+      context.requestReconcile('the rules are still to be loaded');
     if (this.#desired === undefined || this.#keeper.inForce === null) return;
     const mark = lookout.mark(this.#desired);
     if (mark !== this.#mark || trials.running !== null)

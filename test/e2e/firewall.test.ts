@@ -185,8 +185,14 @@ describe('the firewall', { timeout: 300_000 }, () => {
   });
 
   it('B03: is back after the ruleset was flushed', async () => {
+    const hasTable = (when: string) =>
+      eventually(async () => (await tables(out)).includes('trellis_fw_'), soon).catch(async () => {
+        const said = JSON.stringify({ ...(await show(2)), rows: undefined });
+        throw new Error(`no table ${when}: ${said}\n${cluster.log(2).slice(-6_000)}`);
+      });
+    await hasTable('on the host that has joined');
     await out.mustExec('nft flush ruleset');
-    await eventually(async () => (await tables(out)).includes('trellis_fw_'), soon);
+    await hasTable('after the flush');
     await isKeptFrom(h1, `${out.ip}:9`);
   });
 

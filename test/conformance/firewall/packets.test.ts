@@ -291,6 +291,17 @@ test('the tables of two daemons on one machine stand beside each other, until on
   await expectWays(rig.lan, { open: [way(stranger.v4, 3000)], closed: [way(stranger.v4, 5000)] });
 });
 
+test('a load that has failed once is tried again without waiting for the next view', async () => {
+  const [failed, nft] = [join(rig.dir, 'bin', 'failed'), rig.host.sh('command -v nft').trim()];
+  rig.tool(
+    'nft',
+    `[ "$1" != -f ] || [ -e ${failed} ] || { : >${failed}; exit 1; }; exec ${nft} "$@"`,
+  );
+  const { failures } = await (await rig.start()).want(desired({ rules: [numberRule(5000)] }));
+  expect(failures).toMatchObject([{ code: 'COMMAND_FAILED' }]);
+  await eventually(() => tables().includes(tableName), soon);
+});
+
 test('no table where nothing is closed, the firewall is off or the level too low; and no tool runs while nothing changes', async () => {
   const calls = join(rig.dir, 'calls');
   for (const name of ['nft', 'ss', 'conntrack'])
