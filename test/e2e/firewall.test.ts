@@ -184,16 +184,18 @@ describe('the firewall', { timeout: 300_000 }, () => {
     await cluster.waitReady(3);
   });
 
-  it('B03: is back after the ruleset was flushed', async () => {
-    const hasTable = (when: string) =>
-      eventually(async () => (await tables(out)).includes('trellis_fw_'), soon).catch(async () => {
-        const said = JSON.stringify({ ...(await show(2)), rows: undefined });
-        throw new Error(`no table ${when}: ${said}\n${cluster.log(2).slice(-6_000)}`);
-      });
-    await hasTable('on the host that has joined');
-    await out.mustExec('nft flush ruleset');
-    await hasTable('after the flush');
+  it('closes the host that has joined, too', async () => {
+    await eventually(async () => {
+      expect({ ...(await show(2)), rows: [] }).toMatchObject({ state: 'in-force' });
+      return true;
+    }, soon);
     await isKeptFrom(h1, `${out.ip}:9`);
+  });
+
+  it('B03: is back after the ruleset was flushed', async () => {
+    await h2.mustExec('nft flush ruleset');
+    await eventually(async () => (await tables(h2)).includes('trellis_fw_'), soon);
+    await isKeptFrom(out, `${h2.ip}:9`);
   });
 
   it('F7: holds after a boot without a daemon', async () => {
