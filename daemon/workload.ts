@@ -8,7 +8,8 @@ import { balancerPlugin } from '../plugins/balancer/plugin.ts';
 import type { DockerPlugin, RunningDocker } from '../plugins/docker/plugin.ts';
 import { dockerPlugin } from '../plugins/docker/plugin.ts';
 import { filesPlugin } from '../plugins/files/plugin.ts';
-import { firewallPlugin } from '../plugins/firewall/plugin.ts';
+import { firewallName, firewallPlugin } from '../plugins/firewall/plugin.ts';
+import type { RunningFirewall } from '../plugins/firewall/plugin.ts';
 import { inventoryPlugin } from '../plugins/inventory/inventory.ts';
 import type { RunningInventory } from '../plugins/inventory/inventory.ts';
 import { namesPlugin } from '../plugins/names/names.ts';
@@ -196,7 +197,7 @@ export class Workload {
         config: undefined,
       },
       { plugin: filesPlugin(), config: undefined },
-      { plugin: firewallPlugin(firewallPorts(member, () => this.runtime)), config: undefined },
+      { plugin: firewallPlugin(firewallPorts(member, () => this.#docker)), config: undefined },
     ]);
     for (const one of started) this.#meet(one);
     this.isStarted = true;
@@ -371,6 +372,7 @@ export class Workload {
       this.#formerHosts.add(hostId);
       removeGates(clusterId.slice(0, 8), hostId, this.#options.log);
       this.#names?.forget(hostId);
+      (this.plugin(firewallName) as RunningFirewall | null)?.forget({ clusterId, hostId });
     }
   }
 

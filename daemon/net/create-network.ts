@@ -180,6 +180,11 @@ class Libp2pNetwork implements PeerNetwork {
     return [...this.#links].flatMap(([node, link]) => (link.session === null ? [] : [node]));
   }
 
+  seenAt(node: NodeId): readonly string[] {
+    const connection = this.#links.get(node)?.session?.connection;
+    return connection?.direction === 'inbound' ? [hostOf(connection.remoteAddr)] : [];
+  }
+
   rosterChanged(): void {
     const members = new Set(this.#options.roster().filter((node) => node !== this.self));
     for (const node of this.#addresses.keys()) if (!members.has(node)) this.#forget(node);

@@ -46,6 +46,8 @@ export interface PeerNetwork extends Network {
   localAddressesChanged(): void;
   /** Addresses of our listeners, with real ports; a wildcard is spelt out per interface. */
   listening(): readonly string[];
+  /** Address from which the connection of a member really comes; none where this host has dialled it. */
+  seenAt(node: NodeId): readonly string[];
   /** TCP port of the first listener; 0 before start. */
   port(): number;
   counters(): NetworkCounters;

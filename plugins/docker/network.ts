@@ -70,6 +70,11 @@ export class Network {
     return this.#allocation?.addresses[place] ?? null;
   }
 
+  /** By place. Each is here before a container has it. */
+  get addresses(): Readonly<Record<string, string>> {
+    return this.#allocation?.addresses ?? {};
+  }
+
   /** Makes the network unless it is there. Returns whether it was made. Rejects CONFLICT and engine errors. */
   async ensure(): Promise<boolean> {
     const nowMs = this.#context.clock.monotonicMs();

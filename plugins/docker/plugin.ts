@@ -66,6 +66,8 @@ export interface RunningDocker extends RunningPlugin {
   endFormerLife(): Promise<readonly string[]>;
   /** Members that this host was, as far as something of theirs was found. */
   formerHosts(): readonly FormerHost[];
+  /** Addresses of containers by place (see `places.ts`), also of those that are about to be made. */
+  addresses(): Readonly<Record<string, string>>;
 }
 
 export interface DockerPlugin extends Plugin<DockerConfig> {
@@ -135,6 +137,7 @@ async function start(
       return parts.formerLife.ended;
     },
     formerHosts: () => parts.formerLife.hosts,
+    addresses: () => parts.network.addresses,
     exclusive: parts.containers.exclusive.control({
       view: () => view,
       seen: (instance) => observer.containerOf(instance),

@@ -14,6 +14,7 @@ import { composeFamily } from './compose.ts';
 import { databaseFamily } from './database.ts';
 import { documentFamily } from './document.ts';
 import { engineFamily } from './engines.ts';
+import { firewallFamily } from './firewall.ts';
 import { leaseFamily } from './leases.ts';
 import { lightFamily } from './light.ts';
 import { planningFamily } from './planning.ts';
@@ -33,6 +34,7 @@ const families: readonly RowFamily[] = [
   lightFamily,
   engineFamily,
   rollingFamily,
+  firewallFamily,
   composeFamily,
   databaseFamily,
   webPageFamily,

@@ -77,6 +77,12 @@ export const budgets: readonly Budget[] = [
     budget: 'ahead of Docker Swarm, no request lost',
   },
   {
+    id: 'firewall-10000',
+    what: 'swap of 10,000 firewall rules under load, from the view to the kernel',
+    unit: 'ms',
+    budget: '1 s, no connection lost, none slipped through',
+  },
+  {
     id: 'ready',
     what: 'start of the daemon until its API answers, member of 3',
     unit: 'ms',

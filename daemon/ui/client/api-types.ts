@@ -464,6 +464,68 @@ export interface UnheardHost {
   readonly reason: string;
 }
 
+export interface FirewallKeptAnswer {
+  readonly host: string;
+  readonly outcome: Kept;
+}
+
+/** `kept`: the rules that were on trial stay. `again`: they had been taken back, and are on trial once more. */
+export type Kept = 'kept' | 'again' | 'nothing';
+
+export interface FirewallAnswer {
+  /** `none`: nothing has to be closed here. `trial`: rules of `closed` run out unless they are kept. `taken-back`: they have, and the former ones count. `failed`: the rules are not as they should be. `supposed`: this is how it would be. */
+  readonly state: 'in-force' | 'none' | 'trial' | 'taken-back' | 'failed' | 'supposed';
+  /** For people: why it is so, and what to do. Absent: all is as it should be. */
+  readonly reason?: string;
+  /** Of a trial. */
+  readonly leftMs?: number;
+  readonly rows: readonly FirewallRow[];
+  /** Containers that tried a service without declaring it. With `supposed`: connections of the last minutes that would be refused. */
+  readonly refused: readonly RefusedRow[];
+  /** Chains of other firewalls that drop what they do not accept, as 'table inet filter, chain input'. */
+  readonly others: readonly string[];
+  readonly host: string;
+  /** Of the environment; with the state `supposed`, the one that was asked about. */
+  readonly policy: 'own' | 'declared' | 'closed' | 'off';
+  /** Hosts that count for a service: all that may run it, or those that do. */
+  readonly hosts: 'potential' | 'actual';
+}
+
+export interface FirewallRow {
+  /** `allowed`, `taken-over` and `closed` are ports of other programs under the policy `closed`, `foreign` under the others. */
+  readonly kind:
+    | 'never-closed'
+    | 'site'
+    | 'fixed'
+    | 'number'
+    | 'allowed'
+    | 'taken-over'
+    | 'closed'
+    | 'foreign';
+  /** '443/tcp', '60000-61000/udp'. */
+  readonly port: string;
+  /** The only address of the host that the row is about. Absent: all. */
+  readonly at?: string;
+  /** 'everybody', 'members', names of hosts, and networks. Empty: nobody. */
+  readonly from: readonly string[];
+  readonly askedBy: string;
+  /** First packets of connections to this port since the table was made. Absent: they are not counted. */
+  readonly letIn?: number;
+  readonly refused?: number;
+  /** Addresses, of the last day. Visitors are noted only at ports of other programs. */
+  readonly lastRefused?: string;
+  readonly lastVisitor?: string;
+}
+
+export interface RefusedRow {
+  /** A service, a host, or an address. */
+  readonly from: string;
+  /** 'db/sql', or a port as '8080/tcp'. */
+  readonly to: string;
+  /** Absent: not counted. */
+  readonly tries?: number;
+}
+
 export interface ValueRow {
   readonly name: string;
   /** Null: it is not set, and has no default. */
@@ -2961,6 +3023,7 @@ export interface Operations {
         | 'auto-apply'
         | 'level'
         | 'window'
+        | 'firewall'
         | 'acme.email'
         | 'acme.directory'
         | 'acme.profile'
@@ -3067,6 +3130,74 @@ export interface Operations {
       readonly host?: string | undefined;
     };
     readonly answer: FileDetails;
+    readonly message: never;
+  };
+  /** keep a port of another program open on closed hosts */
+  'firewall/allow': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      /** return only when all live members have it */
+      readonly wait?: boolean | undefined;
+      /** give up waiting after this long; default 120s */
+      readonly timeoutMs?: number | undefined;
+      /** say what would happen and touch nothing */
+      readonly dryRun?: boolean | undefined;
+      readonly seenPlan?: string | undefined;
+      /** only on this host; default: on all */
+      readonly host?: string | undefined;
+      readonly port: string;
+      /** only on hosts with this role */
+      readonly role?: string | undefined;
+      /** only for this network or address; default: everybody */
+      readonly from?: readonly string[] | undefined;
+    };
+    readonly answer: EditAnswer;
+    readonly message: never;
+  };
+  /** keep firewall rules that are on trial */
+  'firewall/keep': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      /** on this host; default: this one */
+      readonly host?: string | undefined;
+    };
+    readonly answer: FirewallKeptAnswer;
+    readonly message: never;
+  };
+  /** ports of a host, who is let in, and who asked for that */
+  'firewall/show': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      /** ask this host; default: this one */
+      readonly host?: string | undefined;
+      /** how it would be under own, declared, closed or off */
+      readonly as?: 'own' | 'declared' | 'closed' | 'off' | undefined;
+    };
+    readonly answer: FirewallAnswer;
+    readonly message: never;
+  };
+  /** close a port that was allowed or taken over */
+  'firewall/strike': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      /** return only when all live members have it */
+      readonly wait?: boolean | undefined;
+      /** give up waiting after this long; default 120s */
+      readonly timeoutMs?: number | undefined;
+      /** say what would happen and touch nothing */
+      readonly dryRun?: boolean | undefined;
+      readonly seenPlan?: string | undefined;
+      /** only on this host; default: on all */
+      readonly host?: string | undefined;
+      readonly port: string;
+      /** only on hosts with this role */
+      readonly role?: string | undefined;
+    };
+    readonly answer: EditAnswer;
     readonly message: never;
   };
   /** who changed what, newest first */
