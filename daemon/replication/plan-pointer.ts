@@ -80,12 +80,16 @@ export function isPlausible(
   );
 }
 
+const laterLists = ['sites', 'values', 'configFiles', 'lacking'] as const;
+
 /** Names what operators decided in a plan's inputs. */
 export function decidedHash(inputs: DecidedInputs, crypto: Crypto): Hash {
   const { services, roles, numbers, images, storage = [] } = inputs;
-  // Plans without storage, and without changes, have the hash that they always had.
+  // Plans without storage, changes and later lists have the hash that they always had.
   const more: unknown[] = storage.length === 0 ? [] : [storage];
   const changes = lastingChanges(inputs);
   if (changes.length > 0) more.push({ changes });
+  for (const name of laterLists)
+    if ((inputs[name] ?? []).length > 0) more.push({ [name]: inputs[name] });
   return hex(crypto.sha256(encode([services, roles, numbers, images ?? [], ...more]))) as Hash;
 }

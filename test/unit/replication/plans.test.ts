@@ -9,6 +9,7 @@ import { seal } from '../../../crdt/records.ts';
 import type { PlanRecord, SignedBytes } from '../../../crdt/records.ts';
 import { Plans } from '../../../daemon/replication/plans.ts';
 import { planPartBytes } from '../../../daemon/replication/blob-parts.ts';
+import { objectKinds, tableOf } from '../../../crdt/kinds/kinds.ts';
 import { decidedHash } from '../../../daemon/replication/plan-pointer.ts';
 import { ClusterKit } from '../../cluster-kit.ts';
 import type { KitHost } from '../../cluster-kit.ts';
@@ -338,6 +339,12 @@ describe('plans that hosts signed', () => {
     const decidedBy = first.signed;
     expect(joined(a.make(image('evil:1'), kit.host(1), { decidedBy }))).toBe('refused');
     expect(joined(a.make(image('x:1'), kit.host(1), { decidedBy: moved.signed }))).toBe('refused');
+  });
+
+  test.each(objectKinds)('prove nothing by an operator whose plan had no such %s', (kind) => {
+    const inputs = image('x:1');
+    const more = { ...inputs, [tableOf(kind).section]: [service('smuggled')] };
+    expect(decidedHash(more, crypto)).not.toBe(decidedHash(inputs, crypto));
   });
 
   test('are followed by a host that has missed what operators decided before, unless it knows better', () => {
