@@ -25,9 +25,13 @@ export function unsettledIn(
   indexOf: (host: string) => number,
 ): string | null {
   const goals = new Goals(inputs, sha256);
+  const halted = new Set<ObjectId>();
   for (const { service, slot, serviceName, host } of plan.placements) {
     const { wanted: { revision: wanted } = { revision: '' }, change } = goals.of(service) ?? {};
     if (change === null && isStuck(engines, service, wanted)) continue;
+    // The former version has never served either: what runs stays.
+    if (change?.isBack === true && isRefused(engines, service, wanted)) halted.add(service);
+    if (halted.has(service)) continue;
     const there = engines.map((engine) =>
       engine.truth().find((one) => one.serviceId === service && one.slot === slot),
     );
@@ -39,8 +43,16 @@ export function unsettledIn(
     if (there.filter((other) => other !== undefined).length > 1)
       return `${name} runs elsewhere, too`;
   }
-  const open = (inputs.changes ?? []).find(({ isDone }) => isDone !== true);
+  const open = (inputs.changes ?? []).find(
+    ({ isDone, service }) => isDone !== true && !halted.has(service),
+  );
   return open === undefined ? null : `a change of ${open.service} is still open`;
+}
+
+function isRefused(engines: readonly SimEngine[], service: ObjectId, revision: string): boolean {
+  return engines.some((engine) =>
+    engine.truth().some((one) => one.serviceId === service && one.refused === revision),
+  );
 }
 
 /** Without a version to go back to, a service stands still where the new one does not serve. */
