@@ -44,4 +44,6 @@ export type HostFile = { readonly path: string } & (
 export interface ViewFiles {
   /** Files of this host's roles. Absent: none. */
   readonly hostFiles?: readonly HostFile[];
+  /** With `hostFiles`: hash of the plan that they are from. */
+  readonly hostFilesPlan?: string;
 }

@@ -3,6 +3,8 @@
  * Loaded only where an order runs. The library has one HTTP client for the whole process, so one conversation at a time.
  */
 import { KeyObject, webcrypto } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { Agent } from 'node:https';
 import { setTimeout as pause } from 'node:timers/promises';
 import { getCACertificates } from 'node:tls';
@@ -33,8 +35,12 @@ const answerBytesMax = 1 << 20;
 const pollMsMin = 200;
 const pollMsMax = 5_000;
 const wordsMax = 400;
+const trustFiles = [
+  '/etc/ssl/certs/ca-certificates.crt',
+  '/etc/pki/tls/certs/ca-bundle.crt',
+  '/etc/ssl/ca-bundle.pem',
+];
 
-let agent: Agent | null = null;
 let tail: Promise<unknown> = Promise.resolve();
 
 /** Chain and key. Rejects with a `Refusal`, and with the signal. */
@@ -56,7 +62,9 @@ export function orderCertificate(order: Order): Promise<string> {
 /** The client's own `createAccount` goes on to update an account that exists, also with nothing to say, which authorities refuse. */
 async function signIn(client: acme.Client, email: string | null): Promise<void> {
   const { api } = client as unknown as {
-    readonly api: { createAccount(said: object): Promise<{ readonly data: { readonly contact?: string[] } }> };
+    readonly api: {
+      createAccount(said: object): Promise<{ readonly data: { readonly contact?: string[] } }>;
+    };
   };
   const contact = email === null ? [] : [`mailto:${email}`];
   const { data } = await api.createAccount({ termsOfServiceAgreed: true, contact });
@@ -191,9 +199,9 @@ async function renewalId(pem: string): Promise<string | null> {
 
 function converse<T>(signal: AbortSignal, talk: () => Promise<T>): Promise<T> {
   const done = tail.then(async () => {
-    setUpClient();
-    acme.axios.defaults.signal = signal;
     try {
+      setUpClient(await trustingAgent());
+      acme.axios.defaults.signal = signal;
       return await talk();
     } catch (error) {
       signal.throwIfAborted();
@@ -204,30 +212,40 @@ function converse<T>(signal: AbortSignal, talk: () => Promise<T>): Promise<T> {
   return done;
 }
 
-/** By itself the library would repeat a refused request five times, each after all of its Retry-After, and then forget that time. */
-function setUpClient(): void {
-  if (agent !== null) return;
-  // A private authority is trusted as the host trusts it.
-  agent = new Agent({ ca: [...getCACertificates('default'), ...getCACertificates('system')] });
+/** A private authority is trusted as the host trusts it now: Node reads the host's store only once. */
+async function trustingAgent(): Promise<Agent> {
+  const files = [process.env['SSL_CERT_FILE'] ?? [], trustFiles].flat();
+  const stores = await Promise.all(
+    files.filter((file) => existsSync(file)).map((file) => readFile(file, 'utf8')),
+  );
+  return new Agent({
+    ca: [...getCACertificates('default'), ...getCACertificates('system'), ...stores],
+  });
+}
+
+/**
+ * The library's own interceptors go: they repeat a refused request five times, each after all of its Retry-After, and then forget that
+ * time; and they fail on a request that got no answer.
+ */
+function setUpClient(httpsAgent: Agent): void {
   const { defaults, interceptors } = acme.axios;
-  Object.assign(defaults, {
-    httpsAgent: agent,
-    timeout: requestMsMax,
-    maxContentLength: answerBytesMax,
-  });
-  Object.assign((defaults as { acmeSettings?: object }).acmeSettings ?? {}, {
-    retryMaxAttempts: 0,
-  });
+  Object.assign(defaults, { httpsAgent, timeout: requestMsMax, maxContentLength: answerBytesMax });
+  interceptors.request.clear();
+  interceptors.response.clear();
   interceptors.response.use(
     (answer) => {
       const isRepeated = String((answer.data as Problem | null)?.type).endsWith(':badNonce');
       if (answer.status >= 400 && !isRepeated) throw refusalOf(answer);
       return answer;
     },
-    (error: { response?: Answer; config?: { url?: string } }) => {
+    (error: { code?: string; response?: Answer; config?: { url?: string } }) => {
       if (error.response !== undefined) throw refusalOf(error.response);
       const host = URL.parse(error.config?.url ?? '')?.host ?? 'the authority';
-      throw new Refusal(`${host} does not answer: ${reasonOf(error)}`);
+      const isDistrusted = /CERT|SIGNATURE|ISSUER/.test(error.code ?? '');
+      const what = isDistrusted
+        ? 'has a certificate that this host does not trust'
+        : 'does not answer';
+      throw new Refusal(`${host} ${what}: ${reasonOf(error)}`);
     },
   );
 }

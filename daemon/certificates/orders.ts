@@ -232,7 +232,9 @@ export class Orders {
       signal.throwIfAborted();
       if (this.#hasNewer(standing)) return null;
       const seen = look.obstacle ?? look.doubt;
-      const reason = `${reasonOf(error)}${seen === null || !isBegun ? '' : ` (${seen})`}`;
+      // What was seen of the domain explains only the authority's own verdict.
+      const isVerdict = reasonOf(error).startsWith('the authority says');
+      const reason = `${reasonOf(error)}${seen === null || !isVerdict ? '' : ` (${seen})`}`;
       const notBeforeMs = error instanceof Refusal ? error.notBeforeMs : null;
       const state = isBegun ? (notBeforeMs === null ? 'failed' : 'limited') : 'blocked';
       this.#note(standing, { state, reason }, notBeforeMs ?? 0);

@@ -10,6 +10,7 @@ const takeAway =
   '`trellis down` for a project; for one service take it out of the file, and then `trellis apply --prune`';
 
 const instead: Readonly<Record<string, string>> = {
+  undo: '`trellis history`, and then `trellis history undo EDIT`',
   attach: `\`trellis logs --follow ${service}`,
   bash: '`trellis exec SERVICE -- sh`',
   build: '`docker build -t IMAGE .`, and then `trellis apply`',

@@ -1,5 +1,6 @@
 /** Commands about values and files. */
 import type { Command, Flag, Positional } from './spec.ts';
+import { editFlags } from './table-cluster.ts';
 import { watchFlag } from './table-desired.ts';
 
 const valueName: Positional = { name: 'NAME', param: 'name', complete: 'value' };
@@ -93,6 +94,17 @@ export const filesCommands: readonly Command[] = [
     examples: ['trellis file show shop.ini', 'trellis file show shop.ini --host h2'],
     call: 'file/show',
     view: 'fileShow',
+  },
+  {
+    words: ['file', 'rm'],
+    section: 'desired state',
+    summary: 'remove a file that a command has made',
+    positionals: [fileName],
+    flags: editFlags,
+    examples: ['trellis file rm nginx.conf'],
+    call: 'file/rm',
+    view: 'edited',
+    confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
   },
   {
     words: ['file', 'put'],

@@ -140,6 +140,19 @@ export const serviceCommands: readonly Command[] = [
     view: 'serviceChanged',
   },
   {
+    words: ['service', 'rm'],
+    section: 'services',
+    summary: 'remove a service that a command has made',
+    about:
+      'Such as that of `trellis site add --image`. One of a file is taken out of the file, and goes by `trellis apply --prune`.',
+    positionals: [servicePositional],
+    flags: editFlags,
+    examples: ['trellis service rm shop'],
+    call: 'service/rm',
+    view: 'edited',
+    confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
+  },
+  {
     words: ['service', 'restart'],
     section: 'services',
     summary: 'make all instances anew, one after the other',

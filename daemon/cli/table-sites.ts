@@ -153,7 +153,8 @@ export const siteCommands: readonly Command[] = [
     words: ['site', 'rm'],
     section: 'sites',
     summary: 'remove a site; its service goes on',
-    about: 'Its certificate is kept while it is valid. `trellis undo` brings the site back.',
+    about:
+      'Its certificate is kept while it is valid. `trellis history undo` brings the site back, and `trellis service rm` removes its service.',
     positionals: [site],
     flags: editFlags,
     examples: ['trellis site rm shop.example.com'],

@@ -12,6 +12,7 @@ import { doctorOperations } from './doctor/doctor.ts';
 import { envOperations } from './environments/env.ts';
 import { eventsOperations } from './overview/events.ts';
 import { fileOperations } from './desired/file.ts';
+import { removeOperations } from './desired/remove-made.ts';
 import { filesOperations } from './files/files.ts';
 import { firewallOperations } from './firewall/firewall.ts';
 import { findingsOperations } from './overview/findings.ts';
@@ -98,6 +99,7 @@ export function allOperations(deps: OperationsDeps): readonly Operation[] {
     ...alertOperations,
     ...siteOperations(deps.tools),
     ...filesOperations,
+    ...removeOperations,
     ...firewallOperations(deps.tools),
   ];
 }

@@ -208,6 +208,7 @@ export interface Answers extends FilesAnswers, FirewallAnswers, SiteAnswers {
   'service/progress': readonly ChangeAnswer[];
   'service/ps': readonly InstanceRow[];
   'service/restart': EditAnswer;
+  'service/rm': EditAnswer;
   'service/rollback': EditAnswer;
   'service/scale': EditAnswer;
   'service/show': ServiceDetails;

@@ -12,7 +12,7 @@ import { firstOf } from '../../crdt/listed.ts';
 import type { Plan, PlanInputs } from '../../crdt/plan.ts';
 import type { CommittedPlan } from '../node-api.ts';
 import { AutomaticRebalancing } from './automatic-rebalancing.ts';
-import { hasJoinedSince } from './host-judgement.ts';
+import { hasJoinedSince, lacksHost } from './host-judgement.ts';
 import type { HostReports } from './host-reports.ts';
 import type { PlanningOptions } from './planning-options.ts';
 import { moveWords } from './rebalancing.ts';
@@ -83,7 +83,10 @@ export class AutomaticPlanning {
     const inputs = this.#planner.inputsFor(this.#withoutRivals(decided));
     // Liveness alone moves nothing here: a plan keeps what dead hosts had, and failover needs no plan.
     const proposal = { inputs, plan: this.#planner.compute(inputs) };
-    const isNeeded = isMergePending || hasJoinedSince(committed.inputs.hosts, inputs.hosts);
+    const isNeeded =
+      isMergePending ||
+      hasJoinedSince(committed.inputs.hosts, inputs.hosts) ||
+      ('host' in committed.pointer.author && lacksHost(committed.inputs.hosts, inputs.hosts));
     if (!isNeeded && isSameOutcome(proposal, committed)) return;
     this.#options.emit({
       kind: 'plan.automatic',

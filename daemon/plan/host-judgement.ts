@@ -34,6 +34,12 @@ export function hasJoinedSince(planned: readonly PlanHost[], now: readonly PlanH
   return now.some(({ id, level }) => level !== undefined && silent.has(id));
 }
 
+/** A newcomer refuses an automatic plan that lacks it, also when it has no role and nothing is to move. */
+export function lacksHost(planned: readonly PlanHost[], now: readonly PlanHost[]): boolean {
+  const known = new Set(planned.map(({ id }) => id));
+  return now.some(({ id, isAlive }) => isAlive && !known.has(id));
+}
+
 /** Facts of a dead host are forgotten some time after its death, not by all at once. */
 function isAlike(one: PlanHost, other: PlanHost, isHere: boolean): boolean {
   const said = isHere ? [one.isDrained, one.level] : [];

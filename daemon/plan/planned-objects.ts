@@ -3,6 +3,7 @@ import type { PlanInputs } from '../../crdt/plan.ts';
 import { fileWarnings, plannedFiles } from './files/planned-files.ts';
 import type { PlannedService } from './planned-services.ts';
 import { plannedSites } from './sites/planned-sites.ts';
+import { siteSurprises } from './sites/site-surprises.ts';
 import { siteWarnings } from './sites/site-warnings.ts';
 
 /** `before` null: nothing was ever committed. */
@@ -16,5 +17,9 @@ export function plannedObjects(
 /** Of what is so after the plan, and was not before it. */
 export function objectWarnings(after: PlanInputs, before: PlanInputs | null): readonly string[] {
   const known = new Set(before === null ? [] : siteWarnings(before));
-  return [...fileWarnings(after), ...siteWarnings(after).filter((one) => !known.has(one))];
+  return [
+    ...fileWarnings(after),
+    ...siteWarnings(after).filter((one) => !known.has(one)),
+    ...siteSurprises(before, after),
+  ];
 }

@@ -332,6 +332,8 @@ export class Planning {
       hosts: this.#options.hosts(),
       facts: (topic) => this.#options.factsOf?.(topic) ?? [],
     };
-    return { ...own.view, ...renderBalancer(around), ...renderFirewall(around) };
+    const ofFiles =
+      own.view.hostFiles === undefined ? {} : { hostFilesPlan: own.committed?.pointerHash ?? '' };
+    return { ...own.view, ...ofFiles, ...renderBalancer(around), ...renderFirewall(around) };
   }
 }

@@ -13,6 +13,10 @@ export async function giveSecureParts(
     const listed = new Set(
       (await control.ask(`show ssl crt-list ${files.certificates}`)).split('\n'),
     );
+    // The first line for a domain wins, and a key that nobody wants any more must not stay in memory.
+    const wanted = new Set(list);
+    const stale = [...listed].find((line) => /^[^#\s]/.test(line) && !wanted.has(line));
+    if (stale !== undefined) throw new Error(`${stale} is still listed`);
     for (const [file, pem] of certificates)
       if (known.get(file) !== pem) await giveCertificate(control, file, pem);
     for (const line of list.filter((one) => !listed.has(one)))

@@ -339,7 +339,7 @@ function refusalFailures({ refusals }: Draft, adopted: string | null): readonly 
       });
     return failure(`site ${name}`, {
       reason: `site ${name} is left out, because haproxy refuses its include: ${reason}`,
-      todo: 'correct it, or go back with `trellis undo`',
+      todo: 'correct it, or go back with `trellis history undo`',
     });
   });
 }

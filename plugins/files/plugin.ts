@@ -4,9 +4,11 @@
  */
 import { mkdir, readFile, realpath, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { fileFaultsMax } from '../../crdt/facts/files-fact.ts';
+import type { FilesFact } from '../../crdt/facts/files-fact.ts';
 import { PluginError, pluginApiVersion } from '../api.ts';
-import type { DesiredView, ItemFailure, Plugin, PluginContext, ReconcileOutcome } from '../api.ts';
-import type { DesiredFile, HostFile } from '../files-api.ts';
+import type { ItemFailure, Plugin, PluginContext, ReconcileOutcome } from '../api.ts';
+import type { DesiredFile, HostFile, ViewFiles } from '../files-api.ts';
 import { Verified, driftOf, statOf, writableOf, writeByRename } from '../shared/placed-file.ts';
 import { reasonOf } from '../shared/reason.ts';
 
@@ -51,13 +53,14 @@ class HostFiles {
   readonly #context: PluginContext;
   readonly #placed: Map<string, Placed>;
   readonly #verified = new Verified();
+  #hasTold = false;
 
   constructor(context: PluginContext, placed: Map<string, Placed>) {
     this.#context = context;
     this.#placed = placed;
   }
 
-  async reconcile({ hostFiles = [] }: Pick<DesiredView, 'hostFiles'>): Promise<ReconcileOutcome> {
+  async reconcile({ hostFiles = [], hostFilesPlan = '' }: ViewFiles): Promise<ReconcileOutcome> {
     const changes: string[] = [];
     const failures: ItemFailure[] = [];
     const wanted = Map.groupBy(hostFiles, ({ path }) => path);
@@ -72,7 +75,20 @@ class HostFiles {
         failures.push({ item: path, code, details, message, isTransient: code !== 'CONFLICT' });
       }
     }
+    this.#tell(hostFilesPlan, failures);
     return { changes, failures };
+  }
+
+  /** Hosts that have never had a file say nothing. */
+  #tell(plan: string, failures: readonly ItemFailure[]): void {
+    this.#hasTold ||= plan !== '';
+    if (!this.#hasTold) return;
+    const faults = failures.slice(0, fileFaultsMax).map(({ item, message, details }) => ({
+      path: item,
+      reason: message.slice(0, 500),
+      todo: typeof details?.['todo'] === 'string' ? details['todo'].slice(0, 500) : '',
+    }));
+    this.#context.publish({ v: 1, plan, faults } satisfies FilesFact);
   }
 
   /** Returns what was done, for people; null: nothing. */

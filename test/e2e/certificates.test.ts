@@ -164,6 +164,12 @@ describe('other certificates', { timeout: 400_000 }, () => {
       'serves admin.test, and this one is for wrong.test',
     );
     await eventually(() => !h3!.exists(`${keys}/own.office.pem`), soon);
+    await h3!.mustExec(
+      'cd /run && openssl req -x509 -newkey rsa:2048 -nodes -days 90 -subj /CN=other -addext subjectAltName=DNS:admin.test -keyout key.pem -out chain.pem 2>&1',
+    );
+    await cluster.json(2, ['cert', 'put', 'other', '/run/chain.pem', '/run/key.pem']);
+    await add('admin.test', '--tls', 'other');
+    expect([await isShown(h1!), await isShown(h2!)]).toEqual([true, true]);
   });
 });
 

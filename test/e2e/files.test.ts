@@ -142,6 +142,21 @@ describe('a service with values and files', { timeout: 600_000 }, () => {
     expect(cluster.bed.host(1).readFile('/var/lib/shop/motd')).toBe('h2 EUR\n');
   });
 
+  it('--wait fails where a file cannot be written on its host', async () => {
+    cluster.bed.host(1).writeFile('/var/lib/shop/theirs', 'theirs');
+    const text =
+      'apiVersion: trellis/v1\nfiles: { ours: { content: x, path: /var/lib/shop/theirs, role: web } }';
+    cluster.bed.host(0).writeFile('/run/ours.yaml', text);
+    const apply = ['apply', '-f', '/run/ours.yaml', '--wait', '--yes'];
+    expect((await cluster.trellis(0, apply)).stderr).toContain(
+      'h2: /var/lib/shop/theirs is there already',
+    );
+    await cluster.bed.host(1).mustExec('rm /var/lib/shop/theirs');
+    cluster.bed.host(0).writeFile('/run/ours.yaml', text.replace('content: x', 'content: y'));
+    await cluster.json(0, apply);
+    expect(cluster.bed.host(1).readFile('/var/lib/shop/theirs')).toBe('y');
+  });
+
   it('B18, B16: other content is in the plan, inside before the signal, and no news the second time', async () => {
     const before = await containers();
     const dry = (await cluster.apply(0, yaml('two'), ['--dry-run'])).data as ApplyAnswer;

@@ -174,3 +174,18 @@ test('a name or a path that is accepted leads to just that place', () => {
   );
   expect(accepted).toBeGreaterThan(30);
 });
+
+test.each([
+  ['config.a.b', 'false', 'no'],
+  ['config.a.b', 'true', 'yes'],
+  ['config.a.b == false', 'false', 'yes'],
+  ['config.a.b == "false"', 'false', 'yes'],
+  ['config.a.b == true', 'true', 'yes'],
+  ['config.a.b == 4', '4', 'yes'],
+  ['config.a.b != 4', '4', 'no'],
+  ['config.a.b > 10', '9', 'no'],
+  ['config.a.b == empty', '', 'yes'],
+])('the condition `%s` for the value %j gives %s', (condition, value, answer) => {
+  const template = `{% if ${condition} %}yes{% else %}no{% endif %} {{ config.a.b }}`;
+  expect(filled(template, value)).toEqual({ text: `${answer} ${value}` });
+});

@@ -35,6 +35,7 @@ import { changesOf, foreignFields, namesOf } from './file-changes.ts';
 import { changesIn } from '../services/change-progress.ts';
 import { waitForServices } from '../services/waiting.ts';
 import { refuseSiteFaults } from '../sites/site-refusals.ts';
+import { waitForHostFiles } from '../files/waiting.ts';
 import { waitForSites } from '../sites/waiting.ts';
 import { changeIsMade, nothingIsChanged, warningMark } from '../wire.ts';
 import type { FileParams } from './compare-file.ts';
@@ -169,6 +170,7 @@ async function untilItRuns(
     waitForServices(context, { services, timeoutMs: Math.max(1, leftMs), watchMs }),
     waitForCopies(context, services),
     waitForSites(context, sites, Math.max(1, leftMs)),
+    waitForHostFiles(context, file.configFiles, Math.max(1, leftMs)),
   ]);
   const taken = await portWarnings(context, services);
   const plan = await withData(nodeOf(context), planned.plan, file);

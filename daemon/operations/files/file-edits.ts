@@ -21,6 +21,7 @@ import type { OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { changeServices } from '../services/service-change.ts';
 import type { Change } from '../services/service-change.ts';
+import { waitForHostFiles } from './waiting.ts';
 
 const faultsNamedMax = 5;
 
@@ -93,7 +94,11 @@ export async function editGiven(
   if (reason !== '') throw new ClusterError('INVALID', { reason });
   const services = usersIn(node, edit.of).flatMap((name) => after.services.get(name) ?? []);
   const change = { services, message: edit.message, also: edit.puts };
-  return await changeServices(context, given, change, () => []);
+  const answer = await changeServices(context, given, change, () => []);
+  // A value may be part of any file.
+  const files = edit.of.configFiles ?? [...after.configFiles.values()];
+  if (given.wait && !given.dryRun) await waitForHostFiles(context, files, given.timeoutMs);
+  return answer;
 }
 
 /** Writes that make a file say this. */

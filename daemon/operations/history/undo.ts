@@ -13,6 +13,7 @@ import { partOf } from '../edit-pieces.ts';
 import { findEdit, hashCharsMin, hashPattern, piecesWith, rowOf } from './past-edits.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { editAndPlan } from '../planning/planning.ts';
+import { waitForBalancers } from '../sites/balancer.ts';
 import { subjectsOf } from './subjects.ts';
 import type { Subjects } from './subjects.ts';
 import { changedSince, takeBack } from './take-back.ts';
@@ -70,7 +71,11 @@ async function undo(context: OperationContext, given: Asked): Promise<UndoAnswer
   refuseProblems(node, puts);
   const message = messageOf(node, edit, kept.length > 0);
   const options = given.dryRun ? { ...given, deeds: plan } : given;
-  return { ...answer, ...(await editAndPlan(context, options, { message, puts })) };
+  const hadSites = node.envView().sites.size > 0;
+  const edited = await editAndPlan(context, options, { message, puts });
+  if (given.wait && !given.dryRun && (hadSites || node.envView().sites.size > 0))
+    await waitForBalancers(context, given.timeoutMs);
+  return { ...answer, ...edited };
 }
 
 function nothingLeft({ hash }: PastEdit, kept: readonly string[]): ClusterError {

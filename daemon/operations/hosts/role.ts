@@ -7,6 +7,7 @@ import type { HostView } from '../../../crdt/model.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { minHostsMax } from '../../../crdt/kinds/role.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { balancerRole } from '../../../crdt/sites/resolve.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { boundWorkOn } from '../services/bound-work.ts';
@@ -158,7 +159,7 @@ async function change(
       .filter((row) => row.exists)
       .map((row) => row.name),
   );
-  const missing = isAdd ? roles.filter((role) => !known.has(role)) : [];
+  const missing = isAdd ? roles.filter((role) => !known.has(role) && role !== balancerRole) : [];
   if (missing.length === 0) return answer;
   const warning = `no role ${missing.join(', ')} is created yet; a file or \`trellis role create\` does it`;
   return { ...answer, warnings: [...(answer.warnings ?? []), warning] };

@@ -87,7 +87,8 @@ function treeOf(values: Given['values']): Tree {
       if (typeof tree[group] !== 'object' || tree[group] === null) tree[group] = bare();
       tree = tree[group] as Tree;
     }
-    tree[last] = text;
+    // Liquid takes every text for true.
+    tree[last] = text === 'false' ? false : text;
   }
   return root;
 }

@@ -2,7 +2,7 @@
  * Templates of files. A template sees the values that it is handed and nothing else: no file, no clock, no chance and no property that
  * is inherited, so that every host makes the same of it. The command line never loads this.
  */
-import { Context, Liquid, LiquidError } from 'liquidjs';
+import { Context, Liquid, LiquidError, defaultOperators } from 'liquidjs';
 import type { TemplateName, TemplateNames } from '../../../crdt/files/references.ts';
 import { inlineBytesMax } from '../../../crdt/files/model.ts';
 
@@ -32,6 +32,11 @@ function engine(): Liquid {
     // A condition, and `default`, may ask for metadata that a host does not have.
     lenientIf: true,
     ownPropertyOnly: true,
+    operators: {
+      ...defaultOperators,
+      '==': isAlike,
+      '!=': (a: unknown, b: unknown) => !isAlike(a, b),
+    },
     // With this the engine has no file system at all.
     templates: {},
     parseLimit: inlineBytesMax,
@@ -41,6 +46,13 @@ function engine(): Liquid {
   keepOnly(made.tags, tags);
   keepOnly(made.filters, filters);
   return made;
+}
+
+/** Values are texts, however they were written: `4` is "4". */
+function isAlike(a: unknown, b: unknown): boolean {
+  const isPlain = (one: unknown): boolean => ['string', 'number', 'boolean'].includes(typeof one);
+  if (isPlain(a) && isPlain(b)) return String(a) === String(b);
+  return (defaultOperators['=='] as (one: unknown, other: unknown) => boolean)(a, b);
 }
 
 function keepOnly(known: Record<string, unknown>, allowed: string): void {

@@ -44,12 +44,14 @@ function lineOf(
   if (was === undefined)
     return { what: `${targetOf(is)}, through ${hostWords(is.hosts)}`, how: tlsWords(is) };
   const fields = changedFields(was.site, is.site).filter(
-    (field) => !['id', 'source', 'service', 'port', 'lb'].includes(field),
+    (field) => !['id', 'source', 'service', 'port', 'lb', 'aliases', 'allow'].includes(field),
   );
   const isMoved = was.hosts.join() !== is.hosts.join();
   const news = [
     ...(targetOf(was) === targetOf(is) ? [] : [targetOf(is)]),
     ...(fields.length === 0 ? [] : [fieldWords('site', fields)]),
+    ...listNews('aliases', [was.site.aliases, is.site.aliases], 'none'),
+    ...listNews('lets in', [was.site.allow, is.site.allow], 'everybody'),
     ...(isMoved ? [`balancers ${hostWords(was.hosts)} → ${hostWords(is.hosts)}`] : []),
   ];
   if (news.length === 0) return null;
@@ -61,6 +63,18 @@ function lineOf(
       : `visitors whom DNS still sends to ${listed(left)} get no answer`,
   ];
   return { what: news.join(', '), how: how.join('; ') };
+}
+
+function listNews(
+  title: string,
+  lists: readonly (readonly string[] | undefined)[],
+  none: string,
+): readonly string[] {
+  const [was, is] = lists;
+  if (String(was) === String(is)) return [];
+  return [
+    `${title} ${lists.map((list) => (list === undefined ? none : listed(list))).join(' → ')}`,
+  ];
 }
 
 function targetOf({ site, port }: ResolvedSite): string {

@@ -109,7 +109,7 @@ describe('command lines', () => {
     ['host list', 'did you mean `trellis host ls`?'],
     ['service describe x', 'did you mean `trellis service show`?'],
     ['service logs web', 'here that is `trellis logs`'],
-    ['service rm web', 'take it out of the file'],
+    ['service remove web', 'did you mean `trellis service rm`?'],
     ['get pods', 'here that is `trellis ps`'],
   ])('%s is refused with words that help', (line, words) => {
     expect(refusal(() => parse(line))).toContain(words);

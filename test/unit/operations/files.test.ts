@@ -8,6 +8,7 @@ import { runCli } from '../../../daemon/cli/run.ts';
 import { systemCrypto } from '../../../daemon/crypto.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
+import { removeOperations } from '../../../daemon/operations/desired/remove-made.ts';
 import { exportOperations } from '../../../daemon/operations/desired/export.ts';
 import type { PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { editDocument } from '../../../daemon/operations/edit-document.ts';
@@ -29,6 +30,7 @@ const operations = [
   ...applyOperations,
   ...exportOperations,
   ...filesOperations,
+  ...removeOperations,
   ...rollbackOperations,
   ...serviceOperations,
   ...updateOperations,
@@ -351,4 +353,10 @@ test.each(
 test('a daemon opens no path that a text names', async () => {
   const text = `apiVersion: trellis/v1\n${withFile('{ content: { from: /etc/passwd } }')}`;
   await expect(run('desired/apply', { text })).rejects.toThrow('was not sent along');
+});
+
+test('a file that a typo has made is removed again', async () => {
+  await run('file/set', { name: 'x.cnf', text: 'x' });
+  await run('file/rm', { name: 'x.cnf' });
+  expect(node.envView().configFiles.size).toBe(0);
 });

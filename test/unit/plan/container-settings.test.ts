@@ -87,7 +87,7 @@ describe('settings of a container in a file', () => {
     );
     expect(service).toMatchObject(spec!);
     const view = { ...emptyView, services: new Map([['db', service]]) };
-    const exported = stringify(exportFile(view));
+    const exported = stringify(exportFile(view as typeof emptyView));
     expect(parseDesiredFile(exported, 'f')).toMatchObject({ ok: { services: [spec] } });
   });
 

@@ -258,6 +258,16 @@ describe('automatic planning', () => {
     expect(world.events).toEqual(['plan.automatic', 'plan.automatic']);
   });
 
+  test('names a new host without a role where the plan in force is automatic, which that host would refuse', () => {
+    const world = new World([serviceOf(0, perRole(2))]);
+    const { pointer, ...rest } = world.committed!;
+    world.committed = { ...rest, pointer: { ...pointer, author: { host: nodeOf(lowest) } } };
+    expect(world.quiet()).toBe(0);
+    world.hosts = [...world.hosts, hostView(third, { roles: [] })];
+    expect(world.quiet(20_000)).toBe(1);
+    expect(world.committed?.inputs.hosts).toHaveLength(3);
+  });
+
   test('does nothing on a host that knows less than its environment needs', () => {
     const world = new World([serviceOf(0, perRole(2))]);
     world.needs = knownLevel + 1;

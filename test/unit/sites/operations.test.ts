@@ -5,6 +5,8 @@ import { balancerTopic } from '../../../crdt/facts/balancer-fact.ts';
 import { levelPut } from '../../../crdt/levels.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
+import { removeOperations } from '../../../daemon/operations/desired/remove-made.ts';
+import { roleOperations } from '../../../daemon/operations/hosts/role.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
 import { isPlanStale } from '../../../daemon/operations/planning/planning.ts';
 import type { SiteAddAnswer, SiteRow } from '../../../daemon/operations/sites/site-answers.ts';
@@ -14,7 +16,13 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { FakeNode, runOperation, session } from '../operations/fake-node.ts';
 
 let node: FakeNode;
-const operations = [...applyOperations, ...envOperations, ...siteOperations({} as HostTools)];
+const operations = [
+  ...applyOperations,
+  ...envOperations,
+  ...removeOperations,
+  ...roleOperations,
+  ...siteOperations({} as HostTools),
+];
 const run = <Answer>(name: string, given: object = {}, more: object = {}): Promise<Answer> =>
   runOperation(operations, name, given, { node, ...more }) as Promise<Answer>;
 
@@ -52,7 +60,7 @@ test('a plan has a line for a site that comes, changes, moves and goes, and a se
   });
   const changed = await apply('a.test: { service: shop, tls: off, allow: 10.0.0.0/8 }');
   expect([lines(changed), changed.plan?.summary]).toEqual([
-    ['site a.test: who is let in | without a stop'],
+    ['site a.test: lets in everybody → 10.0.0.0/8 | without a stop'],
     'site a.test changes; nothing stands still',
   ]);
   expect(node.committed?.inputs.sites?.[0]?.allow).toEqual(['10.0.0.0/8']);
@@ -213,4 +221,48 @@ test('settings for certificates are checked, and taken away by off', async () =>
   });
   await set('acme.directory', 'off');
   expect(node.envView().siteSettings?.acmeDirectory).toBeUndefined();
+});
+
+test('a path that opens what an allow list has closed is warned of, when it comes and when it goes', async () => {
+  const closed = '{ service: shop, tls: off, allow: 10.0.0.0/8 }';
+  const open = '{ service: shop, tls: off }';
+  const come = await apply(
+    `a.test: ${closed}, a.test/x/y: ${open}, b.test: ${open}, b.test/admin: ${closed}`,
+  );
+  expect(come.plan?.warnings).toEqual([
+    'site a.test/x/y lets everybody in: the allow list of a.test does not hold for it',
+  ]);
+  const gone = await run<SiteAddAnswer>('site/rm', { site: 'b.test/admin', dryRun: true });
+  expect(gone.warnings).toContain(
+    'b.test/admin is then answered by site b.test, which lets everybody in',
+  );
+});
+
+test.each([true, false])(
+  'the first host of role lb is told to take the sites from others (dry run: %s)',
+  async (dryRun) => {
+    await apply('a.test: { service: shop, tls: off }');
+    const { warnings } = await run<SiteAddAnswer>('role/add', {
+      roles: ['lb'],
+      hosts: ['h3'],
+      dryRun,
+    });
+    expect(warnings).toEqual([
+      'site a.test is no longer answered by h1 and h2: DNS must lead to h3, of role lb',
+    ]);
+  },
+);
+
+test('a service is removed by command only if a command has made it and nothing needs it', async () => {
+  await apply('');
+  await expect(run('service/rm', { service: 'shop' })).rejects.toThrow('take it out of the file');
+  const remote = async () => ({ host: 'h1', isInstalled: true, taken: [], counts: [] });
+  const text =
+    'apiVersion: trellis/v1\nservices: { ws: { role: web, image: "ws:1", ports: [80] } }';
+  await run('desired/apply', { text, was: 'apiVersion: trellis/v1\nsites: {}' });
+  await run('site/add', { site: ':5000', service: 'ws', noWait: true }, { remote });
+  await expect(run('service/rm', { service: 'ws' })).rejects.toThrow('used by site :5000');
+  await run('site/rm', { site: ':5000' });
+  await run('service/rm', { service: 'ws' });
+  expect(node.committed?.inputs.services.map(({ name }) => name)).toEqual(['shop']);
 });

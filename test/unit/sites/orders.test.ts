@@ -184,3 +184,9 @@ test('without a majority nobody orders', async () => {
   hasMajority = true;
   expect(await after(minuteMs)).toBe(1);
 });
+
+test('an authority that nobody can reach is named, with the cause', async () => {
+  authority.stop();
+  await after(0);
+  expect(alerts().join()).toMatch(/127\.0\.0\.1:\d+ does not answer: .*ECONNREFUSED/);
+});

@@ -1,0 +1,28 @@
+/** The one reader of topic 'files': whether the files that lie on a host itself are written. */
+import { fieldsOf, textOr } from './fact-fields.ts';
+
+export const filesTopic = 'files';
+export const fileFaultsMax = 100;
+
+export interface FilesFact {
+  readonly v: 1;
+  /** Hash of the plan whose files the host has gone through; '': it has none. */
+  readonly plan: string;
+  readonly faults: readonly {
+    readonly path: string;
+    readonly reason: string;
+    readonly todo: string;
+  }[];
+}
+
+export function readFilesFact(value: unknown): FilesFact {
+  const { plan, faults } = fieldsOf(value);
+  return {
+    v: 1,
+    plan: textOr(plan),
+    faults: (Array.isArray(faults) ? faults : []).slice(0, fileFaultsMax).map((one) => {
+      const { path, reason, todo } = fieldsOf(one);
+      return { path: textOr(path), reason: textOr(reason), todo: textOr(todo) };
+    }),
+  };
+}

@@ -1,0 +1,90 @@
+/** `trellis service rm`, `trellis file rm`: what a command has made has no file that it could be taken out of. */
+import { z } from 'zod';
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { objectsOf } from '../../../crdt/kinds/kinds.ts';
+import { commandSource } from '../../../crdt/kinds/object.ts';
+import { listed } from '../../../crdt/listed.ts';
+import type { EnvView } from '../../../crdt/model.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import { ClusterError } from '../../errors.ts';
+import { define, editParams, params } from '../define.ts';
+import type { EditAnswer } from '../edit-answers.ts';
+import { newFileFaults } from '../files/file-edits.ts';
+import { nodeOf } from '../member-access.ts';
+import type { Operation, OperationContext } from '../operation.ts';
+import { viewAfter } from '../planning/plan-after.ts';
+import { editAndPlan } from '../planning/planning.ts';
+import type { EditOptions } from '../planning/planning.ts';
+
+type Removed = 'service' | 'file';
+
+const nameParam = z.string().min(1).max(63);
+const common = {
+  command: 'rm',
+  access: 'operator',
+  isMutation: true,
+  timeLimitMs: 3_700_000,
+} as const;
+
+export const removeOperations: readonly Operation[] = [
+  define({
+    ...common,
+    group: 'service',
+    summary: 'remove a service that a command has made',
+    params: params({ ...editParams, service: nameParam }),
+    run: (context, given) => remove(context, given, { kind: 'service', name: given.service }),
+  }),
+  define({
+    ...common,
+    group: 'file',
+    summary: 'remove a file that a command has made',
+    params: params({ ...editParams, name: nameParam }),
+    run: (context, given) => remove(context, given, { kind: 'file', name: given.name }),
+  }),
+];
+
+async function remove(
+  context: OperationContext,
+  given: EditOptions,
+  { kind, name }: { readonly kind: Removed; readonly name: string },
+): Promise<EditAnswer> {
+  const node = nodeOf(context, given);
+  const view = node.envView();
+  const object = objectsOf(view, kind).get(name);
+  if (object === undefined)
+    throw new ClusterError('NOT_FOUND', { kind, name, list: `trellis ${kind} ls` });
+  if (object.source !== commandSource)
+    throw new ClusterError('CONFLICT', {
+      reason: `${kind} ${name} belongs to ${object.source}`,
+      todo: 'take it out of the file, and then `trellis apply --prune`; `trellis down` removes a whole project',
+    });
+  const puts: LeafPut[] = [
+    { object: object.id, pointer: '/deleted', value: true },
+    { object: 'names', pointer: pointerOf(kind, name), value: null },
+  ];
+  const users = usersOf(view, kind, name);
+  const reason =
+    users.length > 0
+      ? `${kind} ${name} is used by ${listed(users)}`
+      : newFileFaults(node, viewAfter(node, puts));
+  if (reason !== '')
+    throw new ClusterError('CONFLICT', { reason, todo: 'remove or change that first' });
+  const message = `remove ${kind} ${name}`;
+  return await editAndPlan(context, { ...given, deeds: [message] }, { message, puts });
+}
+
+function usersOf({ services, sites }: EnvView, kind: Removed, name: string): readonly string[] {
+  const uses = (one: Service): boolean =>
+    kind === 'file'
+      ? (one.files ?? []).some(({ file }) => file === name)
+      : one.dependsOn.some(({ service }) => service === name) ||
+        Object.hasOwn(one.waitFor ?? {}, name) ||
+        [one.networkMode, one.pidMode, one.ipcMode].includes(`service:${name}`);
+  return [
+    ...[...sites.values()].flatMap((site) =>
+      kind === 'service' && site.service === name ? `site ${site.name}` : [],
+    ),
+    ...[...services.values()].flatMap((one) => (uses(one) ? `service ${one.name}` : [])),
+  ];
+}

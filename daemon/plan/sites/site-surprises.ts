@@ -1,0 +1,70 @@
+/** Effects of a plan on visitors that its command does not name: hosts that stop answering, and paths that open. Pure. */
+import { listed } from '../../../crdt/listed.ts';
+import type { PlanInputs } from '../../../crdt/plan.ts';
+import { resolveSites } from '../../../crdt/sites/resolve.ts';
+import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
+import { balancersOf } from './balancers.ts';
+
+type Sites = ReadonlyMap<string, ResolvedSite>;
+
+export function siteSurprises(before: PlanInputs | null, after: PlanInputs): readonly string[] {
+  const [was, is] = [sitesOf(before), sitesOf(after)];
+  return [
+    ...(before === null ? [] : hostsLeft({ before, was }, { after, is })),
+    ...opened(was, is),
+  ];
+}
+
+function sitesOf(inputs: PlanInputs | null): Sites {
+  return new Map((inputs === null ? [] : resolveSites(inputs)).map((one) => [one.site.name, one]));
+}
+
+/** Only sites that follow a role by themselves: the first host of role lb takes them from all others. */
+function hostsLeft(
+  { before, was }: { readonly before: PlanInputs; readonly was: Sites },
+  { after, is }: { readonly after: PlanInputs; readonly is: Sites },
+): readonly string[] {
+  const moves = new Map<string, string[]>();
+  for (const [name, one] of is) {
+    const former = was.get(name);
+    if (former === undefined || former.site.lb !== one.site.lb) continue;
+    const now = balancersOf(one, after.hosts).map((host) => host.name);
+    const left = balancersOf(former, before.hosts).flatMap((host) =>
+      now.includes(host.name) ? [] : host.name,
+    );
+    if (left.length === 0 || now.length === 0) continue;
+    const words = `no longer answered by ${listed(left)}: DNS must lead to ${listed(now)}, of role ${one.role}`;
+    const names = moves.get(words) ?? [];
+    names.push(name);
+    moves.set(words, names);
+  }
+  return [...moves].map(([words, names]) =>
+    names.length === 1 ? `site ${names[0]} is ${words}` : `sites ${listed(names)} are ${words}`,
+  );
+}
+
+/** Each site has its own list: a path that comes or goes takes its requests from, or leaves them to, the site above it. */
+function opened(was: Sites, is: Sites): readonly string[] {
+  const come = [...is.values()].flatMap(({ site }) => {
+    const above = was.has(site.name) ? undefined : siteAbove(site.name, is);
+    return site.allow === undefined && above?.allow !== undefined
+      ? `site ${site.name} lets everybody in: the allow list of ${above.name} does not hold for it`
+      : [];
+  });
+  const gone = [...was.values()].flatMap(({ site }) => {
+    const above = is.has(site.name) ? undefined : siteAbove(site.name, is);
+    return site.allow !== undefined && above !== undefined && above.allow === undefined
+      ? `${site.name} is then answered by site ${above.name}, which lets everybody in`
+      : [];
+  });
+  return [...come, ...gone];
+}
+
+function siteAbove(name: string, sites: Sites): ResolvedSite['site'] | undefined {
+  const parts = name.split('/');
+  for (let count = parts.length - 1; count > 0; count--) {
+    const found = sites.get(parts.slice(0, count).join('/'));
+    if (found !== undefined) return found.site;
+  }
+  return undefined;
+}
