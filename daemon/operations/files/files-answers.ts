@@ -54,6 +54,7 @@ export interface FilesAnswers {
   'config/set': EditAnswer;
   'config/unset': EditAnswer;
   'file/ls': readonly FileRow[];
+  'file/rm': EditAnswer;
   'file/set': EditAnswer;
   'file/show': FileDetails;
 }

@@ -3083,6 +3083,23 @@ export interface Operations {
     };
     readonly message: never;
   };
+  /** remove a file that a command has made */
+  'file/rm': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      /** return only when all live members have it */
+      readonly wait?: boolean | undefined;
+      /** give up waiting after this long; default 120s */
+      readonly timeoutMs?: number | undefined;
+      /** say what would happen and touch nothing */
+      readonly dryRun?: boolean | undefined;
+      readonly seenPlan?: string | undefined;
+      readonly name: string;
+    };
+    readonly answer: EditAnswer;
+    readonly message: never;
+  };
   /** with what packed files of a project are named, so that the same files keep their names */
   'file/salt': {
     readonly params: {
@@ -4374,6 +4391,23 @@ export interface Operations {
       readonly watchMs?: number | undefined;
       /** every host replaces its instances at once, and not one after the other */
       readonly now?: boolean | undefined;
+    };
+    readonly answer: EditAnswer;
+    readonly message: never;
+  };
+  /** remove a service that a command has made */
+  'service/rm': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      /** return only when all live members have it */
+      readonly wait?: boolean | undefined;
+      /** give up waiting after this long; default 120s */
+      readonly timeoutMs?: number | undefined;
+      /** say what would happen and touch nothing */
+      readonly dryRun?: boolean | undefined;
+      readonly seenPlan?: string | undefined;
+      readonly service: string;
     };
     readonly answer: EditAnswer;
     readonly message: never;

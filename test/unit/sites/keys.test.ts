@@ -77,7 +77,11 @@ sites: { a.test: { service: shop }, b.test: { service: shop, lb: edge, tls: off 
   for (const id of ['acme/a.test', 'own/unused']) store.put({ ...good, id, origin: '' });
   store.putAccount(newAccount(nowWallMs));
   let serve: Parameters<KeyStreams['onStream']>[0];
-  serveKeys({ onStream: (handle: typeof serve) => (serve = handle) } as unknown as KeyStreams, node, store);
+  serveKeys(
+    { onStream: (handle: typeof serve) => (serve = handle) } as unknown as KeyStreams,
+    node,
+    store,
+  );
   const given = async (host: string): Promise<string[]> => {
     const sent: string[] = [];
     const messages = ReadableStream.from([
