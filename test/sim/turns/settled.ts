@@ -5,6 +5,7 @@ import type { CommittedPlan } from '../../../daemon/node-api.ts';
 import { Goals } from '../../../daemon/plan/goals.ts';
 import { SimCrypto } from '../sim-crypto.ts';
 import type { SimEngine } from '../sim-engine.ts';
+import { qualityOf } from '../sim-image.ts';
 
 const crypto = new SimCrypto();
 const sha256 = (bytes: Uint8Array): Uint8Array => crypto.sha256(bytes);
@@ -29,8 +30,9 @@ export function unsettledIn(
   for (const { service, slot, serviceName, host } of plan.placements) {
     const { wanted: { revision: wanted } = { revision: '' }, change } = goals.of(service) ?? {};
     if (change === null && isStuck(engines, service, wanted)) continue;
-    // The former version has never served either: what runs stays.
-    if (change?.isBack === true && isRefused(engines, service, wanted)) halted.add(service);
+    // A way back to an image that is bad, too, has no end: the change stays open.
+    const image = goals.of(service)?.wanted.service.image ?? '';
+    if (change?.isBack === true && qualityOf(image) !== 'good') halted.add(service);
     if (halted.has(service)) continue;
     const there = engines.map((engine) =>
       engine.truth().find((one) => one.serviceId === service && one.slot === slot),
@@ -47,12 +49,6 @@ export function unsettledIn(
     ({ isDone, service }) => isDone !== true && !halted.has(service),
   );
   return open === undefined ? null : `a change of ${open.service} is still open`;
-}
-
-function isRefused(engines: readonly SimEngine[], service: ObjectId, revision: string): boolean {
-  return engines.some((engine) =>
-    engine.truth().some((one) => one.serviceId === service && one.refused === revision),
-  );
 }
 
 /** Without a version to go back to, a service stands still where the new one does not serve. */
