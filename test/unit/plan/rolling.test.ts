@@ -183,3 +183,41 @@ test('an instance of a dead host that nobody takes over holds a change up for fi
   };
   expect([0, 299_000, 301_000].map(busyAt)).toEqual([0, 0, 1]);
 });
+
+test('a new version that serves elsewhere is proven only once its host says that it has passed', () => {
+  const [self, other] = [hostId(0), hostId(1)];
+  const [former, service] = [serviceOf(0, { image: 'i:1' }), serviceOf(0, { image: 'i:2' })];
+  const changes = [{ service: service.id, number: 1, former, formerImage: null }];
+  const inputs = inputsOf([service], [hostOf(0), hostOf(1)], { changes });
+  const placements = [{ service: service.id, serviceName: 's0', slot: '0', host: other }];
+  const committed = { inputs, plan: { placements } } as unknown as CommittedPlan;
+  const host = { id: other, node: 'other', liveness: 'alive', level: 5 };
+  const revision = revisionOf(service, null, sha256);
+  const instance = { serviceId: service.id, slot: '0', state: 'running', health: 'none', revision };
+  const isProvenBy = (word: Pick<TurnsFact, 'passed'>): boolean => {
+    const value = { heeds: [1, 1], ticket: 't', busy: [], ...word };
+    const rolling = new Rolling(
+      {
+        self,
+        level: 5,
+        turns: { facts: () => [{ owner: 'other', run: 1, value }], publish: () => {}, run: 1 },
+        facts: () => [{ owner: 'other', run: 1 }],
+        crypto: { sha256 },
+        committed: () => committed,
+        envView: () => ({}),
+        leases: { plannerLease: () => null, held: () => new Set() },
+      } as unknown as PlanningOptions,
+      {
+        members: () => [{ id: self, liveness: 'alive' }, host],
+        instances: () => [{ host, instance: { ...instance, containerId: 'c' }, isDead: false }],
+      } as unknown as HostReports,
+    );
+    const look = { nowMs: 0, committed, places: () => placements };
+    rolling.evaluate(look);
+    return rolling.isComplete(service.id, look);
+  };
+  expect(isProvenBy({ passed: [] })).toBe(false);
+  expect(isProvenBy({ passed: [`${service.id} ${revision}`] })).toBe(true);
+  // An earlier release has no such word.
+  expect(isProvenBy({})).toBe(true);
+});

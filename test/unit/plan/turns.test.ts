@@ -68,6 +68,15 @@ const slotsFor = (...asked: Parameters<typeof turnsFor>): readonly string[] =>
   turnsFor(...asked).flatMap(([key, revision]) => (revision === '' ? [] : key));
 
 describe('turns are given', () => {
+  test('to nobody while a slot is replaced that only a rival plan has', () => {
+    const alone = service([slot(0)], { isProven: true });
+    const busy = new Map([['site/1', 'new']]);
+    expect(slotsFor(alone, { hosts: heeding({ h2: { busy } }) })).toEqual([]);
+    expect(slotsFor(alone, { hosts: heeding({ h2: { busy, isHeard: false } }) })).toEqual([
+      'site/0',
+    ]);
+  });
+
   test('to one slot until one new instance serves, whatever may be missing', () => {
     const slots = [slot(0), slot(1), slot(2)];
     expect(slotsFor(service(slots, { maxUnavailable: 3 }))).toEqual(['site/0']);
