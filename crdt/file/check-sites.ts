@@ -45,10 +45,16 @@ export function checkSites(
     const where = ['sites', keys.get(site) ?? site, ...(field === null ? [] : [field])];
     const service = file.sites.find(({ name }) => name === site)?.service ?? '';
     const isMissing = field === 'service' && !services.has(service);
-    const near = isMissing && errors.count < 20 ? nearest(service, services.keys()) : null;
+    const near = isMissing && errors.count < 20 ? meant(service, [...services.keys()]) : null;
     const hint = near === null ? '' : `; did you mean ${near}?`;
     errors.add(locate(tree, where), pathOf(where), `${pathOf(where)}: ${words}${hint}`);
   }
+}
+
+/** People name a service of a Compose project by one half of `PROJECT-NAME`. */
+function meant(typed: string, names: readonly string[]): string | null {
+  const whole = names.find((name) => name.endsWith(`-${typed}`) || name.startsWith(`${typed}-`));
+  return whole ?? nearest(typed, names);
 }
 
 /** By the name of each site, how the file writes it. Two ways of writing one name are reported. */

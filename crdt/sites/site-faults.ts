@@ -73,8 +73,8 @@ export function siteProblems(
   return faults.map(({ site, field, words }) => {
     const { id = null, service = '' } = view.sites.get(site) ?? {};
     const isLeft = field === 'service' && !view.services.has(service);
-    const way = isLeft ? `; remove the site with \`trellis site rm '${site}'\`` : '';
-    return { kind: 'combined', object: id, detail: `site ${site}: ${words}${way}` };
+    const needs = `site ${site} needs service ${service}; remove the site with \`trellis site rm '${site}'\``;
+    return { kind: 'combined', object: id, detail: isLeft ? needs : `site ${site}: ${words}` };
   });
 }
 

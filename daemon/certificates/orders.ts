@@ -232,7 +232,7 @@ export class Orders {
       signal.throwIfAborted();
       if (this.#hasNewer(standing)) return null;
       const seen = look.obstacle ?? look.doubt;
-      // What was seen of the domain explains only the authority's own verdict.
+      // The look at the domain explains only the authority's own verdict.
       const isVerdict = reasonOf(error).startsWith('the authority says');
       const reason = `${reasonOf(error)}${seen === null || !isVerdict ? '' : ` (${seen})`}`;
       const notBeforeMs = error instanceof Refusal ? error.notBeforeMs : null;

@@ -312,7 +312,8 @@ function unknownFlag(command: Command, flags: readonly Flag[], name: string): Cl
       )
     : null;
   const words = command.words.join(' ');
-  const hint = near === null ? '' : `, did you mean --${near}?`;
+  const ofValue = /^-\d/.test(name) ? '; a value that begins with a dash goes after `--`' : '';
+  const hint = near === null ? ofValue : `, did you mean --${near}?`;
   const reason = `\`trellis ${words}\` has no flag ${name}${hint}`;
   return usageError(reason, words);
 }

@@ -212,12 +212,8 @@ export const siteCommands: readonly Command[] = [
     section: 'sites',
     summary: 'upload a certificate with its key, or replace one',
     about:
-      'Both as PEM; KEY may be left out where CHAIN has it. A site uses it by `tls: NAME`. Nobody renews it: an alert comes before it runs out.',
-    positionals: [
-      certificate,
-      { name: 'CHAIN', param: 'chain', complete: 'file' },
-      { name: 'KEY', param: 'key', isOptional: true, complete: 'file' },
-    ],
+      'The files hold the certificate, those of its authority and the key, as PEM and in any order. A site uses it by `tls: NAME`. Nobody renews it: an alert comes before it runs out.',
+    positionals: [certificate, { name: 'FILE', param: 'chain', isMany: true, complete: 'file' }],
     flags: timeoutFlag,
     examples: ['trellis cert put office chain.pem key.pem'],
     call: 'cert/put',

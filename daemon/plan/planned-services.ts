@@ -4,6 +4,7 @@ import { listed } from '../../crdt/listed.ts';
 import { updateDefaults } from '../../crdt/kinds/update.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs, PlanStep, StepEffect } from '../../crdt/plan.ts';
+import { isSameValue } from '../../crdt/same-value.ts';
 import type { Planned } from './fates.ts';
 import { givenNews } from './files/given-words.ts';
 import { isInTurn, missingMax, orderOf } from './replacement.ts';
@@ -157,7 +158,17 @@ function reloadWords({ was, is, after }: Change): string | null {
   const turns = isInTurn(service, after.inputs)
     ? `${most === 1 ? 'one' : most} at a time`
     : 'all at once';
-  const deed = ways.has('reload') ? 'reloaded' : 'new content, of which the program is not told';
+  // A value may be part of any file.
+  const former = new Map(was.service.given?.files.map((file) => [file.name, file]));
+  const isSameButFiles = isSameValue(
+    { ...was.service.given, files: [] },
+    { ...service.given, files: [] },
+  );
+  const isTold = service.given?.files.some(
+    (file) =>
+      file.onChange === 'reload' && !(isSameButFiles && isSameValue(former.get(file.name), file)),
+  );
+  const deed = isTold === true ? 'reloaded' : 'new content, of which the program is not told';
   return `without a stop: ${deed}${placed > 1 ? `, ${turns}` : ''}`;
 }
 

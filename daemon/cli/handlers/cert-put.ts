@@ -7,11 +7,8 @@ import type { Run } from '../spec.ts';
 const fileBytesMax = 100_000;
 
 export async function run(run: Run): Promise<number> {
-  const { chain, key } = run.params;
-  const texts = {
-    chain: await pemIn(String(chain)),
-    ...(typeof key === 'string' ? { key: await pemIn(key) } : {}),
-  };
+  const files = await Promise.all((run.params['chain'] as readonly string[]).map(pemIn));
+  const texts = { chain: files.join('\n') };
   await show(
     run,
     await run.client.call('cert/put', { ...run.params, ...texts }, progressHooks(run)),
@@ -33,6 +30,8 @@ async function pemIn(path: string): Promise<string> {
   });
   // PEM is ASCII, so without its zero bytes UTF-16 is the same.
   const text = bytes.toString('latin1').replaceAll('\0', '');
+  if (text.includes('-----BEGIN PKCS7'))
+    throw invalid('is PKCS #7; convert it with `openssl pkcs7 -print_certs`');
   if (text.includes('-----BEGIN ')) return text.replaceAll(/[^\t\n\r -~]/g, '');
   throw invalid(
     'is not PEM; convert it with `openssl x509 -inform der`, or `openssl pkcs12 -nodes` for a .pfx',

@@ -110,6 +110,7 @@ describe('command lines', () => {
     ['service describe x', 'did you mean `trellis service show`?'],
     ['service logs web', 'here that is `trellis logs`'],
     ['service remove web', 'did you mean `trellis service rm`?'],
+    ['config set app.level -1', 'goes after `--`'],
     ['get pods', 'here that is `trellis ps`'],
   ])('%s is refused with words that help', (line, words) => {
     expect(refusal(() => parse(line))).toContain(words);

@@ -360,3 +360,15 @@ test('a file that a typo has made is removed again', async () => {
   await run('file/rm', { name: 'x.cnf' });
   expect(node.envView().configFiles.size).toBe(0);
 });
+
+test('a plan speaks of a reload only for a file that asks for one', async () => {
+  const mounts = '[{ file: told, mount: /a }, { file: quiet, mount: /b }]';
+  const text = (told: string, quiet: string): string =>
+    `files: { told: { content: ${told}, onChange: reload }, quiet: { content: ${quiet}, onChange: none } }
+services: { app: { role: web, image: "demo/a:1", files: ${mounts} } }`;
+  await apply(text('a', 'a'));
+  const said = async (told: string, quiet: string): Promise<string> =>
+    (await apply(text(told, quiet), ['--dry-run'])).stdout;
+  expect(await said('a', 'b')).toContain('of which the program is not told');
+  expect(await said('b', 'a')).toContain('reloaded');
+});

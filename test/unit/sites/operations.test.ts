@@ -106,9 +106,7 @@ test('a service cannot take port 80 from the balancers, nor go while a site of a
     other('services: { old: { role: web, image: "old:1", ports: ["80:80"] } }'),
   ).rejects.toThrow('site a.test needs port 80 on h1, where service old has it');
   await other('sites: { b.test: { service: shop } }');
-  await expect(apply('', { prune: true }, '')).rejects.toThrow(
-    'site b.test: there is no service named shop',
-  );
+  await expect(apply('', { prune: true }, '')).rejects.toThrow('site b.test needs service shop');
 });
 
 test('a site is said to serve only by balancers that have the plan, its ports and somebody to answer', async () => {
@@ -265,4 +263,11 @@ test('a service is removed by command only if a command has made it and nothing 
   await run('site/rm', { site: ':5000' });
   await run('service/rm', { service: 'ws' });
   expect(node.committed?.inputs.services.map(({ name }) => name)).toEqual(['shop']);
+});
+
+test('half the name of a service of a project is answered with the whole', async () => {
+  const services = `${shop.replace('shop:', 'blog-web:')}, ${shop.replace('shop:', 'ws:')}`;
+  await expect(apply('a.test: { service: web }', {}, services)).rejects.toThrow(
+    'did you mean blog-web?',
+  );
 });
