@@ -21,6 +21,7 @@ import { rollingFamily } from './rolling.ts';
 import { rosterFamily } from './roster.ts';
 import { nothing, type Figure, type Row } from './row.ts';
 import { simulationFamily } from './simulation.ts';
+import { siteFamily } from './sites.ts';
 import { tableOf } from './table.ts';
 import { webPageFamily } from './web-page.ts';
 
@@ -33,6 +34,7 @@ const families: readonly RowFamily[] = [
   lightFamily,
   engineFamily,
   rollingFamily,
+  siteFamily,
   composeFamily,
   databaseFamily,
   webPageFamily,

@@ -77,6 +77,42 @@ export const budgets: readonly Budget[] = [
     budget: 'ahead of Docker Swarm, no request lost',
   },
   {
+    id: 'site-update',
+    what: 'requests that visitors lose in one update of a site, with one instance or two',
+    unit: 'requests',
+    budget: 'none lost, no websocket ended before the drain is over',
+  },
+  {
+    id: 'lb-reload',
+    what: 'reload of a balancer with 100 sites, from writing its configuration to the first answer under it',
+    unit: 'ms',
+    budget: '150 ms, with 1,000 sites 1 s, none of 1,000 new connections a second lost',
+  },
+  {
+    id: 'lb-follow',
+    what: 'a new instance is healthy until it has its first visitor',
+    unit: 'ms',
+    budget: '300 ms; the next holder of a lease after a switch 300 ms, after a takeover 1 s',
+  },
+  {
+    id: 'lb-rps',
+    what: 'requests a second through the balancer, of those through plain haproxy',
+    unit: '%',
+    budget: '95 % on kept connections, on new ones, and with TLS',
+  },
+  {
+    id: 'site-add',
+    what: '`trellis site add` with a domain and an image, until the first answer over HTTPS',
+    unit: 's',
+    budget: '10 s, over HTTP 5 s',
+  },
+  {
+    id: 'lb-alone',
+    what: 'requests that visitors lose in ten minutes without daemons, the last five without engines too',
+    unit: 'requests',
+    budget: 'none lost',
+  },
+  {
     id: 'ready',
     what: 'start of the daemon until its API answers, member of 3',
     unit: 'ms',

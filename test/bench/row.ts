@@ -51,6 +51,11 @@ function round(value: number): number {
   return value === 0 ? 0 : Number(value.toPrecision(3));
 }
 
+/** '12 (9 to 21)', for a note. */
+export function spreadWords({ median, min, max }: Figure): string {
+  return `${median} (${min} to ${max})`;
+}
+
 /** A figure against a limit: by p99 where there is one and the budget names it, else by the median. */
 export function isWithin(figure: Figure, limit: number, by: 'median' | 'p99' = 'median'): boolean {
   const value = by === 'p99' ? (figure.p99 ?? figure.max) : figure.median;

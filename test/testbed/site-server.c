@@ -1,6 +1,7 @@
 /*
  * The web site of tests that change a service under load. Every answer is "<version> <host name>"; /slow takes 20 s for it and
- * sends a dot every half second, so that a client notices when nobody is left to answer.
+ * sends a dot every half second, so that a client notices when nobody is left to answer. /socket is a websocket that answers every
+ * message so. /times adds three moments of the wall clock: when the server listened, got its first request, and its first for /times.
  * usage: site-server VERSION [CONDUCT [MILLISECONDS]], or site-server check: asks the one on this host, for the engine's check
  * CONDUCT: serves; exits (at once); refuses (every request, with status 500); turns (serves so long, then refuses);
  *          lingers (told to end, it goes on until nobody has been connected for a second)
@@ -25,13 +26,22 @@ static const int port = 80, dots = 40, backlog = 1024;
 static const char *version, *conduct = "serves";
 static char host[64];
 static long long refusesFromMs;
+static atomic_llong listenedMs, askedMs, visitedMs;
 static atomic_int connections;
 static atomic_bool isEnding;
 
-static long long now_ms(void) {
+static long long clock_ms(clockid_t clock) {
   struct timespec now;
-  clock_gettime(CLOCK_MONOTONIC, &now);
+  clock_gettime(clock, &now);
   return now.tv_sec * 1000LL + now.tv_nsec / 1000000;
+}
+
+static long long now_ms(void) { return clock_ms(CLOCK_MONOTONIC); }
+
+/* Only the first call for a moment sets it. */
+static void stamp(atomic_llong *moment) {
+  long long none = 0;
+  if (*moment == 0) atomic_compare_exchange_strong(moment, &none, clock_ms(CLOCK_REALTIME));
 }
 
 static void pause_ms(int ms) {
@@ -49,13 +59,40 @@ static int send_all(int client, const char *text, int length) {
   return send(client, text, length, MSG_NOSIGNAL) == length;
 }
 
+/* The proof of the handshake is that of the key in RFC 6455, which visitor-client.mjs always sends. Returns 0 at the end. */
+static int converse(int client) {
+  const char *head = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+                     "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n\r\n";
+  char heard[128], frame[128] = {(char)0x81};
+  frame[1] = snprintf(frame + 2, sizeof frame - 2, "%.32s %s\n", version, host);
+  int isOpen = send_all(client, head, strlen(head));
+  while (isOpen) isOpen = recv(client, heard, sizeof heard, 0) > 0 && send_all(client, frame, 2 + frame[1]);
+  return 0;
+}
+
+/* Reads the rest of a POST, of whose body `known` bytes came with the head; 0 when the connection is over. */
+static int skip_body(int client, const char *request, long known) {
+  const char *name = "\r\ncontent-length:", *field = strcasestr(request, name);
+  char part[2048];
+  long left = field == 0 ? 0 : atol(field + strlen(name)) - known;
+  for (ssize_t got; left > 0; left -= got)
+    if ((got = recv(client, part, left < (long)sizeof part ? left : (long)sizeof part, 0)) <= 0) return 0;
+  return 1;
+}
+
 /* Answers one request; 0 when the connection is over. */
 static int answer(int client, const char *request) {
-  char text[512], body[128];
+  char text[512], body[192];
+  stamp(&askedMs);
+  if (strncmp(request, "GET /socket", 11) == 0) return converse(client);
   int isSlow = strncmp(request, "GET /slow", 9) == 0;
   int isBad = refusesFromMs != 0 && now_ms() >= refusesFromMs;
   int isLast = isEnding || strcasestr(request, "connection: close") != 0;
   int length = snprintf(body, sizeof body, "%s %s\n", version, host);
+  if (strncmp(request, "GET /times", 10) == 0) {
+    stamp(&visitedMs);
+    length = snprintf(body, sizeof body, "%s %s %lld %lld %lld\n", version, host, listenedMs, askedMs, visitedMs);
+  }
   int size = snprintf(text, sizeof text, "HTTP/1.1 %s\r\nContent-Length: %d\r\nConnection: %s\r\n\r\n%s",
                       isBad ? "500 Broken" : "200 OK", length + (isSlow ? dots : 0), isLast ? "close" : "keep-alive", body);
   if (!send_all(client, text, size)) return 0;
@@ -72,7 +109,9 @@ static void *serve(void *argument) {
   size_t length = 0;
   for (ssize_t got; (got = recv(client, request + length, sizeof request - 1 - length, 0)) > 0;) {
     request[length += got] = 0;
-    if (strstr(request, "\r\n\r\n") == 0) continue;
+    const char *blank = strstr(request, "\r\n\r\n");
+    if (blank == 0) continue;
+    if (strncmp(request, "POST ", 5) == 0 && !skip_body(client, request, request + length - blank - 4)) break;
     length = 0;
     if (!answer(client, request)) break;
   }
@@ -119,6 +158,7 @@ int main(int argc, char **argv) {
   struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(port)};
   setsockopt(server, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
   if (bind(server, (struct sockaddr *)&any, sizeof any) != 0 || listen(server, backlog) != 0) return 3;
+  stamp(&listenedMs);
   pthread_t thread;
   pthread_attr_t small;
   pthread_attr_init(&small);

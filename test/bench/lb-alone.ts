@@ -1,0 +1,27 @@
+/** Row `lb-alone`: a site is visited for ten minutes after all daemons were killed; after the first half the engines are killed too. */
+import { measureFor } from '../await.ts';
+import { lossWords } from '../testbed/visitors.ts';
+import type { BenchContext, Measured } from './context.ts';
+import { figureOf } from './row.ts';
+import { serviceOf, type SiteCluster } from './site-cluster.ts';
+
+const mix = { newPerSecond: 20, keptPerSecond: 20, postEvery: 10, slow: 4, websockets: 4 };
+
+export async function lbAlone(context: BenchContext, sites: SiteCluster): Promise<Measured> {
+  const seconds = context.pick(600, 24);
+  await sites.apply(`services: { alone: ${serviceOf('web', 2)} }
+sites: { alone.test: { service: alone, tls: off } }`);
+  await using visitors = await sites.visitors({ url: 'http://alone.test/', ...mix });
+  await sites.killDaemons();
+  context.say(`all daemons are dead, for ${seconds} s`);
+  await measureFor(seconds * 500);
+  await Promise.all(sites.members.map((host) => host.stopEngine('kill')));
+  await measureFor(seconds * 500);
+  const visits = await visitors.stop();
+  const note = [
+    `${seconds} s with two instances; the engines stay dead, and their containers go on as with live-restore`,
+    `${mix.newPerSecond + mix.keptPerSecond} requests a second of the kinds of site-update: ${lossWords([visits])}, ${visits.closed.length} of ${mix.websockets} websockets ended`,
+  ].join('; ');
+  const ok = visits.lost.length + visits.closed.length === 0;
+  return { ours: figureOf([visits.lost.length]), ok, note };
+}

@@ -1,0 +1,114 @@
+/**
+ * Row `lb-follow`: how long an instance that could serve waits for its first visitor. Both moments are the service's own time stamps, so
+ * that neither the start of its container nor the time of a lease is part of a figure.
+ */
+import { eventually, measureFor } from '../await.ts';
+import type { Visitors } from '../testbed/visitors.ts';
+import type { BenchContext, Measured } from './context.ts';
+import { figureOf, isWithin, spreadWords } from './row.ts';
+import { imageOf, serviceOf, type SiteCluster } from './site-cluster.ts';
+
+const probe = { newPerSecond: 100, isProbe: true };
+const title = 'service single';
+const soon = { withinMs: 60_000, everyMs: 100 };
+/** A balancer's checks have noticed the change before after this time; up to as much again brings each change to another point between two. */
+const restMs = 1_000;
+
+const fileOf = (count: number): string => `services:
+  growing: ${serviceOf('web', count)}
+  single: { role: web, image: "${imageOf('1')}", exclusive: true, ports: [ { name: http, container: 80 } ] }
+sites:
+  growing.test: { service: growing, tls: off }
+  single.test: { service: single, tls: off }`;
+
+export async function lbFollow(context: BenchContext, sites: SiteCluster): Promise<Measured> {
+  await sites.apply(fileOf(1));
+  const series = async (name: string, rounds: number, once: () => Promise<number>) => {
+    const samples: number[] = [];
+    for (let round = 0; round < rounds; round++) samples.push(await once());
+    context.say(`${name}: ${samples.join(', ')} ms`);
+    return figureOf(samples);
+  };
+  const [many, few] = [context.pick(5, 2), context.pick(3, 1)];
+  const healthy = await series('healthy', many, () => growOnce(sites));
+  await using visitors = await sites.visitors({ ...probe, url: 'http://single.test/times' });
+  const switched = await series('switch', many, () => switchOnce(sites, visitors));
+  const taken = await series('takeover', few, () => cutOnce(sites, visitors, false));
+  const alone = await series('without daemons', few, () => cutOnce(sites, visitors, true));
+  const ok =
+    [healthy, switched].every((one) => isWithin(one, 300)) &&
+    [taken, alone].every((one) => isWithin(one, 1_000));
+  const note = [
+    `from the first health check that a further instance has answered; asked ${probe.newPerSecond} times a second`,
+    `from the moment at which the next holder of a lease listens: after a switch ${spreadWords(switched)} ms, after a power cut ${spreadWords(taken)} ms, after a power cut with all daemons dead ${spreadWords(alone)} ms`,
+  ].join('; ');
+  return { ours: healthy, ok, note };
+}
+
+/** Of the first instance that began to listen after `sinceMs`: milliseconds until its first visitor. See site-server.c. */
+async function waitsOf(visitors: Visitors, sinceMs: number) {
+  const look = () =>
+    visitors
+      .peek()
+      .answers.map(({ text }) => text.split(' ').slice(2).map(Number))
+      .find(([listenedMs = 0]) => listenedMs >= sinceMs);
+  const what = 'an answer of a new instance';
+  const [listenedMs = 0, askedMs = 0, visitedMs = 0] = await eventually(look, { ...soon, what });
+  return { listening: visitedMs - listenedMs, checked: visitedMs - askedMs };
+}
+
+async function growOnce(sites: SiteCluster): Promise<number> {
+  await using visitors = await sites.visitors({ ...probe, url: 'http://growing.test/times' });
+  await measureFor(restMs * (1 + Math.random()));
+  const startMs = Date.now();
+  await sites.apply(fileOf(2));
+  const { checked } = await waitsOf(visitors, startMs);
+  await visitors.stop();
+  await sites.apply(fileOf(1));
+  return checked;
+}
+
+async function switchOnce(sites: SiteCluster, visitors: Visitors): Promise<number> {
+  const { next } = await whole(sites, visitors);
+  const startMs = Date.now();
+  await sites.cluster.json(0, ['lease', 'switch', 'single', '--to', next.name, '--yes']);
+  return (await waitsOf(visitors, startMs)).listening;
+}
+
+/** The host and all daemons are back when this resolves. */
+async function cutOnce(sites: SiteCluster, visitors: Visitors, isAlone: boolean): Promise<number> {
+  const { cluster, members } = sites;
+  const { holder } = await whole(sites, visitors);
+  if (isAlone) await sites.killDaemons();
+  const startMs = Date.now();
+  await holder.powerCut();
+  const { listening } = await waitsOf(visitors, startMs);
+  const dead = isAlone ? members.filter((host) => host !== holder) : [];
+  await Promise.all([
+    cluster.powerOn(holder.index),
+    ...dead.map(({ index }) => cluster.startDaemon(index)),
+  ]);
+  if (isAlone) await cluster.login(0);
+  await cluster.waitReady(members.length);
+  return listening;
+}
+
+/** Waits until one host holds the lease and the other one would take it over. */
+async function whole({ cluster, web }: SiteCluster, visitors: Visitors) {
+  const look = async () => {
+    const statuses = await Promise.all(web.map(({ index }) => cluster.leaseStatus(index)));
+    const leases = statuses.map((status) => status.leases.find((one) => one.title === title));
+    const isReady =
+      statuses.every(({ hasQuorum, silentMs }) => hasQuorum && silentMs === 0) &&
+      leases.every((lease) => lease?.mayAcquire === true);
+    const holder = web.find((_, at) => leases[at]?.gate === 'open');
+    const next = web.find((host) => host !== holder);
+    return isReady && holder !== undefined && next !== undefined ? { holder, next } : null;
+  };
+  await eventually(look, { ...soon, what: 'a holder, and a host that would follow it' });
+  await cluster.waitAsDesired(0);
+  await measureFor(restMs * (1 + Math.random()));
+  const before = visitors.peek().whole;
+  await eventually(() => visitors.peek().whole > before, { ...soon, what: 'answers' });
+  return eventually(look, soon);
+}

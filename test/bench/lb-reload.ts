@@ -1,0 +1,99 @@
+/** Row `lb-reload`: one site comes and goes beside 100 others, then beside 1,000, while a thousand new connections a second arrive. */
+import { statSync } from 'node:fs';
+import { measureFor } from '../await.ts';
+import { lossWords, type Visitors, type Visits } from '../testbed/visitors.ts';
+import type { BenchContext, Measured } from './context.ts';
+import { call } from './daemons.ts';
+import { figureOf, isWithin, spreadWords, type Figure } from './row.ts';
+import { serviceOf, type SiteCluster } from './site-cluster.ts';
+
+const newPerSecond = 1_000;
+const probesPerSecond = 200;
+const coming = 'coming.test';
+const current = '/var/lib/trellis/plugins/balancer/current';
+/** A balancer holds a change back for two seconds after a reload, and that wait is not what is measured. */
+const restMs = 2_050;
+
+interface Reload {
+  /** Milliseconds until the first answer under the new configuration. */
+  readonly fromWriting: number;
+  readonly fromCall: number;
+}
+
+interface Series {
+  readonly siteCount: number;
+  readonly reloads: readonly Reload[];
+  readonly visits: Visits;
+  /** Of `haproxy -c` alone on the last configuration, under the same load. */
+  readonly checkMs: number;
+}
+
+export async function lbReload(context: BenchContext, sites: SiteCluster): Promise<Measured> {
+  const few = await seriesOf(sites, 100, context.pick(90, 6));
+  context.say(wordsOf(few));
+  const many = await seriesOf(sites, 1_000, context.pick(10, 2));
+  context.say(wordsOf(many));
+  const ours = figure(few, 'fromWriting');
+  const isQuick = isWithin(ours, 150) && isWithin(figure(many, 'fromWriting'), 1_000);
+  const isWhole = few.visits.lost.length + many.visits.lost.length === 0;
+  const note = [
+    `all sites without certificates, on one service of two instances; ${newPerSecond} new connections a second, and ${probesPerSecond} that ask for the site`,
+    wordsOf(few),
+    wordsOf(many),
+  ].join('; ');
+  return { ours, ok: isQuick && isWhole, note };
+}
+
+/** `count` is even, so that the site is gone in the end. */
+async function seriesOf(sites: SiteCluster, siteCount: number, count: number): Promise<Series> {
+  const lines = Array.from(
+    { length: siteCount },
+    (_, index) => `  site${index}.test: { service: many, tls: off }`,
+  );
+  await sites.apply(`services: { many: ${serviceOf('web', 2)} }\nsites:\n${lines.join('\n')}`);
+  await using load = await sites.visitors({
+    url: 'http://site0.test/',
+    newPerSecond,
+    postEvery: 10,
+  });
+  await using probe = await sites.visitors({
+    url: `http://${coming}/`,
+    newPerSecond: probesPerSecond,
+    isProbe: true,
+  });
+  const reloads: Reload[] = [];
+  for (let round = 0; round < count; round++) {
+    await measureFor(restMs);
+    reloads.push(await reloadOnce(sites, probe, round % 2 === 0));
+  }
+  await measureFor(restMs);
+  const startMs = Date.now();
+  await sites.balancer.mustExec(['haproxy', '-c', '-C', current, '-f', 'haproxy.cfg']);
+  return { siteCount, reloads, checkMs: Date.now() - startMs, visits: await load.stop() };
+}
+
+async function reloadOnce(
+  { cluster, balancer }: SiteCluster,
+  probe: Visitors,
+  isComing: boolean,
+): Promise<Reload> {
+  const added = { site: coming, service: 'many', tls: 'off', noWait: true };
+  const startMs = Date.now();
+  if (isComing) await call(cluster.socket(0), 'site/add', added);
+  else await call(cluster.socket(0), 'site/rm', { site: coming });
+  const { atMs } = await probe.answer(startMs, isComing ? /^1 / : /^HTTP-404$/);
+  // The configuration is the first file of a generation that is written.
+  const writtenMs = statSync(`${balancer.rootPath}${current}/haproxy.cfg`).mtimeMs;
+  if (writtenMs < startMs || writtenMs > atMs)
+    throw new Error('the configuration in force was not written for this change');
+  return { fromWriting: atMs - writtenMs, fromCall: atMs - startMs };
+}
+
+function figure({ reloads }: Series, part: keyof Reload): Figure {
+  return figureOf(reloads.map((one) => one[part]));
+}
+
+function wordsOf(series: Series): string {
+  const { siteCount, reloads, visits, checkMs } = series;
+  return `${reloads.length} reloads with ${siteCount} sites: ${spreadWords(figure(series, 'fromWriting'))} ms from writing, ${spreadWords(figure(series, 'fromCall'))} ms from the call to the API, \`haproxy -c\` alone ${checkMs} ms, ${lossWords([visits])}`;
+}

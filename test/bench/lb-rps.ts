@@ -1,0 +1,152 @@
+/**
+ * Row `lb-rps`: requests a second through our balancer, against the same program with ten lines written by hand that lead straight to
+ * the container. Both run on one host, beside the one instance; wrk asks them in turn from outside.
+ */
+import { eventually } from '../await.ts';
+import type { BenchContext, Measured } from './context.ts';
+import { useOf } from './daemons.ts';
+import { figureOf, spreadWords, type Figure } from './row.ts';
+import { mustHave, serviceOf, type SiteCluster } from './site-cluster.ts';
+
+const percentMin = 95;
+const connections = 32;
+const [openDomain, secureDomain] = ['open.test', 'secure.test'];
+
+interface Kind {
+  readonly name: string;
+  readonly ours: string;
+  readonly plain: string;
+  readonly flags: readonly string[];
+}
+
+const open = { ours: `http://${openDomain}/`, plain: `http://${openDomain}:8081/` };
+const secure = { ours: `https://${secureDomain}/`, plain: `https://${secureDomain}:8082/` };
+const kinds: readonly Kind[] = [
+  { name: 'kept connections', ...open, flags: [] },
+  { name: 'new connections', ...open, flags: ['-H', 'Connection: close'] },
+  { name: 'kept connections with TLS', ...secure, flags: [] },
+];
+
+const plainConfig = (container: string): string => `defaults
+  mode http
+  timeout connect 1s
+  timeout client 60s
+  timeout server 60s
+listen web
+  bind :8081
+  bind :8082 ssl crt /run/both.pem
+  option forwardfor
+  server one ${container}:80
+`;
+
+interface Run {
+  readonly perSecond: number;
+  /** Processor time of haproxy for a request. */
+  readonly microseconds: number;
+  readonly failed: number;
+}
+
+type Pair = Readonly<Record<'ours' | 'plain', Run>>;
+
+export async function lbRps(context: BenchContext, sites: SiteCluster): Promise<Measured> {
+  const { balancer, outside } = sites;
+  await mustHave(outside.host, 'wrk');
+  await serve(sites);
+  const worker = Number(await balancer.mustExec('pgrep -n -x haproxy'));
+  const address = await balancer.mustExec(
+    `docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' $(docker ps -q --filter label=trellis.service=quick)`,
+  );
+  balancer.writeFile('/run/plain.cfg', plainConfig(address.trim()));
+  const plain = await balancer.spawn('haproxy -db -f /run/plain.cfg', { label: 'plain' });
+  try {
+    for (const url of [...Object.values(open), ...Object.values(secure)])
+      await eventually(async () => (await outside.visit(url, undefined, ['-k'])).status === 200, {
+        withinMs: 30_000,
+        what: `an answer of ${url}`,
+      });
+    const pids = { ours: worker, plain: plain.pid };
+    const found = new Map<Kind, Pair[]>();
+    for (const kind of kinds) {
+      found.set(kind, await pairsOf(context, sites, kind, pids));
+      context.say(wordsOf(kind, found.get(kind) ?? []));
+    }
+    return judge(found);
+  } finally {
+    await plain.signal('TERM');
+  }
+}
+
+/** Both programs get the same certificate. */
+async function serve(sites: SiteCluster): Promise<void> {
+  const { cluster, balancer, outside } = sites;
+  await balancer.mustExec(
+    `cd /run && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj /CN=${secureDomain} -addext subjectAltName=DNS:${secureDomain} -keyout key.pem -out chain.pem 2>&1 && cat chain.pem key.pem > both.pem`,
+  );
+  await cluster.json(0, ['cert', 'put', 'bench', '/run/chain.pem', '/run/key.pem']);
+  for (const domain of [openDomain, secureDomain]) await outside.point(domain, [balancer]);
+  await sites.apply(`services: { quick: ${serviceOf('lb', 1)} }
+sites:
+  ${openDomain}: { service: quick, tls: off }
+  ${secureDomain}: { service: quick, tls: bench }`);
+}
+
+/** Each of the two goes first in every other pair. */
+async function pairsOf(
+  context: BenchContext,
+  sites: SiteCluster,
+  kind: Kind,
+  pids: Readonly<Record<keyof Pair, number>>,
+): Promise<Pair[]> {
+  const seconds = context.pick(2, 1);
+  const run = (who: keyof Pair): Promise<Run> =>
+    runOnce(sites, pids[who], [`-d${seconds}s`, ...kind.flags, kind[who]]);
+  const pairs: Pair[] = [];
+  for (let round = 0; round < context.pick(10, 3); round++) {
+    if (round % 2 === 0) pairs.push({ ours: await run('ours'), plain: await run('plain') });
+    else pairs.push({ plain: await run('plain'), ours: await run('ours') });
+  }
+  return pairs;
+}
+
+async function runOnce(
+  { balancer, outside }: SiteCluster,
+  pid: number,
+  words: readonly string[],
+): Promise<Run> {
+  const before = await useOf(balancer, pid);
+  const said = await outside.host.mustExec(['wrk', '-t1', `-c${connections}`, ...words]);
+  const cpuMs = (await useOf(balancer, pid)).cpuMs - before.cpuMs;
+  const requests = Number(/(\d+) requests in/.exec(said)?.[1]);
+  if (!(requests > 0)) throw new Error(`wrk had no answer: ${said}`);
+  const failures = said.matchAll(/(?:connect|read|write|timeout|3xx responses:) (\d+)/g);
+  return {
+    perSecond: Number(/Requests\/sec:\s+([\d.]+)/.exec(said)?.[1]),
+    microseconds: (cpuMs * 1_000) / requests,
+    failed: [...failures].reduce((sum, [, count]) => sum + Number(count), 0),
+  };
+}
+
+function percentOf(pairs: readonly Pair[]): Figure {
+  return figureOf(pairs.map(({ ours, plain }) => (100 * ours.perSecond) / plain.perSecond));
+}
+
+function wordsOf({ name }: Kind, pairs: readonly Pair[]): string {
+  const both = (part: keyof Run): string =>
+    (['ours', 'plain'] as const)
+      .map((who) => figureOf(pairs.map((pair) => pair[who][part])).median)
+      .join(' against ');
+  const failed = (who: keyof Pair): number =>
+    pairs.reduce((sum, pair) => sum + pair[who].failed, 0);
+  return `${name}: ${spreadWords(percentOf(pairs))} %, ${both('perSecond')} a second, ${both('microseconds')} µs of haproxy for each, ${failed('ours')} against ${failed('plain')} failed`;
+}
+
+function judge(found: ReadonlyMap<Kind, readonly Pair[]>): Measured {
+  const figures = [...found.values()].map(percentOf);
+  const ours = figures.reduce((a, b) => ((a.median ?? 0) <= (b.median ?? 0) ? a : b));
+  const isWhole = [...found.values()].flat().every((pair) => pair.ours.failed === 0);
+  const note = [
+    `the worst of three kinds; wrk with ${connections} connections, haproxy and the service share the processors`,
+    ...[...found].map(([kind, pairs]) => wordsOf(kind, pairs)),
+  ].join('; ');
+  return { ours, ok: isWhole && (ours.median ?? 0) >= percentMin, note };
+}

@@ -1,0 +1,53 @@
+/** Row `site-add`: from `trellis site add` with a domain and an image until a visitor has an answer, over HTTP and over HTTPS. */
+import type { BenchContext, Measured } from './context.ts';
+import { figureOf, isWithin, spreadWords } from './row.ts';
+import { imageOf, type SiteCluster } from './site-cluster.ts';
+
+const httpLimitS = 5;
+const httpsLimitS = 10;
+const probe = { newPerSecond: 20, isProbe: true };
+/** `Outside` keeps the root of its authority here. */
+const rootFile = '/run/authority/root.pem';
+
+interface Added {
+  /** Seconds from the start of the command. */
+  readonly http: number;
+  readonly https: number;
+  readonly returned: number;
+}
+
+export async function siteAdd(context: BenchContext, sites: SiteCluster): Promise<Measured> {
+  const directory = await sites.outside.startAuthority(86_400);
+  await sites.cluster.json(0, ['env', 'set', 'acme.directory', directory]);
+  const all: Added[] = [];
+  for (let round = 1; round <= context.pick(5, 2); round++) {
+    all.push(await addOnce(sites, `added${round}`));
+    context.say(`site add: ${JSON.stringify(all.at(-1))}`);
+  }
+  const of = (part: keyof Added) => figureOf(all.map((one) => one[part]));
+  const note = [
+    `until the first answer over HTTPS with a certificate of the authority; over HTTP ${spreadWords(of('http'))} s; the command returns after ${spreadWords(of('returned'))} s`,
+    `each time the only site, so that haproxy is started too, with a new service on two hosts; package, image and DNS record are there; Pebble is the authority; asked ${probe.newPerSecond} times a second`,
+  ].join('; ');
+  const ok = isWithin(of('http'), httpLimitS) && isWithin(of('https'), httpsLimitS);
+  return { ours: of('https'), ok, note };
+}
+
+/** Site and service are gone again when this resolves. */
+async function addOnce(sites: SiteCluster, service: string): Promise<Added> {
+  const { cluster, outside, balancer } = sites;
+  const domain = `${service}.test`;
+  await outside.point(domain, [balancer]);
+  await using plain = await sites.visitors({ ...probe, url: `http://${domain}/` });
+  await using secure = await sites.visitors({ ...probe, url: `https://${domain}/`, rootFile });
+  const startMs = Date.now();
+  await cluster.json(0, ['site', 'add', '--domain', domain, '--image', imageOf('1'), '--yes']);
+  const returnedMs = Date.now();
+  const secureMs = (await secure.answer(startMs, /^1 /)).atMs;
+  // Port 80 never serves the site when the certificate is there first: its visitors are led to HTTPS.
+  const plainMs = plain.peek().answers.find(({ text }) => text.startsWith('1 '))?.atMs ?? secureMs;
+  await cluster.json(0, ['site', 'rm', domain, '--yes', '--wait']);
+  await cluster.json(0, ['service', 'rm', service, '--yes', '--wait']);
+  const seconds = (atMs: number): number => (atMs - startMs) / 1_000;
+  return { http: seconds(plainMs), https: seconds(secureMs), returned: seconds(returnedMs) };
+}

@@ -1,0 +1,84 @@
+/** The cluster that all rows of sites share: a balancer, two hosts for services, and a machine outside from which visitors come. */
+import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
+import { Outside } from '../testbed/outside.ts';
+import { siteImage } from '../testbed/site-image.ts';
+import { Visitors, type VisitorOptions } from '../testbed/visitors.ts';
+import type { BenchContext } from './context.ts';
+import { BundleCluster } from './daemons.ts';
+
+const hostCount = 3;
+const source = ['--source', 'bench'];
+
+/** No registry answers at this address: an engine takes the image that it has. */
+export const imageOf = (version: string): string => `localhost:1/visited:${version}`;
+
+/** The fields of a service for a file. Its check is the one that a balancer makes too. */
+export function serviceOf(role: 'lb' | 'web', count: number, version = '1'): string {
+  return `{ role: ${role}, image: "${imageOf(version)}", count: ${count}, ports: [ { name: http, container: 80 } ], health: { http: /, interval: 1s } }`;
+}
+
+export async function isInstalled(host: LocalHost, program: string): Promise<boolean> {
+  return (await host.exec(`command -v ${program}`)).code === 0;
+}
+
+/** Each of these programs has a package of its name in Debian. */
+export async function mustHave(host: LocalHost, program: string): Promise<void> {
+  if (!(await isInstalled(host, program)))
+    throw new Error(`${program} is not installed: apt-get install ${program}`);
+}
+
+export class SiteCluster {
+  readonly cluster: BundleCluster;
+  readonly outside: Outside;
+  readonly members: readonly LocalHost[];
+  readonly balancer: LocalHost;
+  readonly web: readonly LocalHost[];
+
+  private constructor(cluster: BundleCluster, outside: Outside) {
+    this.cluster = cluster;
+    this.outside = outside;
+    this.members = cluster.bed.hosts.slice(0, hostCount);
+    this.balancer = cluster.bed.host(0);
+    this.web = this.members.slice(1);
+  }
+
+  static async make(context: BenchContext): Promise<SiteCluster> {
+    const options = { hosts: hostCount, engines: true, ownBundles: false, roles: ['member'] };
+    const cluster = await BundleCluster.make(context, options);
+    try {
+      const first = cluster.bed.host(0);
+      for (const program of ['haproxy', 'pebble']) await mustHave(first, program);
+      for (const { index, name } of cluster.bed.hosts)
+        await cluster.json(0, ['role', 'add', index === 0 ? 'lb' : 'web', '--host', name]);
+      for (const version of ['1', '2']) {
+        await siteImage(first, imageOf(version), { version });
+        await cluster.json(0, ['image', 'push', imageOf(version)]);
+      }
+      await cluster.waitVoters(hostCount);
+      const outside = await Outside.beside(cluster);
+      // One machine stands for many visitors, and would run out of ports.
+      await outside.host.mustExec('echo 1 > /proc/sys/net/ipv4/tcp_tw_reuse');
+      return new SiteCluster(cluster, outside);
+    } catch (error) {
+      await cluster.destroy();
+      throw error;
+    }
+  }
+
+  /** Replaces what was applied before. */
+  apply(objects: string, flags: readonly string[] = ['--wait']): Promise<void> {
+    const text = `apiVersion: trellis/v1\n${objects}\n`;
+    return this.cluster.mustApply(0, text, [...source, '--prune', '--yes', ...flags]);
+  }
+
+  /** Through the balancer, unless `at` names other hosts. */
+  visitors(options: Omit<VisitorOptions, 'at'> & Partial<VisitorOptions>): Promise<Visitors> {
+    return Visitors.from(this.outside.host, { at: [this.balancer], ...options });
+  }
+
+  /** Their guards go on. */
+  async killDaemons(): Promise<void> {
+    const daemons = this.members.map(({ index }) => this.cluster.daemon(index));
+    await Promise.all(daemons.map((daemon) => daemon.signal('KILL').then(() => daemon.exited)));
+  }
+}

@@ -1,0 +1,119 @@
+/**
+ * Row `site-update`: a site gets another version while it is visited, with one instance and then with two. Trellis and its peers do so
+ * side by side, each with visitors of its own, because an update lasts as long as its drain and leaves the machine nearly idle.
+ */
+import { updateDefaults } from '../../crdt/kinds/update.ts';
+import { measureFor } from '../await.ts';
+import { lossWords, type Visits } from '../testbed/visitors.ts';
+import type { BenchContext, Measured } from './context.ts';
+import { untilRunning } from './engine-api.ts';
+import { figureOf } from './row.ts';
+import { serviceOf, type SiteCluster } from './site-cluster.ts';
+import { domain, startPeers, type Contender } from './site-peers.ts';
+
+const mix = { newPerSecond: 100, keptPerSecond: 100, postEvery: 10, slow: 20, websockets: 20 };
+/** All long requests and websockets are under way after this time. */
+const beforeMs = 5_500;
+const afterMs = 1_000;
+
+interface Update {
+  readonly lost: number;
+  /** Websockets that ended before the drain was over, or although their instance was the new one. */
+  readonly cut: number;
+  /** From the command until no old instance was left. */
+  readonly seconds: number;
+}
+
+interface Series {
+  readonly name: string;
+  readonly instances: number;
+  readonly updates: readonly Update[];
+  readonly visits: Visits;
+}
+
+export async function siteUpdate(context: BenchContext, sites: SiteCluster): Promise<Measured> {
+  await using peers = await startPeers(sites);
+  const trellis = ourContender(sites);
+  const all: Series[] = [];
+  for (const instances of [1, 2]) {
+    const contenders = [trellis, ...peers.contenders];
+    for (const contender of contenders) await contender.begin(instances);
+    const rounds = context.pick(3, 1);
+    const found = await Promise.all(
+      contenders.map((contender) => seriesOf(sites, contender, instances, rounds)),
+    );
+    for (const series of found) context.say(wordsOf(series));
+    all.push(...found);
+  }
+  const updatesOf = ({ name }: Contender): Update[] =>
+    all.filter((series) => series.name === name).flatMap(({ updates }) => updates);
+  const lostOf = (one: Contender) => figureOf(updatesOf(one).map(({ lost }) => lost));
+  const note = [
+    `${mix.newPerSecond + mix.keptPerSecond} requests a second, half on kept connections, a tenth POST, none sent twice, beside ${mix.slow} of 20 s and ${mix.websockets} websockets; the program ends at once when it is told to`,
+    ...all.map(wordsOf),
+    peers.words,
+  ].join('; ');
+  return {
+    ours: lostOf(trellis),
+    peers: Object.fromEntries(peers.contenders.map((one) => [one.name, lostOf(one)])),
+    ok: updatesOf(trellis).every(({ lost, cut }) => lost + cut === 0),
+    note,
+  };
+}
+
+function ourContender(sites: SiteCluster): Contender {
+  const apply = async (instances: number, version: string): Promise<void> => {
+    await sites.apply(`services: { shop${instances}: ${serviceOf('web', instances, version)} }
+sites: { ${domain}: { service: shop${instances}, tls: off } }`);
+    await untilRunning(sites.web, '-shop', instances, 120_000);
+  };
+  return {
+    name: 'trellis',
+    url: `http://${domain}/`,
+    at: [sites.balancer],
+    begin: (instances) => apply(instances, '1'),
+    update: apply,
+  };
+}
+
+async function seriesOf(
+  sites: SiteCluster,
+  { name, url, at, update }: Contender,
+  instances: number,
+  rounds: number,
+): Promise<Series> {
+  await using visitors = await sites.visitors({ url, at, ...mix });
+  await measureFor(beforeMs);
+  const made: { version: string; startMs: number; endMs: number }[] = [];
+  for (let round = 1; round <= rounds; round++) {
+    const [version, startMs] = [String((round % 2) + 1), Date.now()];
+    await update(instances, version);
+    made.push({ version, startMs, endMs: Date.now() });
+    await visitors.answer(startMs, new RegExp(`^${version} `));
+    await measureFor(afterMs);
+  }
+  const visits = await visitors.stop();
+  // Each loss belongs to the last update that had begun, and one before all of them to the first.
+  const roundAt = (atMs: number): number =>
+    Math.max(
+      0,
+      made.findLastIndex(({ startMs }) => startMs <= atMs),
+    );
+  const updates = made.map(({ version, startMs, endMs }, round) => ({
+    lost: visits.lost.filter(({ atMs }) => roundAt(atMs) === round).length,
+    cut: visits.closed
+      .filter(({ atMs }) => roundAt(atMs) === round)
+      .filter(
+        ({ atMs, text }) =>
+          atMs < startMs + updateDefaults.drainMs || text.startsWith(`${version} `),
+      ).length,
+    seconds: (endMs - startMs) / 1_000,
+  }));
+  return { name, instances, updates, visits };
+}
+
+function wordsOf({ name, instances, updates, visits }: Series): string {
+  const cut = updates.reduce((sum, one) => sum + one.cut, 0);
+  const { median } = figureOf(updates.map(({ seconds }) => seconds));
+  return `${name} with ${instances}: ${lossWords([visits])}, ${cut} websockets cut before the end of a drain, ${median} s until no old instance was left`;
+}

@@ -1,0 +1,48 @@
+/** The rows of sites, one after the other on one cluster. Each replaces the services and sites of the row before. */
+import { noted, watchLoad, type BenchContext, type Measured, type RowFamily } from './context.ts';
+import { lbAlone } from './lb-alone.ts';
+import { lbFollow } from './lb-follow.ts';
+import { lbReload } from './lb-reload.ts';
+import { lbRps } from './lb-rps.ts';
+import { nothing } from './row.ts';
+import { siteAdd } from './site-add.ts';
+import { SiteCluster } from './site-cluster.ts';
+import { siteUpdate } from './site-update.ts';
+
+/** `site-add` needs a host that is no balancer yet, and `lb-alone` leaves no daemon. */
+const rows: Readonly<
+  Record<string, (context: BenchContext, sites: SiteCluster) => Promise<Measured>>
+> = {
+  'site-add': siteAdd,
+  'lb-rps': lbRps,
+  'lb-reload': lbReload,
+  'site-update': siteUpdate,
+  'lb-follow': lbFollow,
+  'lb-alone': lbAlone,
+};
+
+export const siteFamily: RowFamily = {
+  ids: Object.keys(rows),
+  run: async (context) => {
+    context.say('a balancer, two hosts for services, and visitors');
+    const sites = await SiteCluster.make(context);
+    try {
+      for (const [id, measure] of Object.entries(rows)) {
+        if (!context.wants(id)) continue;
+        const { result, load } = await watchLoad(() => measure(context, sites).catch(unmeasured));
+        context.report(id, noted(result, load.words));
+      }
+    } finally {
+      await sites.cluster.destroy();
+    }
+  },
+};
+
+/** A row that fails leaves the others their figures. */
+function unmeasured(error: unknown): Measured {
+  return {
+    ours: nothing,
+    ok: false,
+    note: `could not be measured: ${String(error).slice(0, 600)}`,
+  };
+}

@@ -1,0 +1,171 @@
+// Visitors of one site. Requests leave at a fixed rate whatever the answers do, and none is sent twice. A thousand a second are too many
+// for a line each, so the output has only these:
+//   answer <at> <text>         an answer that nobody has had for a second
+//   lost <at> <kind> <reason>  no whole answer, or another status than 200
+//   closed <at> <text>         a websocket has ended; the text is the last that it heard
+//   count <whole> <slowest>    so far; the second number is in milliseconds, of the short requests
+// Argument: JSON of the settings in visitors.ts.
+import { randomInt } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import http from 'node:http';
+import https from 'node:https';
+import { setTimeout as pause } from 'node:timers/promises';
+import { createSecureContext } from 'node:tls';
+
+const settings = JSON.parse(process.argv[2]);
+const { addresses, newPerSecond, keptPerSecond, postEvery, slow, websockets, isProbe } = settings;
+const url = new URL(settings.url);
+const { Agent, request } = url.protocol === 'https:' ? https : http;
+const trust =
+  settings.rootFile === undefined
+    ? {}
+    : { secureContext: createSecureContext({ ca: readFileSync(settings.rootFile) }) };
+const patienceMs = 15_000;
+const newsMs = 1_000;
+const countEveryMs = 250;
+const messageEveryMs = 500;
+const againMs = 100;
+/** Long requests and websockets begin one after the other within this time. */
+const spreadMs = 5_000;
+const keptAgent = () => new Agent({ keepAlive: true });
+const kept = Array.from({ length: 20 }, keptAgent);
+const form = Buffer.alloc(4_096, 'x');
+/** A text frame of one letter, under a mask of zeros. */
+const message = Buffer.from([0x81, 0x81, 0, 0, 0, 0, 0x78]);
+const upgrade = {
+  connection: 'Upgrade',
+  upgrade: 'websocket',
+  'sec-websocket-version': '13',
+  'sec-websocket-key': 'dGhlIHNhbXBsZSBub25jZQ==',
+};
+const heardMs = new Map();
+let [whole, slowestMs, underWay, isEnding] = [0, 0, 0, false];
+
+// ---- Requests ---------------------------------------------------------------------------------------------------
+
+/** As a browser does with several records of a name: any of them, and the next one when that refuses. */
+function lookup(_name, _options, done) {
+  const first = randomInt(addresses.length);
+  const all = [...addresses.slice(first), ...addresses.slice(0, first)];
+  process.nextTick(
+    done,
+    null,
+    all.map((address) => ({ address, family: 4 })),
+  );
+}
+
+function open(options) {
+  const one = request(url, { lookup, autoSelectFamily: true, ...trust, ...options });
+  return one.setTimeout(patienceMs, () => one.destroy(new Error('SILENT')));
+}
+
+function lose(kind, reason) {
+  if (!isProbe) console.log(`lost ${Date.now()} ${kind} ${reason}`);
+}
+
+function hear(text) {
+  const nowMs = Date.now();
+  if (nowMs - (heardMs.get(text) ?? 0) > newsMs) console.log(`answer ${nowMs} ${text}`);
+  heardMs.set(text, nowMs);
+}
+
+/** Resolves with the first line of a whole answer, or with the reason for which there is none. */
+function exchange(options) {
+  return new Promise((settle) => {
+    const fail = (error) => settle({ isWhole: false, text: error.code ?? error.message });
+    const one = open(options).on('error', fail);
+    one.on('response', (response) => {
+      let body = '';
+      response.on('data', (chunk) => (body += chunk)).on('error', fail);
+      response.on('end', () => {
+        const isWhole = response.statusCode === 200;
+        settle({ isWhole, text: isWhole ? body.split('\n')[0] : `HTTP-${response.statusCode}` });
+      });
+    });
+    one.end(options.method === 'POST' ? form : undefined);
+  });
+}
+
+async function askShort(kind, agent, number) {
+  const method = postEvery > 0 && number % postEvery === 0 ? 'POST' : 'GET';
+  const startMs = performance.now();
+  underWay++;
+  const { isWhole, text } = await exchange({ agent, method });
+  underWay--;
+  hear(text);
+  if (!isWhole) return lose(`${kind}-${method}`, text);
+  whole++;
+  slowestMs = Math.max(slowestMs, performance.now() - startMs);
+}
+
+/** On a kept connection a balancer may send the request over one of its own idle ones. */
+async function askSlow(agent) {
+  const { isWhole, text } = await exchange({ agent, path: '/slow' });
+  if (isWhole) whole++;
+  else lose(agent === false ? 'slow-new' : 'slow-kept', text);
+}
+
+function converse() {
+  return new Promise((settle) => {
+    const fail = (reason) => settle(lose('websocket', reason));
+    const one = open({ agent: false, path: '/socket', headers: upgrade });
+    one.on('error', (error) => fail(error.code ?? error.message));
+    one.on('response', (response) => fail(`HTTP-${response.resume().statusCode}`));
+    one.on('upgrade', (_response, socket) => {
+      let [text, toldMs] = ['', Date.now()];
+      const timer = setInterval(() => {
+        if (Date.now() - toldMs > patienceMs) socket.destroy();
+        else socket.write(message);
+      }, messageEveryMs);
+      whole++;
+      socket.write(message);
+      socket.on('data', (frame) => {
+        toldMs = Date.now();
+        if (frame[0] === 0x81) text = frame.toString('latin1', 2).split('\n')[0];
+      });
+      socket.on('error', () => socket.destroy()).on('end', () => socket.destroy());
+      socket.on('close', () => {
+        clearInterval(timer);
+        settle(console.log(`closed ${Date.now()} ${text}`));
+      });
+    });
+    one.end();
+  });
+}
+
+// ---- Visitors ---------------------------------------------------------------------------------------------------
+
+/** A timer that comes late sends all that was due meanwhile. */
+function atRate(perSecond, send) {
+  if (perSecond === 0) return;
+  const startMs = performance.now();
+  let sent = 0;
+  const sendDue = () => {
+    const due = ((performance.now() - startMs) * perSecond) / 1_000;
+    while (!isEnding && sent < due) void send(sent++);
+  };
+  setInterval(sendDue, Math.max(2, 1_000 / perSecond));
+}
+
+async function repeat(afterMs, visit) {
+  await pause(afterMs);
+  while (!isEnding) {
+    await visit();
+    await pause(againMs);
+  }
+}
+
+atRate(newPerSecond, (number) => askShort('new', false, number));
+atRate(keptPerSecond, (number) => askShort('kept', kept[randomInt(kept.length)], number));
+for (let index = 0; index < slow; index++) {
+  const agent = index % 2 === 0 ? keptAgent() : false;
+  void repeat((index * spreadMs) / slow, () => askSlow(agent));
+}
+for (let index = 0; index < websockets; index++)
+  void repeat((index * spreadMs) / websockets, converse);
+// Long requests and websockets that are open at the end count neither way.
+setInterval(() => {
+  console.log(`count ${whole} ${Math.round(slowestMs)}`);
+  if (isEnding && underWay === 0) process.exit(0);
+}, countEveryMs);
+process.on('SIGTERM', () => (isEnding = true));
