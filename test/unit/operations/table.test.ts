@@ -21,6 +21,8 @@ const internal = new Set([
   'instance/exec',
   'instance/logs',
   'job/wait',
+  'lb/look',
+  'lb/try',
   'lock/prepare',
   'operator/redeem',
   'project/ground',
@@ -28,6 +30,7 @@ const internal = new Set([
 ]);
 /** Flags that the client itself uses up before it calls. */
 const clientFlags = new Set([
+  'file put --exact',
   'passphrase-file',
   'new-passphrase-file',
   'key-file',
