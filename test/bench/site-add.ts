@@ -33,7 +33,7 @@ export async function siteAdd(context: BenchContext, sites: SiteCluster): Promis
   return { ours: of('https'), ok, note };
 }
 
-/** Site and service are gone again when this resolves. */
+/** The site is gone and its service stopped when this resolves. */
 async function addOnce(sites: SiteCluster, service: string): Promise<Added> {
   const { cluster, outside, balancer } = sites;
   const domain = `${service}.test`;
@@ -47,7 +47,7 @@ async function addOnce(sites: SiteCluster, service: string): Promise<Added> {
   // Port 80 never serves the site when the certificate is there first: its visitors are led to HTTPS.
   const plainMs = plain.peek().answers.find(({ text }) => text.startsWith('1 '))?.atMs ?? secureMs;
   await cluster.json(0, ['site', 'rm', domain, '--yes', '--wait']);
-  await cluster.json(0, ['service', 'rm', service, '--yes', '--wait']);
+  await cluster.json(0, ['service', 'stop', service, '--yes', '--wait']);
   const seconds = (atMs: number): number => (atMs - startMs) / 1_000;
   return { http: seconds(plainMs), https: seconds(secureMs), returned: seconds(returnedMs) };
 }

@@ -29,7 +29,7 @@ export const siteFamily: RowFamily = {
     try {
       for (const [id, measure] of Object.entries(rows)) {
         if (!context.wants(id)) continue;
-        const { result, load } = await watchLoad(() => measure(context, sites).catch(unmeasured));
+        const { result, load } = await watchLoad(() => measure(context, sites).catch((error: unknown) => unmeasured(context, error)));
         context.report(id, noted(result, load.words));
       }
     } finally {
@@ -39,10 +39,8 @@ export const siteFamily: RowFamily = {
 };
 
 /** A row that fails leaves the others their figures. */
-function unmeasured(error: unknown): Measured {
-  return {
-    ours: nothing,
-    ok: false,
-    note: `could not be measured: ${String(error).slice(0, 600)}`,
-  };
+function unmeasured(context: BenchContext, error: unknown): Measured {
+  const note = `could not be measured: ${String(error).slice(0, 600)}`;
+  context.say(note);
+  return { ours: nothing, ok: false, note };
 }

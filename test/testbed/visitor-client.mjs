@@ -21,6 +21,8 @@ const trust =
     ? {}
     : { secureContext: createSecureContext({ ca: readFileSync(settings.rootFile) }) };
 const patienceMs = 15_000;
+/** A proxy may hold a long answer back until it is whole. */
+const slowPatienceMs = 20_000 + patienceMs;
 const newsMs = 1_000;
 const countEveryMs = 250;
 const messageEveryMs = 500;
@@ -56,7 +58,7 @@ function lookup(_name, _options, done) {
 
 function open(options) {
   const one = request(url, { lookup, autoSelectFamily: true, ...trust, ...options });
-  return one.setTimeout(patienceMs, () => one.destroy(new Error('SILENT')));
+  return one.setTimeout(options.path === '/slow' ? slowPatienceMs : patienceMs, () => one.destroy(new Error('SILENT')));
 }
 
 function lose(kind, reason) {
