@@ -12,7 +12,7 @@ export async function lbAlone(context: BenchContext, sites: SiteCluster): Promis
   await sites.apply(`services: { alone: ${serviceOf('web', 2)} }
 sites: { alone.test: { service: alone, tls: off } }`);
   await using visitors = await sites.visitors({ url: 'http://alone.test/', ...mix });
-  await sites.killDaemons();
+  await sites.killDaemons(sites.members);
   context.say(`all daemons are dead, for ${seconds} s`);
   await measureFor(seconds * 500);
   await Promise.all(sites.members.map((host) => host.stopEngine('kill')));

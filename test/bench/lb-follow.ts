@@ -11,7 +11,7 @@ import { imageOf, serviceOf, type SiteCluster } from './site-cluster.ts';
 const probe = { newPerSecond: 100, isProbe: true };
 const title = 'service single';
 const soon = { withinMs: 60_000, everyMs: 100 };
-/** A balancer's checks have noticed the change before after this time; up to as much again brings each change to another point between two. */
+/** The pause before a change is between this and its double, so that changes come anywhere between two checks. */
 const restMs = 1_000;
 
 const fileOf = (count: number): string => `services:
@@ -34,13 +34,13 @@ export async function lbFollow(context: BenchContext, sites: SiteCluster): Promi
   await using visitors = await sites.visitors({ ...probe, url: 'http://single.test/times' });
   const switched = await series('switch', many, () => switchOnce(sites, visitors));
   const taken = await series('takeover', few, () => cutOnce(sites, visitors, false));
-  const alone = await series('without daemons', few, () => cutOnce(sites, visitors, true));
+  const alone = await series('takeover, balancer alone', few, () => cutOnce(sites, visitors, true));
   const ok =
     [healthy, switched].every((one) => isWithin(one, 300)) &&
     [taken, alone].every((one) => isWithin(one, 1_000));
   const note = [
     `from the first health check that a further instance has answered; asked ${probe.newPerSecond} times a second`,
-    `from the moment at which the next holder of a lease listens: after a switch ${spreadWords(switched)} ms, after a power cut ${spreadWords(taken)} ms, after a power cut with all daemons dead ${spreadWords(alone)} ms`,
+    `from the moment at which the next holder of a lease listens: after a switch ${spreadWords(switched)} ms, after a power cut ${spreadWords(taken)} ms, after a power cut with the balancer's daemon dead ${spreadWords(alone)} ms`,
   ].join('; ');
   return { ours: healthy, ok, note };
 }
@@ -75,20 +75,19 @@ async function switchOnce(sites: SiteCluster, visitors: Visitors): Promise<numbe
   return (await waitsOf(visitors, startMs)).listening;
 }
 
-/** The host and all daemons are back when this resolves. */
+/** `isAlone`: only haproxy's checks can find the next holder. That host keeps its daemon, which starts the container. All is back in the end. */
 async function cutOnce(sites: SiteCluster, visitors: Visitors, isAlone: boolean): Promise<number> {
-  const { cluster, members } = sites;
+  const { cluster, members, balancer } = sites;
   const { holder } = await whole(sites, visitors);
-  if (isAlone) await sites.killDaemons();
+  if (isAlone) await sites.killDaemons([balancer]);
   const startMs = Date.now();
   await holder.powerCut();
   const { listening } = await waitsOf(visitors, startMs);
-  const dead = isAlone ? members.filter((host) => host !== holder) : [];
-  await Promise.all([
-    cluster.powerOn(holder.index),
-    ...dead.map(({ index }) => cluster.startDaemon(index)),
-  ]);
-  if (isAlone) await cluster.login(0);
+  if (isAlone) {
+    await cluster.startDaemon(balancer.index);
+    await cluster.login(balancer.index);
+  }
+  await cluster.powerOn(holder.index);
   await cluster.waitReady(members.length);
   return listening;
 }

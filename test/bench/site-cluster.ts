@@ -77,8 +77,8 @@ export class SiteCluster {
   }
 
   /** Their guards go on. */
-  async killDaemons(): Promise<void> {
-    const daemons = this.members.map(({ index }) => this.cluster.daemon(index));
+  async killDaemons(hosts: readonly LocalHost[]): Promise<void> {
+    const daemons = hosts.map(({ index }) => this.cluster.daemon(index));
     await Promise.all(daemons.map((daemon) => daemon.signal('KILL').then(() => daemon.exited)));
   }
 }
