@@ -62,9 +62,15 @@ async function seriesOf(sites: SiteCluster, siteCount: number, count: number): P
     isProbe: true,
   });
   const reloads: Reload[] = [];
-  for (let round = 0; round < count; round++) {
-    await measureFor(restMs);
-    reloads.push(await reloadOnce(sites, probe, round % 2 === 0));
+  try {
+    for (let round = 0; round < count; round++) {
+      await measureFor(restMs);
+      reloads.push(await reloadOnce(sites, probe, round % 2 === 0));
+    }
+  } catch (error) {
+    // A site that is left would keep the next row from removing the service.
+    await sites.cluster.trellis(0, ['site', 'rm', coming, '--yes']);
+    throw error;
   }
   await measureFor(restMs);
   const startMs = Date.now();

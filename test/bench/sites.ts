@@ -29,7 +29,9 @@ export const siteFamily: RowFamily = {
     try {
       for (const [id, measure] of Object.entries(rows)) {
         if (!context.wants(id)) continue;
-        const { result, load } = await watchLoad(() => measure(context, sites).catch((error: unknown) => unmeasured(context, error)));
+        const { result, load } = await watchLoad(() =>
+          measure(context, sites).catch((error: unknown) => unmeasured(context, error)),
+        );
         context.report(id, noted(result, load.words));
       }
     } finally {

@@ -9,6 +9,7 @@ import { randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import http from 'node:http';
 import https from 'node:https';
+import { connect } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { createSecureContext } from 'node:tls';
 
@@ -31,7 +32,7 @@ const againMs = 100;
 const spreadMs = 5_000;
 const keptAgent = () => new Agent({ keepAlive: true });
 const kept = Array.from({ length: 20 }, keptAgent);
-const form = Buffer.alloc(4_096, 'x');
+const form = 'x'.repeat(4_096);
 /** A text frame of one letter, under a mask of zeros. */
 const message = Buffer.from([0x81, 0x81, 0, 0, 0, 0, 0x78]);
 const upgrade = {
@@ -58,7 +59,9 @@ function lookup(_name, _options, done) {
 
 function open(options) {
   const one = request(url, { lookup, autoSelectFamily: true, ...trust, ...options });
-  return one.setTimeout(options.path === '/slow' ? slowPatienceMs : patienceMs, () => one.destroy(new Error('SILENT')));
+  return one.setTimeout(options.path === '/slow' ? slowPatienceMs : patienceMs, () =>
+    one.destroy(new Error('SILENT')),
+  );
 }
 
 function lose(kind, reason) {
@@ -88,11 +91,39 @@ function exchange(options) {
   });
 }
 
+/** The same on a new connection without Node's HTTP client, which would take the processors from what is measured. */
+function exchangeBare(method) {
+  return new Promise((settle) => {
+    const content = method === 'POST' ? form : '';
+    const socket = connect({ host: addresses[0], port: Number(url.port || 80) });
+    const end = (isWhole, text) => {
+      socket.destroy();
+      settle({ isWhole, text });
+    };
+    let heard = '';
+    socket.setTimeout(patienceMs, () => end(false, 'SILENT'));
+    socket.on('error', (error) => end(false, error.code));
+    socket.on('data', (chunk) => (heard += chunk.toString('latin1')));
+    socket.on('end', () => {
+      const [head, body = ''] = heard.split('\r\n\r\n');
+      const status = head.slice(9, 12);
+      if (heard === '') end(false, 'EMPTY');
+      else if (status !== '200') end(false, `HTTP-${status}`);
+      else if (Number(/content-length: (\d+)/i.exec(head)?.[1]) !== body.length) end(false, 'TORN');
+      else end(true, body.split('\n')[0]);
+    });
+    socket.write(
+      `${method} ${url.pathname} HTTP/1.1\r\nHost: ${url.host}\r\nConnection: close\r\nContent-Length: ${content.length}\r\n\r\n${content}`,
+    );
+  });
+}
+
 async function askShort(kind, agent, number) {
   const method = postEvery > 0 && number % postEvery === 0 ? 'POST' : 'GET';
+  const isBare = agent === false && url.protocol === 'http:' && addresses.length === 1;
   const startMs = performance.now();
   underWay++;
-  const { isWhole, text } = await exchange({ agent, method });
+  const { isWhole, text } = await (isBare ? exchangeBare(method) : exchange({ agent, method }));
   underWay--;
   hear(text);
   if (!isWhole) return lose(`${kind}-${method}`, text);
