@@ -76,7 +76,7 @@ export class SiteCluster {
     return Visitors.from(this.outside.host, { at: [this.balancer], ...options });
   }
 
-  /** Their guards go on. */
+  /** The guards of these hosts go on. */
   async killDaemons(hosts: readonly LocalHost[]): Promise<void> {
     const daemons = hosts.map(({ index }) => this.cluster.daemon(index));
     await Promise.all(daemons.map((daemon) => daemon.signal('KILL').then(() => daemon.exited)));
