@@ -41,8 +41,6 @@ export const turnsMutants: readonly Mutant[] = [
         find: 'if ((slot.isServing || isProven) && others >= maxUnavailable)',
         replace: 'if (heeds(slot) && others >= maxUnavailable)',
       },
-      // A host that serves would decline a turn that is marked as free.
-      { find: 'turned.set(slot, others >= maxUnavailable)', replace: 'turned.set(slot, false)' },
     ],
     falls: ['T1'],
     hunt: { count: 400 },

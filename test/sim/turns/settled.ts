@@ -5,7 +5,6 @@ import type { CommittedPlan } from '../../../daemon/node-api.ts';
 import { Goals } from '../../../daemon/plan/goals.ts';
 import { SimCrypto } from '../sim-crypto.ts';
 import type { SimEngine } from '../sim-engine.ts';
-import { qualityOf } from '../sim-image.ts';
 
 const crypto = new SimCrypto();
 const sha256 = (bytes: Uint8Array): Uint8Array => crypto.sha256(bytes);
@@ -26,14 +25,9 @@ export function unsettledIn(
   indexOf: (host: string) => number,
 ): string | null {
   const goals = new Goals(inputs, sha256);
-  const halted = new Set<ObjectId>();
   for (const { service, slot, serviceName, host } of plan.placements) {
     const { wanted: { revision: wanted } = { revision: '' }, change } = goals.of(service) ?? {};
     if (change === null && isStuck(engines, service, wanted)) continue;
-    // A way back to an image that is bad, too, has no end: the change stays open.
-    const image = goals.of(service)?.wanted.service.image ?? '';
-    if (change?.isBack === true && qualityOf(image) !== 'good') halted.add(service);
-    if (halted.has(service)) continue;
     const there = engines.map((engine) =>
       engine.truth().find((one) => one.serviceId === service && one.slot === slot),
     );
@@ -45,9 +39,7 @@ export function unsettledIn(
     if (there.filter((other) => other !== undefined).length > 1)
       return `${name} runs elsewhere, too`;
   }
-  const open = (inputs.changes ?? []).find(
-    ({ isDone, service }) => isDone !== true && !halted.has(service),
-  );
+  const open = (inputs.changes ?? []).find(({ isDone }) => isDone !== true);
   return open === undefined ? null : `a change of ${open.service} is still open`;
 }
 

@@ -141,8 +141,7 @@ export class TurnsNode implements SimNode {
   #reconcile(): void {
     const { engine } = this.#options;
     const { plan } = this.gossip;
-    // As `FirstSight` has it: a daemon that has just started changes nothing before it knows its own containers.
-    if (plan !== null && this.#published !== '') {
+    if (plan !== null) {
       const changing = this.#rolling.changing(plan);
       const self = hostIdOf(this.#options.index);
       const own = plan.plan.placements.filter(({ host }) => host === self);
