@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { readFile, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { keepFile } from '../shared/kept-file.ts';
 import { reasonOf } from '../shared/reason.ts';
 import { mustRunTool, runTool } from '../shared/tools.ts';
 import { hasSystemd, signal } from './process.ts';
@@ -27,8 +28,7 @@ export class Administrator {
 
   async keepGood(text: string | null): Promise<void> {
     if (text === null) await rm(this.#good, { force: true });
-    else if ((await this.lastGood()) !== text)
-      await writeFile(this.#good, text, { mode: 0o600, flush: true });
+    else await keepFile(this.#good, text, 0o600);
   }
 
   /** Ends the haproxy that was started with this file. True: there was one. */

@@ -6,6 +6,7 @@ import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, open, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { keepFile } from '../shared/kept-file.ts';
 import { mustRunTool, runTool } from '../shared/tools.ts';
 import { alertsIn } from './generations.ts';
 
@@ -99,7 +100,7 @@ export class BalancerProcess {
   /** Does nothing when somebody keeps it running already. */
   async start(): Promise<void> {
     await mkdir(this.#runDir, { recursive: true, mode: 0o700 });
-    await keepFile(this.#script, startScript);
+    await keepFile(this.#script, startScript, 0o644);
     if (this.#isUnit) return await this.#startUnit();
     if ((await this.#pidOf('keeper.pid')) !== null) return;
     await using log = await open(this.#log, 'a', 0o600);
@@ -116,8 +117,12 @@ export class BalancerProcess {
 
   async #startUnit(): Promise<void> {
     if (existsSync(dirname(needrestartFile)))
-      await keepFile(needrestartFile, '$nrconf{override_rc}{qr(^trellis-lb\\.service$)} = 0;\n');
-    if (await keepFile(unitFile, unitText(this.#script, this.#runDir)))
+      await keepFile(
+        needrestartFile,
+        '$nrconf{override_rc}{qr(^trellis-lb\\.service$)} = 0;\n',
+        0o644,
+      );
+    if (await keepFile(unitFile, unitText(this.#script, this.#runDir), 0o644))
       await mustRunTool('systemctl', ['daemon-reload']);
     await mustRunTool('systemctl', ['enable', '--quiet', '--now', '--no-block', unitName]);
   }
@@ -187,11 +192,4 @@ export function signal(pid: number, name: 'SIGTERM' | 'SIGUSR1'): void {
     // The process has ended by itself meanwhile.
     if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
   }
-}
-
-/** True: it was written. */
-async function keepFile(path: string, text: string): Promise<boolean> {
-  if ((await readFile(path, 'utf8').catch(() => null)) === text) return false;
-  await writeFile(path, text, { flush: true });
-  return true;
 }

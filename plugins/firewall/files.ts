@@ -1,9 +1,10 @@
 /** Files of this plugin: the rules for the next boot, and what a daemon hands on to the next one. */
-import { mkdir, open, readFile, rename, rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import type { PluginContext } from '../api.ts';
+import { keepFile, readText } from '../shared/kept-file.ts';
 import { reasonOf } from '../shared/reason.ts';
 import { checkedDoors } from './wall.ts';
 import type { Door, Listener, Wall } from './wall.ts';
@@ -86,28 +87,4 @@ function stateOf(value: unknown): State {
     sshPorts: listOf(said['sshPorts']) ?? [],
     opened: listOf(said['opened']) ?? [],
   };
-}
-
-/** Null when there is none. */
-export async function readText(path: string): Promise<string | null> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
-    throw error;
-  }
-}
-
-/** Temporary file, fsync, rename; nothing where the file has this text already. */
-export async function keepFile(path: string, text: string, mode: number): Promise<void> {
-  if ((await readText(path)) === text) return;
-  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-  const file = await open(`${path}.new`, 'w', mode);
-  try {
-    await file.writeFile(text);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  await rename(`${path}.new`, path);
 }

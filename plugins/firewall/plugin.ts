@@ -17,7 +17,8 @@ import type {
 import type { DesiredFirewall } from '../firewall-api.ts';
 import { reasonOf } from '../shared/reason.ts';
 import { describeInForce, describeSupposed } from './describe.ts';
-import { bootRulesName, readText, StateFile } from './files.ts';
+import { readText } from '../shared/kept-file.ts';
+import { bootRulesName, StateFile } from './files.ts';
 import { Keeper } from './keeper.ts';
 import type { Parts } from './keeper.ts';
 import { KernelTable, removeTable, tableNameOf } from './kernel-table.ts';
