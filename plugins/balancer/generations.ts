@@ -2,6 +2,7 @@
  * Configurations on disk. Each that haproxy has accepted is a directory with all that it needs, certificates included, and is never
  * changed afterwards; `current` leads to the newest. The start script falls back on the ones before, see `process.ts`.
  */
+import { hash } from 'node:crypto';
 import { mkdir, open, readFile, readdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { runTool } from '../shared/tools.ts';
@@ -10,6 +11,8 @@ import { files } from './labels.ts';
 /** Texts by their paths in the directory. */
 export type Files = Readonly<Record<string, string>>;
 
+/** As `sha256sum -c` reads it. After a power cut a map may be empty, which haproxy would accept. */
+export const sumsFile = 'sums';
 const keptMax = 3;
 const numberDigits = 10;
 
@@ -27,6 +30,7 @@ export class Generations {
     const draft = join(this.#dir, '.draft');
     const refusal = await tryFiles(draft, all);
     if (refusal !== null) return refusal;
+    await writeFile(join(draft, sumsFile), sumsOf(all), { mode: 0o600 });
     const before = await this.#numbers();
     const name = String(Number(before.at(-1) ?? 0) + 1).padStart(numberDigits, '0');
     await rename(draft, join(this.#dir, name));
@@ -38,7 +42,9 @@ export class Generations {
 
   /** Older generations go only when the current one has reached the disk, which no visitor has to wait for. */
   async settle(all: Files): Promise<void> {
-    const paths = [...Object.keys(all), 'certificates', '.'].map((one) => join(this.current, one));
+    const paths = [...Object.keys(all), sumsFile, 'certificates', '.'].map((one) =>
+      join(this.current, one),
+    );
     for (const path of [...paths, this.#dir]) {
       await using file = await open(path, 'r');
       await file.sync();
@@ -72,6 +78,12 @@ export class Generations {
   async #numbers(): Promise<readonly string[]> {
     return (await readdir(this.#dir)).filter((name) => /^\d+$/.test(name)).toSorted();
   }
+}
+
+function sumsOf(all: Files): string {
+  return Object.entries(all)
+    .map(([file, text]) => `${hash('sha256', text)}  ${file}\n`)
+    .join('');
 }
 
 /** Writes the files into `dir`, and asks haproxy. Returns its refusal; null: it takes them. */

@@ -8,7 +8,7 @@ import { mkdir, open, readFile, rm, stat, truncate, writeFile } from 'node:fs/pr
 import { dirname, join } from 'node:path';
 import { keepFile } from '../shared/kept-file.ts';
 import { mustRunTool, runTool } from '../shared/tools.ts';
-import { alertsIn } from './generations.ts';
+import { alertsIn, sumsFile } from './generations.ts';
 
 /** In haproxy's words: no later try of the same configuration mends that. */
 export const cannotBind = 'cannot bind';
@@ -25,7 +25,7 @@ export function hasSystemd(): boolean {
   return existsSync('/run/systemd/system');
 }
 
-/** Starts with the newest generation that haproxy accepts. `$1`: the directory for sockets. */
+/** Starts with the newest generation that is whole and that haproxy accepts. `$1`: the directory for sockets. */
 const startScript = `#!/bin/sh
 # Written by Trellis: starts the balancer with the newest configuration that haproxy accepts.
 run=$1
@@ -34,6 +34,7 @@ mkdir -p -m 700 "$run" || exit 1
 most=$(ulimit -H -n)
 if [ "$most" = unlimited ] || [ "$most" -gt ${filesMax} ]; then ulimit -n ${filesMax}; fi
 for one in $(ls -r generations); do
+  (cd "generations/$one" && sha256sum -c ${sumsFile} >/dev/null 2>&1) || continue
   haproxy -c -q -C "generations/$one" -f haproxy.cfg || continue
   ln -sfn "generations/$one" current
   mode=-W

@@ -1,8 +1,9 @@
 /** Runs inside the guest of `v2-guest.ts`: the balancer's unit under a real systemd, which hosts of a testbed do not have. */
 import { once } from 'node:events';
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { Control } from '../../plugins/balancer/control.ts';
+import { Generations } from '../../plugins/balancer/generations.ts';
 import { BalancerProcess, cannotBind, unitName } from '../../plugins/balancer/process.ts';
 
 /** With characters that mean something in a unit. */
@@ -11,18 +12,15 @@ const runDir = '/run/trellis/lb';
 const port = 8080;
 
 function putGeneration(name, control) {
-  mkdirSync(`${stateDir}/generations/${name}`, { recursive: true });
-  writeFileSync(
-    `${stateDir}/generations/${name}/haproxy.cfg`,
-    `global
+  const config = `global
   stats socket ${control.socket} mode 600 level admin expose-fd listeners
 frontend web
   mode http
   timeout client 10s
   bind 127.0.0.1:${port}
   http-request return status 200 content-type text/plain string ${name}
-`,
-  );
+`;
+  return new Generations(stateDir).put({ 'haproxy.cfg': config });
 }
 
 const page = () =>
@@ -35,7 +33,7 @@ export async function proveBalancer({ say, until, shell }) {
   const control = new Control(runDir);
   const balancer = new BalancerProcess({ stateDir, runDir });
   const shown = (property) => shell('systemctl', 'show', '--value', '-p', property, unitName);
-  putGeneration('1', control);
+  await putGeneration('1', control);
 
   const squatter = createServer().listen(port, '127.0.0.1');
   await once(squatter, 'listening');
@@ -53,8 +51,7 @@ export async function proveBalancer({ say, until, shell }) {
   say('lb-start', { ok: (await page()) === '1' && shown('UnitFileState') === 'enabled' });
 
   const master = shown('MainPID');
-  putGeneration('2', control);
-  shell('ln', '-sfn', 'generations/2', `${stateDir}/current`);
+  await putGeneration('2', control);
   await control.reload();
   await until(
     'another process',
