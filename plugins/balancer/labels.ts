@@ -38,6 +38,11 @@ export function certificateFile(id: string): string {
   return `certificates/${id.replaceAll(/[^\w.-]/g, '_').slice(0, 100)}.${digest(id)}.pem`;
 }
 
+/** As haproxy is told of it: a relative path would get the `crt-base` of an adopted configuration put before it. */
+export function certificatePath(file: string): string {
+  return `/proc/self/cwd/${file}`;
+}
+
 export function digest(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 16);
 }

@@ -1,6 +1,6 @@
 /** Gives a running haproxy the certificates and maps of a new generation. A reload would do too, and end its websockets an hour later. */
 import type { Control } from './control.ts';
-import { files } from './labels.ts';
+import { certificatePath, files } from './labels.ts';
 import type { SecureParts } from './secure-parts.ts';
 
 /** `known`: what the process has for certain, by file. Rejects when it does not take something: then a reload is the way. */
@@ -18,7 +18,7 @@ export async function giveSecureParts(
     const stale = [...listed].find((line) => /^[^#\s]/.test(line) && !wanted.has(line));
     if (stale !== undefined) throw new Error(`${stale} is still listed`);
     for (const [file, pem] of certificates)
-      if (known.get(file) !== pem) await giveCertificate(control, file, pem);
+      if (known.get(file) !== pem) await giveCertificate(control, certificatePath(file), pem);
     for (const line of list.filter((one) => !listed.has(one)))
       await must(control, `add ssl crt-list ${files.certificates} <<\n${line}\n`, /Success/);
   }

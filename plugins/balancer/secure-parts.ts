@@ -2,7 +2,7 @@
 import { certificateId } from '../../crdt/sites/certificate-id.ts';
 import { isAddressName, placeOfSite } from '../../crdt/sites/site-name.ts';
 import type { DesiredSite } from '../balancer-api.ts';
-import { backendOf, certificateFile, files } from './labels.ts';
+import { backendOf, certificateFile, certificatePath, files } from './labels.ts';
 
 export interface SecureParts {
   /** Key and chain, by file. */
@@ -46,7 +46,7 @@ export function secureParts(sites: readonly DesiredSite[], held: Held): SecurePa
   const address = addresses.find((one) => held.isHere(one)) ?? addresses[0];
   const list = [...byDomain]
     .toSorted(([a], [b]) => Number(b === address) - Number(a === address))
-    .map(([domain, file]) => `${file} ${domain}`);
+    .map(([domain, file]) => `${certificatePath(file)} ${domain}`);
   const maps = new Map([
     [files.secure, secure],
     [files.challenges, challenges],

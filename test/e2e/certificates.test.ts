@@ -199,7 +199,9 @@ describe('certificates of a minute', { timeout: 400_000 }, () => {
 
 describe("an administrator's haproxy", { timeout: 400_000 }, () => {
   const path = '/etc/haproxy/haproxy.cfg';
-  const own = (text: string): string => `defaults
+  const own = (text: string): string => `global
+  crt-base /etc/ssl/private
+defaults
   mode http
   timeout connect 5s
   timeout client 5s
@@ -228,6 +230,18 @@ backend old
     expect(await isServed('http://edge.test/', h3)).toBe(true);
     expect((await outside.visit('http://old.test/', h3)).body).toBe('mine');
     expect(h3!.readFile(path)).toBe(own('mine'));
+    const upload = async (): Promise<boolean> => {
+      await h3!.mustExec(
+        'cd /run && openssl req -x509 -newkey rsa:2048 -nodes -days 90 -subj /CN=edge -addext subjectAltName=DNS:safe.test -keyout key.pem -out chain.pem 2>&1',
+      );
+      await cluster.json(2, ['cert', 'put', 'edge', '/run/key.pem', '/run/chain.pem']);
+      await add('safe.test', '--service', 'shop', '--tls', 'edge', '--lb', 'edge');
+      outside.host.writeFile('/run/edge.pem', h3!.readFile('/run/chain.pem'));
+      return isServed('https://safe.test/', h3, ['--cacert', '/run/edge.pem']);
+    };
+    // The first one comes by a reload, the second while haproxy runs.
+    expect([await upload(), await upload()]).toEqual([true, true]);
+    await cluster.json(0, ['site', 'rm', 'safe.test', '--yes']);
   });
 
   it('is followed when it is edited, and stays as it was when the edit is wrong', async () => {
