@@ -9,6 +9,7 @@ import { hasSystemd, signal } from './process.ts';
 
 const fileBytesMax = 4 << 20;
 const unit = 'haproxy.service';
+export const usualFile = '/etc/haproxy/haproxy.cfg';
 
 export class Administrator {
   /** The last text that haproxy has accepted together with ours. */
@@ -34,8 +35,7 @@ export class Administrator {
   /** Ends the haproxy that was started with this file. True: there was one. */
   async makeWay(path: string): Promise<boolean> {
     const pids = await processesOf(path);
-    const isUnit = hasSystemd() && (await runTool('systemctl', ['is-enabled', unit])).code === 0;
-    if (isUnit) {
+    if (await isOfUnit(path, pids)) {
       await writeFile(this.#switchedOff, '', { flush: true });
       await mustRunTool('systemctl', ['disable', '--quiet', '--now', unit]);
     } else for (const pid of pids) signal(pid, 'SIGUSR1');
@@ -49,6 +49,13 @@ export class Administrator {
     await rm(this.#switchedOff);
     return true;
   }
+}
+
+/** The distribution's unit may run another file than the adopted one, and then is none of our business. */
+async function isOfUnit(path: string, pids: readonly number[]): Promise<boolean> {
+  if (!hasSystemd() || (await runTool('systemctl', ['is-enabled', unit])).code !== 0) return false;
+  const main = Number(await mustRunTool('systemctl', ['show', '--value', '-p', 'MainPID', unit]));
+  return main === 0 ? path === usualFile && pids.length === 0 : pids.includes(main);
 }
 
 export async function readAdopted(

@@ -33,6 +33,7 @@ const steps = [
   ['lb-reload', 'a reload keeps the unit and its master'],
   ['lb-killed', 'systemd starts it again with the newest configuration'],
   ['lb-remove', 'the balancer and its unit go'],
+  ['lb-adopt', "the distribution's unit makes way only for its own file, and comes back"],
 ] as const;
 
 let guest: GuestRun | null = null;

@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { createServer } from 'node:net';
+import { Administrator, usualFile } from '../../plugins/balancer/administrator.ts';
 import { Control } from '../../plugins/balancer/control.ts';
 import { Generations } from '../../plugins/balancer/generations.ts';
 import { BalancerProcess, cannotBind, unitName } from '../../plugins/balancer/process.ts';
@@ -67,4 +68,16 @@ export async function proveBalancer({ say, until, shell }) {
   await balancer.remove();
   const isGone = !existsSync(`/etc/systemd/system/${unitName}`) && (await page()) === null;
   say('lb-remove', { ok: isGone && shown('LoadState') === 'not-found' });
+
+  shell('systemctl', 'enable', '--now', 'haproxy.service');
+  const theirs = () =>
+    shell('systemctl', 'show', '--value', '-p', 'ActiveState', 'haproxy.service');
+  const administrator = new Administrator(stateDir);
+  const states = [];
+  for (const path of ['/srv/other.cfg', usualFile]) {
+    await administrator.makeWay(path);
+    states.push(theirs());
+  }
+  await administrator.giveBack();
+  say('lb-adopt', { ok: [...states, theirs()].join() === 'active,inactive,active', states });
 }

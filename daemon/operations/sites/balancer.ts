@@ -8,6 +8,7 @@ import { isSiteName } from '../../../crdt/sites/site-name.ts';
 import { adoptedPointer, programPathPattern } from '../../../crdt/sites/site-settings.ts';
 import { siteTimeoutMsDefault } from '../../../crdt/sites/site.ts';
 import type { RunningBalancer } from '../../../plugins/balancer/plugin.ts';
+import { usualFile } from '../../../plugins/balancer/administrator.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { desiredSite } from '../../plan/sites/render-balancer.ts';
@@ -25,7 +26,6 @@ import type { BalancerLook, BalancerRow, BalancerTrial, SiteAnswers } from './si
 import { carryingHosts } from './site-rows.ts';
 import type { Carrying } from './site-rows.ts';
 
-const usualFile = '/etc/haproxy/haproxy.cfg';
 const host = z.string().min(1).max(64).optional();
 const path = z
   .string()
