@@ -66,6 +66,19 @@ undo_service() {
   rm -rf "$run"
 }
 
+# The balancer needs no daemon, so it is still there when none could leave the cluster.
+stop_balancer() {
+  rm -f "$state/plugins/balancer/start.sh"
+  if [ -e "$units/trellis-lb.service" ]; then
+    systemctl disable --quiet --now trellis-lb.service
+    rm -f "$units/trellis-lb.service" /etc/needrestart/conf.d/trellis-lb.conf
+    systemctl daemon-reload
+  fi
+  balancer=$(cat "$run/lb/haproxy.pid" 2>/dev/null)
+  if [ -n "$balancer" ] && grep -qaF "$run/lb/" "/proc/$balancer/cmdline" 2>/dev/null; then kill "$balancer"; fi
+  [ ! -e "$state/plugins/balancer/unit-switched-off" ] || systemctl enable --quiet --now haproxy.service
+}
+
 # Stops the daemon and removes what starts it. Containers are not touched.
 stop_service() {
   case $(service_kind) in

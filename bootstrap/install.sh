@@ -137,6 +137,7 @@ uninstall_host() {
   fi
   set +e
   stop_service
+  stop_balancer
   if [ "$(readlink "$link" 2>/dev/null | cut -c "1-${#prefix}")" = "$prefix" ]; then rm -f "$link"; fi
   rm -rf "$state" "$run" "$etc"
   if [ "$no_engine" = 1 ]; then

@@ -186,4 +186,15 @@ describe.each(machines)('on $name', { timeout: 600_000 }, (machine) => {
     const others = [0, 1, 2].filter((one) => one !== index);
     await cluster.waitReady(2, others);
   });
+
+  it('uninstalling ends the balancer also where the daemon is dead', async () => {
+    const host = cluster.bed.host(0);
+    const hasEnded = async (pattern: string) => (await host.exec(`pgrep ${pattern}`)).code === 1;
+    await eventually(async () => !(await hasEnded('-x haproxy')), { withinMs: 60_000 });
+    await host.mustExec("pkill -KILL -f '[d]aemon.mjs'");
+    await host.mustExec('sh /usr/local/lib/trellis/*/share/install.sh uninstall', {
+      timeoutMs: 120_000,
+    });
+    await eventually(() => hasEnded('-x haproxy'), { withinMs: 30_000, what: 'haproxy has ended' });
+  });
 });
