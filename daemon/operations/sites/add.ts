@@ -68,7 +68,7 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
   const typed = given.domain ?? given.site;
   if (typed === undefined) throw usage('name its domain, as in --domain shop.example.com');
   const name = siteName(typed);
-  const { text, was, service, made } = await textsOf(context, name, given);
+  const { text, was, service, made, notes } = await textsOf(context, name, given);
   const file = {
     text,
     was,
@@ -98,7 +98,7 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
       hash: done.hash,
       changed: done.changed,
       planned: done.plan,
-      warnings: done.plan?.warnings ?? [],
+      warnings: [...notes, ...(done.plan?.warnings ?? [])],
       plan: steps.map(({ who, what, why }) => `${who}: ${what}${why === '' ? '' : `; ${why}`}`),
       ...(dryRun ? { dryRun } : {}),
       headline: `${name}: ${made === null ? `service ${service}` : `new service ${service}, ${made.portWords}`}`,
@@ -117,7 +117,13 @@ async function textsOf(
   context: OperationContext,
   name: string,
   given: Given,
-): Promise<{ text: string; was: string; service: string; made: NewService | null }> {
+): Promise<{
+  text: string;
+  was: string;
+  service: string;
+  made: NewService | null;
+  notes: readonly string[];
+}> {
   const view = nodeOf(context).envView();
   const present = view.sites.get(name);
   const { image } = given;
@@ -140,10 +146,13 @@ async function textsOf(
   const ofService = (['role', 'health', 'count', 'environment'] as const).find(
     (key) => given[key] !== undefined,
   );
-  if (known !== undefined && ofService !== undefined && image === undefined)
-    throw usage(
-      `--${ofService === 'environment' ? 'set-env' : ofService} is for a new service, and ${service} exists`,
-    );
+  const flag = ofService === 'environment' ? 'set-env' : ofService;
+  const unused =
+    known === undefined || flag === undefined
+      ? null
+      : `--${flag} is for a new service, and ${service} exists`;
+  // With the same image it may be the very command that has made the service.
+  if (unused !== null && image === undefined) throw usage(unused);
   const before = present === undefined ? {} : objectInFile('site', present);
   const other = present?.service === service ? {} : { port: undefined };
   const site = { ...before, service, ...other, ...siteFields(given, made === null) };
@@ -155,6 +164,8 @@ async function textsOf(
     was: stringify({ ...top, sites: present === undefined ? {} : { [name]: before } }),
     service,
     made,
+    notes:
+      unused === null ? [] : [`${unused}: it stays as it is; see \`trellis help service update\``],
   };
 }
 

@@ -271,3 +271,11 @@ test('half the name of a service of a project is answered with the whole', async
     'did you mean blog-web?',
   );
 });
+
+test('site add says that flags for a new service do nothing to one that exists', async () => {
+  await apply('":5000": { service: shop }');
+  const remote = async () => ({ host: 'h1', isInstalled: true, taken: [], counts: [] });
+  const given = { site: ':5000', image: 'shop:1', environment: { A: 'b' }, noWait: true };
+  const { warnings } = await run<SiteAddAnswer>('site/add', given, { remote });
+  expect(warnings?.join()).toContain('--set-env is for a new service, and shop exists');
+});
