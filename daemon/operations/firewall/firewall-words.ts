@@ -1,4 +1,5 @@
 /** Words about the firewall that terminal and page share. Pure. */
+import { firstOf } from '../../../crdt/listed.ts';
 import type { FirewallRow, RefusedRow } from '../../../plugins/firewall/report-shapes.ts';
 import type { FirewallAnswer, FirewallKeptAnswer } from './firewall-answers.ts';
 
@@ -19,8 +20,7 @@ export function stateWords({
 }
 
 export function fromWords({ from }: FirewallRow): string {
-  const rest = from.length - namesShown;
-  return `${from.slice(0, namesShown).join(', ') || 'nobody'}${rest > 0 ? ` and ${rest} more` : ''}`;
+  return firstOf(from, namesShown) || 'nobody';
 }
 
 /** '12,031 let in; 17 refused, last 198.51.100.9'; '' where nothing was counted. */

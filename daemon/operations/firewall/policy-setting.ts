@@ -10,7 +10,7 @@ import type { FirewallPolicy } from '../../../crdt/firewall-settings.ts';
 import { firewallLevel, firstLevel } from '../../../crdt/levels.ts';
 import type { EnvView, HostView } from '../../../crdt/model.ts';
 import { ClusterError, reasonOf } from '../../errors.ts';
-import { someOf } from '../../plan/firewall/firewall-world.ts';
+import { firstOf } from '../../../crdt/listed.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { runOn } from '../find-host.ts';
 import { nodeOf } from '../member-access.ts';
@@ -108,12 +108,12 @@ async function linesOf(
     ...(refused.length === 0
       ? []
       : [
-          `${host.name} has seen connections that it refuses then: ${someOf(refused, itemsShown)}; name a service in \`dependsOn\` of its callers`,
+          `${host.name} has seen connections that it refuses then: ${firstOf(refused, itemsShown)}; name a service in \`dependsOn\` of its callers`,
         ]),
     ...(taken.length === 0
       ? []
       : [
-          `${host.name} leaves open what listens now: ${someOf(taken, itemsShown)}; \`trellis firewall strike PORT\` closes one`,
+          `${host.name} leaves open what listens now: ${firstOf(taken, itemsShown)}; \`trellis firewall strike PORT\` closes one`,
         ]),
   ];
 }

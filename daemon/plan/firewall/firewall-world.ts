@@ -56,9 +56,3 @@ export function isChosen({ service, port, number }: NumberedPort): boolean {
   const reach = service.publish?.[port.name];
   return port.host === number && (reach === undefined || reach === 'cluster');
 }
-
-/** The first few, for people: 'a, b, c and 4 more'. */
-export function someOf(names: readonly string[], shown = 3): string {
-  const rest = names.length - shown;
-  return `${names.slice(0, shown).join(', ')}${rest > 0 ? ` and ${rest} more` : ''}`;
-}

@@ -1,4 +1,5 @@
 /** One rule for each port that Trellis has opened on a host: fixed ports, those of sites, and the numbers of services. Pure. */
+import { firstOf } from '../../../crdt/listed.ts';
 import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import { fieldsOf } from '../../../crdt/facts/fact-fields.ts';
@@ -7,7 +8,7 @@ import { listenedFor, resolveSites } from '../../../crdt/sites/resolve.ts';
 import type { DesiredFirewall, DesiredRule } from '../../../plugins/firewall-api.ts';
 import { balancersOf } from '../sites/balancers.ts';
 import { callersOf, hostsOfServices } from './callers.ts';
-import { isChosen, numberedPorts, someOf } from './firewall-world.ts';
+import { isChosen, numberedPorts } from './firewall-world.ts';
 import type { FirewallWorld, NumberedPort } from './firewall-world.ts';
 
 /** Place of all members among the groups. */
@@ -72,7 +73,7 @@ function siteRules({ inputs, self }: FirewallWorld): readonly DesiredRule[] {
       protocol: 'tcp',
       port,
       ...(networks === undefined ? {} : { from: { group: membersGroup, networks } }),
-      askedBy: `site ${someOf(names, 1)}`,
+      askedBy: `site ${firstOf(names, 1)}`,
     };
   });
 }
@@ -154,8 +155,10 @@ function declaredVisitors(
     ];
     const named = services.filter((name) => name !== service.name);
     const parts = [
-      ...(balancers.length === 0 ? [] : [`balancers ${someOf(balancers.map(({ name }) => name))}`]),
-      ...(named.length === 0 ? [] : [someOf(named)]),
+      ...(balancers.length === 0
+        ? []
+        : [`balancers ${firstOf(balancers.map(({ name }) => name))}`]),
+      ...(named.length === 0 ? [] : [firstOf(named)]),
     ];
     return {
       hosts: [...services.flatMap(hostsOf), ...balancers.map(({ id }) => id)],
