@@ -32,8 +32,13 @@ export function cgroupsOf(dir: string): string[] {
   const found = [dir];
   for (let index = 0; index < found.length && found.length < cgroupsMax; index += 1) {
     const parent = found[index] ?? dir;
-    for (const entry of readdirSync(parent, { withFileTypes: true })) {
-      if (entry.isDirectory()) found.push(join(parent, entry.name));
+    try {
+      for (const entry of readdirSync(parent, { withFileTypes: true })) {
+        if (entry.isDirectory()) found.push(join(parent, entry.name));
+      }
+    } catch (error) {
+      // An engine takes the cgroup of a container away as soon as that has died; the others must still be reached.
+      if (index === 0 || (error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     }
   }
   return found;
