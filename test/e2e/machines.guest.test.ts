@@ -121,7 +121,7 @@ describe.each(machines)('on $name', { timeout: 600_000 }, (machine) => {
     for (const host of cluster.bed.hosts) {
       host.writeFile('/tmp/trusted.pem', `${pem}\n`);
       const visit = 'curl -fsS --cacert /tmp/trusted.pem --resolve shop.test:443:127.0.0.1';
-      expect(await host.mustExec(`${visit} https://shop.test/`)).toBe('site');
+      expect(await host.mustExec(`${visit} https://shop.test/`)).toBe('site\n');
     }
     console.log(`${machine.name}: ${await first.mustExec('haproxy -v | head -1')}`);
   });
