@@ -251,7 +251,7 @@ backend old
       soon,
     );
     h3!.writeFile(path, `${own('wrong')}  no-such-word\n`);
-    expect((await alertWith(path)).text).toMatch(/line 11: .*no-such-word/);
+    expect((await alertWith(path)).text).toMatch(/line 13: .*no-such-word/);
     expect((await outside.visit('http://old.test/', h3)).body).toBe('edited');
     expect(await isServed('http://edge.test/', h3)).toBe(true);
   });
