@@ -269,9 +269,11 @@ async function leave() {
 
 /** State of the machine that a person would look at first. */
 function scene() {
+  // After the steps of the gate it is gone.
+  const isThere = existsSync(dir);
   return {
-    cgroups: shell('find', dir, '-type', 'd'),
-    events: readFileSync(path.join(dir, 'cgroup.events'), 'utf8'),
+    cgroups: isThere ? shell('find', dir, '-type', 'd') : null,
+    events: isThere ? readFileSync(path.join(dir, 'cgroup.events'), 'utf8') : null,
     processes: shell('/bin/busybox', 'ps').split('\n').slice(-30),
     journal: shell('journalctl', '-b', '-n', '40', '-o', 'cat').split('\n'),
   };
