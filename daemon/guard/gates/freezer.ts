@@ -28,18 +28,22 @@ export interface Freezer {
 }
 
 /** cgroups below `dir` and itself, parents first. */
-export function cgroupsOf(dir: string): string[] {
+export function cgroupsOf(dir: string, list = directoriesIn): string[] {
   const found = [dir];
   for (let index = 0; index < found.length && found.length < cgroupsMax; index += 1) {
     const parent = found[index] ?? dir;
     try {
-      for (const entry of readdirSync(parent, { withFileTypes: true })) {
-        if (entry.isDirectory()) found.push(join(parent, entry.name));
-      }
+      found.push(...list(parent));
     } catch (error) {
       // An engine takes the cgroup of a container away as soon as that has died; the others must still be reached.
       if (index === 0 || (error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     }
   }
   return found;
+}
+
+export function directoriesIn(dir: string): string[] {
+  return readdirSync(dir, { withFileTypes: true })
+    .filter((entry) => entry.isDirectory())
+    .map((entry) => join(dir, entry.name));
 }

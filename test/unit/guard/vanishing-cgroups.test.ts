@@ -1,24 +1,20 @@
 /** Cgroups that an engine removes between two looks. */
-import fs from 'node:fs';
-import { syncBuiltinESMExports } from 'node:module';
+import { mkdirSync, mkdtempSync, rmdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFinished, test, vi } from 'vitest';
-import { cgroupsOf } from '../../../daemon/guard/gates/freezer.ts';
+import { expect, onTestFinished, test } from 'vitest';
+import { cgroupsOf, directoriesIn } from '../../../daemon/guard/gates/freezer.ts';
 
 test('one that is gone hides no other, and a missing gate is still an error', () => {
-  const gate = fs.mkdtempSync(join(tmpdir(), 'trellis-gate-'));
-  for (const one of ['gone', 'alive/inner']) fs.mkdirSync(join(gate, one), { recursive: true });
-  const listed = fs.readdirSync(gate, { withFileTypes: true });
-  fs.rmdirSync(join(gate, 'gone'));
-  const spy = vi.spyOn(fs, 'readdirSync').mockReturnValueOnce(listed as never);
-  syncBuiltinESMExports();
-  onTestFinished(() => {
-    spy.mockRestore();
-    syncBuiltinESMExports();
-    fs.rmSync(gate, { recursive: true });
-  });
+  const gate = mkdtempSync(join(tmpdir(), 'trellis-gate-'));
+  onTestFinished(() => rmSync(gate, { recursive: true }));
+  for (const one of ['gone', 'alive/inner']) mkdirSync(join(gate, one), { recursive: true });
+  const listThenRemove = (dir: string): string[] => {
+    const listed = directoriesIn(dir);
+    if (dir === gate) rmdirSync(join(gate, 'gone'));
+    return listed;
+  };
   const below = ['', 'alive', 'gone', 'alive/inner'].map((one) => join(gate, one));
-  expect(cgroupsOf(gate).toSorted()).toEqual(below.toSorted());
+  expect(cgroupsOf(gate, listThenRemove).toSorted()).toEqual(below.toSorted());
   expect(() => cgroupsOf(join(gate, 'none'))).toThrow('ENOENT');
 });
