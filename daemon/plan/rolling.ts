@@ -13,6 +13,7 @@ import type { Placement, PlanInputs, ServiceChange } from '../../crdt/plan.ts';
 import type { CommittedPlan } from '../node-api.ts';
 import { changesLevel } from './changes.ts';
 import { comesFirst } from './change-order.ts';
+import { FailingSlots } from './failing-slots.ts';
 import { slotKey } from './failover-input.ts';
 import { Goals, hasRefusedIt } from './goals.ts';
 import type { Goal } from './goals.ts';
@@ -75,6 +76,7 @@ export class Rolling {
   #given: readonly HostTurn[] = [];
   #givenEpoch = -1;
   readonly #watched = new WatchedSlots();
+  readonly #failing = new FailingSlots();
   /** '<service> <revision>' of versions that are known to serve. */
   #proven: ReadonlySet<string> = new Set();
   /** Since when each change is complete. */
@@ -233,16 +235,23 @@ export class Rolling {
     const open = [...this.goals(committed).open()];
     const settled = new Map<ObjectId, number>();
     const services = open.length === 0 ? [] : this.#services(open, { nowMs, committed, places });
+    const failing = this.#failing.look(open, this.#hosts.instances(), nowMs);
+    this.dueMs = Math.min(this.dueMs, this.#failing.dueMs);
     for (const [i, goal] of open.entries()) {
-      const { id, slots } = services[i]!;
+      const service = services[i]!;
+      const { id, slots } = service;
       const { update = {} } = goal.wanted.service;
       const { onFailure = updateDefaults.onFailure } = update;
-      if (hasFailed(slots)) {
-        if (onFailure === 'rollback' && goal.other !== null && goal.change?.isBack !== true)
-          out.set(id, { isBack: true, ...this.#refusalOf(goal) });
+      const isBack = goal.change?.isBack === true;
+      const failed = failing.filter((one) => slots.some((slot) => isAt(one, slot)));
+      if (hasFailed(slots) || (failed.length > 0 && !isBack)) {
+        if (onFailure === 'rollback' && goal.other !== null && !isBack)
+          out.set(id, { isBack: true, ...this.#refusalOf(goal, failed) });
         continue;
       }
-      if (goal.wanted.service.isEnabled && !isComplete(services[i]!, goal)) continue;
+      // Where the former version fails too, the way back has done what it can.
+      const left = slots.filter((slot) => !failed.some((one) => isAt(one, slot)));
+      if (goal.wanted.service.isEnabled && !isComplete({ ...service, slots: left }, goal)) continue;
       const sinceMs = this.#settledSince.get(id) ?? nowMs;
       settled.set(id, sinceMs);
       if (nowMs - sinceMs >= settledMs) out.set(id, { isDone: true });
@@ -261,18 +270,18 @@ export class Rolling {
   }
 
   /** Hosts forget it when they make the former instance again. */
-  #refusalOf(goal: Goal): Pick<ServiceChange, 'refusal'> {
-    const { host, instance } =
-      this.#hosts
-        .instances()
-        .find(
-          (one) =>
-            one.instance.serviceId === goal.wanted.service.id && hasRefusedIt(one.instance, goal),
-        ) ?? {};
-    if (host === undefined || instance?.refused === undefined) return {};
-    return {
-      refusal: { host: host.name, reason: instance.refused.reason.slice(0, reasonCharsMax) },
-    };
+  #refusalOf(goal: Goal, [failed]: readonly ReportedInstance[]): Pick<ServiceChange, 'refusal'> {
+    const refusing = this.#hosts
+      .instances()
+      .find(
+        ({ instance }) =>
+          instance.serviceId === goal.wanted.service.id && hasRefusedIt(instance, goal),
+      );
+    const { host, instance } = refusing ?? failed ?? {};
+    if (host === undefined || instance === undefined) return {};
+    const later = instance.healthAnswer ?? instance.reason ?? 'it failed after it had served';
+    const reason = refusing?.instance.refused?.reason ?? later;
+    return { refusal: { host: host.name, reason: reason.slice(0, reasonCharsMax) } };
   }
 
   /** An environment of one host needs no votes: nobody else can have a later epoch than the last one that was heard of here. */
@@ -495,4 +504,8 @@ function triedIn(goals: Goals): ReadonlySet<string> {
 
 function revisionsOf({ busy }: Heeding): ReadonlyMap<string, string> {
   return new Map([...busy].map(([key, { revision }]) => [key, revision]));
+}
+
+function isAt({ host, instance }: ReportedInstance, slot: RollingSlot): boolean {
+  return slot.host === host.id && slot.key === slotKey(instance.serviceId, instance.slot);
 }

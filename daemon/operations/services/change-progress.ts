@@ -132,6 +132,7 @@ function answerOf(
     isOver: change?.isDone === true,
     onFailure: service.update?.onFailure,
     untouched: [...new Set(untouched)],
+    noWayBack: [...new Set(seen.flatMap((one) => (one.hasRefusedWanted ? one.slot.host : [])))],
     refusal: change?.refusal ?? null,
     whyNobody: () => whyNobody(goal, slots, around),
   });
@@ -160,7 +161,11 @@ function slotOf(
     readonly versions: { readonly target: string; readonly other: string };
     readonly around: Around;
   },
-): { readonly slot: ChangedSlot; readonly startedMs: number | null } {
+): {
+  readonly slot: ChangedSlot;
+  readonly startedMs: number | null;
+  readonly hasRefusedWanted: boolean;
+} {
   const host = around.hosts.get(id);
   const isHeard = host !== undefined && host.liveness !== 'dead' && host.liveness !== 'left';
   const fact = isHeard ? instanceOn(around.node, host, `${serviceName}-${slot}`) : undefined;
@@ -193,6 +198,9 @@ function slotOf(
       why: refusal ?? (isThere ? fact.healthAnswer : fact?.reason) ?? null,
     },
     startedMs: isThere && refusal === null ? fact.sinceMs : null,
+    hasRefusedWanted:
+      fact !== undefined &&
+      hasRefusedIt(fact, { wanted: { revision: wanted }, change: tried.change }),
   };
 }
 

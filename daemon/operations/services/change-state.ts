@@ -12,6 +12,8 @@ interface Seen {
   readonly onFailure: UpdateSettings['onFailure'];
   /** As the plan has it; null: it has none. */
   readonly refusal: { readonly host: string; readonly reason: string } | null;
+  /** Hosts on which the version before was tried on the way back, and did not serve either. */
+  readonly noWayBack: readonly string[];
   /** Hosts whose instances were not replaced since the change was made. */
   readonly untouched: readonly string[];
   /** Why no instance is replaced now although some are to be; `isMeant`: operators want it so. */
@@ -37,8 +39,14 @@ export function changeWords(
       : [{ host: seen.refusal.host, why: seen.refusal.reason }];
   const again = `correct it and apply it again, or try the same once more with \`trellis service restart ${service}\``;
   const rollback = `\`trellis service rollback ${service}\``;
+  if (seen.isBack && seen.noWayBack.length > 0)
+    return {
+      state: 'halted',
+      cause: `${service} stands still: ${refusalWords(to, refused)}, and neither did ${from} on ${listed(seen.noWayBack)}`,
+      todo: `apply a version that serves; \`trellis logs ${service}\` shows what it has said`,
+    };
   if (seen.isBack || (refused.length > 0 && onFailure === 'rollback')) {
-    const isThere = seen.isBack && slots.every(({ state }) => state === 'there');
+    const isThere = seen.isBack && (seen.isOver || slots.every(({ state }) => state === 'there'));
     const others = seen.untouched.filter((host) => refused.every((one) => one.host !== host));
     const never = others.length === 0 ? '' : `; ${listed(others)} never had it`;
     return {

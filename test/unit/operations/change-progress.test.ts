@@ -230,3 +230,13 @@ describe('a version that does not serve', () => {
     });
   });
 });
+
+test('a way back to a version that is refused too stands still, and says so', async () => {
+  await run('desired/apply', { text: text('demo/site:2') });
+  goBack();
+  const refused = { revision: revision('demo/site:1'), reason: '404 for /' };
+  runs({ revision: 'earlier', refused }, 'demo/site:1', 'demo/site:1');
+  const told = await progress();
+  expect(told?.state).toBe('halted');
+  expect(told?.cause).toContain(`and neither did :1 on ${world.homeOf('site-0')}`);
+});

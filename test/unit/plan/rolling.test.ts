@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import type { TurnsFact } from '../../../crdt/facts/turns-fact.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
@@ -220,4 +220,61 @@ test('a new version that serves elsewhere is proven only once its host says that
   expect(isProvenBy({ passed: [`${service.id} ${revision}`] })).toBe(true);
   // An earlier release has no such word.
   expect(isProvenBy({})).toBe(true);
+});
+
+describe('an instance that fails when its host does not watch it any more', () => {
+  /** What becomes of the change in ten minutes, and in which second. */
+  function fateOf(fact: object, change: Partial<ServiceChange> = {}, onFailure = 'rollback') {
+    const self = hostId(0);
+    const update = { healthTimeoutMs: 60_000, onFailure } as ServiceSpec['update'] & object;
+    const former = serviceOf(0, { image: 'i:1', update });
+    const service = serviceOf(0, { image: 'i:2', update });
+    const changes = [{ service: service.id, number: 1, former, formerImage: null, ...change }];
+    const inputs = inputsOf([service], [hostOf(0)], { changes });
+    const placements = [{ service: service.id, serviceName: 's0', slot: '0', host: self }];
+    const committed = { inputs, plan: { placements } } as unknown as CommittedPlan;
+    const host = { id: self, name: 'h1', liveness: 'alive' };
+    const revision = revisionOf(change.isBack === true ? former : service, null, sha256);
+    const instance = { serviceId: service.id, slot: '0', containerId: 'c', revision, ...fact };
+    const rolling = new Rolling(
+      {
+        self,
+        level: 5,
+        turns: { facts: () => [], publish: () => {}, run: 1 },
+        facts: () => [],
+        crypto: { sha256 },
+        committed: () => committed,
+        envView: () => ({}),
+        leases: { plannerLease: () => 1, held: () => new Set() },
+      } as unknown as PlanningOptions,
+      {
+        members: () => [host],
+        instances: () => [{ host, instance, isDead: false }],
+      } as unknown as HostReports,
+    );
+    for (let second = 0; second < 600; second++) {
+      const look = { nowMs: second * 1_000, committed, places: () => placements };
+      rolling.evaluate(look);
+      const turned = rolling.turned(look).get(service.id);
+      if (turned !== undefined) return { second, ...turned };
+    }
+    return null;
+  }
+  const unhealthy = { state: 'running', health: 'unhealthy', healthAnswer: '500 for /' };
+
+  test('takes its change back after the time that a new one is given', () => {
+    const refusal = { host: 'h1', reason: '500 for /' };
+    expect(fateOf(unhealthy)).toEqual({ second: 60, isBack: true, refusal });
+    expect(fateOf({ state: 'exited', health: 'none' })).toMatchObject({ isBack: true });
+    expect(fateOf(unhealthy, {}, 'halt')).toBeNull();
+  });
+
+  test('says nothing about the version while it waits, or cannot be started', () => {
+    for (const state of ['waiting', 'pulling', 'created', 'failed'])
+      expect(fateOf({ state, health: 'none' })).toBeNull();
+  });
+
+  test('ends a way back, which can do no more', () => {
+    expect(fateOf(unhealthy, { isBack: true })).toEqual({ second: 62, isDone: true });
+  });
 });
