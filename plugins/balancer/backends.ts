@@ -87,7 +87,9 @@ function entryLines(candidate: Candidate, pool: DesiredPool, hasCookie: boolean)
   const chosen = `${common} weight ${weightOf(candidate)}${hasCookie ? ` cookie ${candidate.host.slice(0, 8)}` : ''}`;
   return [
     `server ${entryOf(candidate, 'a')} ${chosen}${candidate.serving > 0 ? '' : ' disabled'}`,
-    ...(pool.isExclusive ? [] : [`server ${entryOf(candidate, 'b')} ${chosen} disabled`]),
+    ...(pool.isExclusive
+      ? []
+      : [`server ${entryOf(candidate, 'b')} ${chosen} pool-max-conn 0 disabled`]),
     `server ${entryOf(candidate, 'z')} ${common} backup`,
   ];
 }

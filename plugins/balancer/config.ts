@@ -65,7 +65,11 @@ export function listenedPorts(sites: readonly DesiredSite[]): readonly number[] 
 }
 
 /** An administrator's configuration has its own word on user and encryption. */
-function globalLines({ socket, user }: Ground, isShared: boolean, description: string): string[] {
+function globalLines(
+  { socket, user, release }: Ground,
+  isShared: boolean,
+  description: string,
+): string[] {
   return [
     'global',
     `description ${description === '' ? '-' : description}`,
@@ -75,6 +79,8 @@ function globalLines({ socket, user }: Ground, isShared: boolean, description: s
     'max-spread-checks 100ms',
     ...(isShared || user === null ? [] : [`uid ${user.uid}`, `gid ${user.gid}`]),
     ...(isShared ? [] : ['ssl-default-bind-options ssl-min-ver TLSv1.2']),
+    // No line of ours uses haproxy's own client, for which every start would read all authorities of the system.
+    ...(isShared || release < 206 ? [] : ['httpclient.ssl.verify none']),
   ];
 }
 

@@ -3,8 +3,8 @@
  *
  * haproxy keeps idle connections for later requests, and those lead to a replaced instance although new ones no longer do. Switching
  * an entry off closes them and lets running requests end. So when a host leads to other containers than before, its spare entry is
- * switched on and then the other one off: the swap. A connection that carries a long request outlasts it and is used again afterwards,
- * so the swap is repeated for as long as an instance is given to end its requests.
+ * switched on and then the first one off: the swap. The spare keeps no connection, so further changes need no swap. The first entry
+ * comes back when the old instances are gone: until then a connection of it that carried a long request could be used again.
  */
 import type { DesiredBalancer, DesiredPool, Candidate } from '../balancer-api.ts';
 import { weightOf } from './backends.ts';
@@ -12,10 +12,8 @@ import { backendOf, checkerOf, entryOf, serverOf } from './labels.ts';
 import type { Side } from './labels.ts';
 
 export interface EntryState extends Pick<Candidate, 'serving' | 'leads'> {
-  /** The entry that is on, or was last. */
-  readonly side: Side;
-  /** The next of the repeated swaps, and the moment after which there are no more; absent: none is to come. */
-  readonly again?: { readonly atMs: number; readonly untilMs: number };
+  /** Until then the spare entry stands in; absent: the first one is on. */
+  readonly spareUntilMs?: number;
 }
 
 /** By pool and host. Of one that is missing nothing is known, and everything is said anew. */
@@ -29,7 +27,8 @@ export interface EntryCommands {
   readonly entries: Entries;
 }
 
-const againMs = 2_000;
+/** Beyond its drain: an old instance is left alone for a moment first, and given time to stop afterwards. */
+const endingMs = 15_000;
 
 type Routes = Pick<DesiredBalancer, 'sites' | 'pools'>;
 
@@ -38,14 +37,14 @@ export function writtenEntries({ pools }: Routes): Entries {
   return new Map(
     pools.flatMap((pool) =>
       pool.candidates.map(
-        (one) => [keyOf(pool, one), { serving: one.serving, leads: one.leads, side: 'a' }] as const,
+        (one) => [keyOf(pool, one), { serving: one.serving, leads: one.leads }] as const,
       ),
     ),
   );
 }
 
 export function isSwapDue(entries: Entries, nowMs: number): boolean {
-  return [...entries.values()].some(({ again }) => again !== undefined && again.atMs <= nowMs);
+  return [...entries.values()].some(({ spareUntilMs = Infinity }) => spareUntilMs <= nowMs);
 }
 
 export function entryCommands(
@@ -65,11 +64,12 @@ export function entryCommands(
       const is = pool.isExclusive && !isHeld ? was : nextState(pool, candidate, was, nowMs);
       if (is === undefined) continue;
       entries.set(keyOf(pool, candidate), is);
-      if (was?.serving === is.serving && was.side === is.side) continue;
+      const chosen = sideOf(is);
+      if (was?.serving === is.serving && sideOf(was) === chosen) continue;
       const each = (side: Side | 'z'): string[] =>
         backends.map((backend) => `${backend}/${entryOf(candidate, side)}`);
       const sides: readonly Side[] = pool.isExclusive ? ['a'] : ['a', 'b'];
-      const idle = sides.filter((side) => is.serving === 0 || side !== is.side);
+      const idle = sides.filter((side) => is.serving === 0 || side !== chosen);
       off.push(...idle.flatMap(each).map((entry) => `set server ${entry} state maint`));
       if (is.serving === 0 && pool.isExclusive)
         endings.push(
@@ -80,14 +80,14 @@ export function entryCommands(
       if (was?.serving === 0)
         on.push(`set server ${checkerOf(pool.key)}/${serverOf(candidate)} health up`);
       // Leaving `maint` closes no idle connection, and entering it does; `drain` between the two lets no request in.
-      if (was !== undefined && was.side !== is.side)
+      if (was !== undefined && sideOf(was) === 'b' && chosen === 'a')
         on.push(
-          ...each(is.side).flatMap((one) => [
+          ...each(chosen).flatMap((one) => [
             `set server ${one} state drain`,
             `set server ${one} state maint`,
           ]),
         );
-      for (const entry of each(is.side))
+      for (const entry of each(chosen))
         on.push(`set server ${entry} weight ${weightOf(is)}`, `set server ${entry} state ready`);
     }
   }
@@ -100,13 +100,14 @@ function nextState(
   was: EntryState | undefined,
   nowMs: number,
 ): EntryState {
-  if (was === undefined || isExclusive) return { serving, leads, side: 'a' };
-  if (serving === 0) return { serving, leads, side: was.side };
-  const isNews = was.serving === 0 || was.leads !== leads;
-  if (!isNews && (was.again === undefined || nowMs < was.again.atMs)) return { ...was, serving };
-  const untilMs = isNews ? nowMs + drainMs : (was.again?.untilMs ?? 0);
-  const again = nowMs < untilMs ? { again: { atMs: nowMs + againMs, untilMs } } : {};
-  return { serving, leads, side: was.side === 'a' ? 'b' : 'a', ...again };
+  if (was === undefined || isExclusive) return { serving, leads };
+  const isLeft = was.serving > 0 && (serving === 0 || was.leads !== leads);
+  const spareUntilMs = isLeft ? nowMs + drainMs + endingMs : (was.spareUntilMs ?? nowMs);
+  return nowMs < spareUntilMs ? { serving, leads, spareUntilMs } : { serving, leads };
+}
+
+function sideOf({ spareUntilMs }: EntryState): Side {
+  return spareUntilMs === undefined ? 'a' : 'b';
 }
 
 function keyOf({ key }: DesiredPool, { host }: Candidate): string {

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { Candidate } from '../balancer-api.ts';
 
-/** Of a host's three entries in a backend: two take turns, see `entries.ts`, and the last is the reserve. */
+/** Of a host's three entries in a backend: the second stands in for the first, see `entries.ts`, and the last is the reserve. */
 export type Side = 'a' | 'b';
 
 export const files = {

@@ -95,11 +95,13 @@ test('swaps under load lose no request, and leave no connection to the instance 
   expect(statuses.filter((status) => status !== 200)).toEqual([]);
 }, 900_000);
 
-test('a connection that carried a long request over two swaps is given up by a later one', async () => {
+test('a connection that carried a long request is never used again, however many instances are replaced meanwhile', async () => {
   const port = await freePort();
   const long = Promise.withResolvers<() => void>();
   let old: Socket | null = null;
+  const sockets = new Set<Socket>();
   await serve(1, port, ({ url, socket }, response) => {
+    sockets.add(socket);
     if (url !== '/long') return void response.end(socket === old ? 'old' : 'new');
     old = socket;
     long.resolve(() => response.end());
@@ -119,9 +121,14 @@ test('a connection that carried a long request over two swaps is given up by a l
   await follow('third', 1_000);
   end();
   await answer;
-  expect((await haproxy.ask('a.test', { agent })).body).toBe('old');
-  await follow('third', 3_000);
-  expect((await haproxy.ask('a.test', { agent })).body).toBe('new');
+  for (const nowMs of [1_000, 3_000, 5_000, 31_000, 46_000, 48_000]) {
+    await follow('third', nowMs);
+    expect((await haproxy.ask('a.test', { agent })).body).toBe('new');
+  }
+  // The first entry is back, which keeps its connections.
+  const before = sockets.size;
+  for (let round = 0; round < 10; round++) await haproxy.ask('a.test', { agent });
+  expect(sockets.size - before).toBeLessThan(5);
   agent.destroy();
 });
 
