@@ -44,7 +44,8 @@ import { reportedInstances } from './plan/reported.ts';
 import { writtenPlaces } from './plan/written-paths.ts';
 import { PluginHost } from './reconcile/plugin-host.ts';
 import type { Started } from './reconcile/plugin-host.ts';
-import { Reconciler } from './reconcile/reconciler.ts';
+import { FirewallFirst } from './reconcile/firewall-first.ts';
+import { Reconciler, withReconcile } from './reconcile/reconciler.ts';
 import { removeGates } from './exclusive/guard-process.ts';
 import { heldAgoBy, pauseBy, storageControl, storagePorts } from './exclusive/storage-control.ts';
 import type { Store } from './store/open-store.ts';
@@ -89,6 +90,7 @@ export class Workload {
   readonly #copies: BlobCopies;
   readonly #collection: BlobCollection;
   readonly #sight: FirstSight;
+  readonly #firewallFirst: FirewallFirst;
   readonly load: LoadHistory;
   readonly disks: DataDisks;
   readonly certificates: Certificates;
@@ -125,6 +127,9 @@ export class Workload {
       isGuardKnown: () => leases.link.status() !== null && leases.workload.isSettled,
       onSight: () => this.#reconciler?.request(),
     });
+    this.#firewallFirst = new FirewallFirst(clock, () =>
+      this.#reconciler?.requestOthers(firewallName),
+    );
     this.certificates = this.#makeCertificates();
     const { clusterId, self, env } = member.node;
     this.#host = new PluginHost({
@@ -237,7 +242,12 @@ export class Workload {
   }
 
   #gated({ name, running }: Started): Started {
-    if (running === this.#names) return { name, running: this.#afterFirstSight(running) };
+    const first = this.#firewallFirst;
+    if (name === firewallName) return { name, running: first.firewall(running) };
+    if (name === balancerTopic) return { name, running: first.opener(running, ['site']) };
+    if (name === dockerName) return { name, running: first.opener(running, ['fixed']) };
+    if (running === this.#names)
+      return { name, running: first.opener(this.#afterFirstSight(running), ['number', 'fixed']) };
     return { name, running: running === this.#storage ? this.#whileMember(running) : running };
   }
 
@@ -273,28 +283,21 @@ export class Workload {
   }
 
   #afterFirstSight(running: RunningPlugin): RunningPlugin {
-    return {
-      isHeavy: running.isHeavy === true,
-      // The view says itself whether it was early: one made before all hosts had spoken would close ports that lead to running work.
-      reconcile: async (view, signal) =>
-        view.isEarly === true
-          ? { changes: [], failures: [], pending: ['waiting for what others run'] }
-          : await running.reconcile(view, signal),
-      stop: () => running.stop(),
-      purge: (signal) => running.purge(signal),
-    };
+    // The view says itself whether it was early: one made before all hosts had spoken would close ports that lead to running work.
+    return withReconcile(running, async (view, signal) =>
+      view.isEarly === true
+        ? { changes: [], failures: [], pending: ['waiting for what others run'] }
+        : await running.reconcile(view, signal),
+    );
   }
 
   /** Nobody has taken storage away from a host that was put out: all of it stays as it is. */
   #whileMember(running: RunningPlugin): RunningPlugin {
-    return {
-      reconcile: async (view, signal) =>
-        this.#options.member.node.exclusion() === null
-          ? await running.reconcile(view, signal)
-          : { changes: [], failures: [] },
-      stop: () => running.stop(),
-      purge: (signal) => running.purge(signal),
-    };
+    return withReconcile(running, async (view, signal) =>
+      this.#options.member.node.exclusion() === null
+        ? await running.reconcile(view, signal)
+        : { changes: [], failures: [] },
+    );
   }
 
   /**
@@ -344,6 +347,7 @@ export class Workload {
     this.#copies.stop();
     this.#collection.stop();
     this.#sight.stop();
+    this.#firewallFirst.stop();
     this.load.stop();
     this.certificates.stop();
     await this.#reconciler?.stop();

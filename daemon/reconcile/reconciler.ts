@@ -99,6 +99,19 @@ export class Reconciler {
   }
 }
 
+/** The same plugin, as far as the reconciler sees it. */
+export function withReconcile(
+  running: RunningPlugin,
+  reconcile: RunningPlugin['reconcile'],
+): RunningPlugin {
+  return {
+    isHeavy: running.isHeavy === true,
+    reconcile,
+    stop: () => running.stop(),
+    purge: (signal) => running.purge(signal),
+  };
+}
+
 class PluginLoop {
   readonly name: string;
   readonly #running: RunningPlugin;

@@ -1,0 +1,74 @@
+/**
+ * Plugins run side by side, so a new port could be open to everybody before its rule is loaded. Those that open ports wait until the
+ * firewall has been through the rules for them, but not for ever: one that hangs must not keep work from running.
+ */
+import type { DesiredView, RunningPlugin } from '../../plugins/api.ts';
+import type { DesiredRule } from '../../plugins/firewall-api.ts';
+import type { Clock, Timer } from '../ports.ts';
+import { withReconcile } from './reconciler.ts';
+
+const waitMsMax = 10_000;
+
+export class FirewallFirst {
+  readonly #clock: Clock;
+  readonly #onPassed: () => void;
+  /** Ports that are not for everybody, of the last view that the firewall has been through. Null: no firewall runs. */
+  #passed: ReadonlySet<string> | null = null;
+  #limit: Timer | null = null;
+  #isOverdue = false;
+
+  /** `onPassed`: those that have waited may run now. */
+  constructor(clock: Clock, onPassed: () => void) {
+    this.#clock = clock;
+    this.#onPassed = onPassed;
+  }
+
+  firewall(running: RunningPlugin): RunningPlugin {
+    this.#passed = new Set();
+    return withReconcile(running, async (view, signal) => {
+      try {
+        return await running.reconcile(view, signal);
+      } finally {
+        if (view.isEarly !== true) this.#pass(view);
+      }
+    });
+  }
+
+  /** `kinds`: of the ports that this plugin opens. */
+  opener(running: RunningPlugin, kinds: readonly DesiredRule['kind'][]): RunningPlugin {
+    return withReconcile(running, async (view, signal) => {
+      const isAhead = closedIn(view).some(
+        (rule) => kinds.includes(rule.kind) && this.#passed?.has(keyOf(rule)) === false,
+      );
+      if (!isAhead || this.#isOverdue || view.isEarly === true)
+        return await running.reconcile(view, signal);
+      this.#limit ??= this.#clock.setTimer(waitMsMax, () => {
+        this.#isOverdue = true;
+        this.#onPassed();
+      });
+      return { changes: [], failures: [], pending: ['waiting for the firewall'] };
+    });
+  }
+
+  stop(): void {
+    this.#limit?.cancel();
+    this.#limit = null;
+  }
+
+  #pass(view: DesiredView): void {
+    this.#passed = new Set(closedIn(view).map(keyOf));
+    this.#isOverdue = false;
+    if (this.#limit === null) return;
+    this.stop();
+    this.#onPassed();
+  }
+}
+
+function closedIn({ firewall }: DesiredView): readonly DesiredRule[] {
+  if (firewall === undefined || firewall.policy === 'off') return [];
+  return firewall.rules.filter(({ from }) => from !== undefined);
+}
+
+function keyOf({ protocol, port, at = '' }: DesiredRule): string {
+  return `${at} ${port}/${protocol}`;
+}
