@@ -27,7 +27,11 @@ export function warnOfUnreadable(service: ServiceReading): void {
     }
 }
 
-function mayRead({ mode, uid, gid }: Required<Rights>, user: number, groups: readonly number[]) {
+export function mayRead(
+  { mode, uid, gid }: Required<Rights>,
+  user: number,
+  groups: readonly number[],
+): boolean {
   if (uid === user) return (mode & 0o400) !== 0;
   return (mode & (groups.includes(gid) ? 0o040 : 0o004)) !== 0;
 }

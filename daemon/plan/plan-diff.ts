@@ -156,7 +156,7 @@ function stepFor(was: Placement | null, is: Placement, contexts: Contexts): Plan
 function changesOf(service: Service, former: Service, contexts: Contexts): readonly string[] {
   const changed = isSameValue(service, former) ? [] : changedFields(former, service);
   // These fields make no difference to an instance that stays: what they change has a step of its own.
-  const apart = ['count', 'placement', 'isEnabled', 'restarts'];
+  const apart = ['count', 'placement', 'isEnabled', 'restarts', 'source'];
   const fields = changed.filter((field) => !apart.includes(field));
   return [
     ...(changed.includes('restarts') ? ['a restart was asked for'] : []),

@@ -1,10 +1,12 @@
 /** Values and files in a plan as people read it: one line for each that comes, goes or changes. Pure. */
 import { compareText } from '../../../crdt/codec.ts';
+import { mayRead } from '../../../crdt/compose/unreadable-files.ts';
 import { bodiesOf, textOfValue } from '../../../crdt/files/model.ts';
 import type { ConfigFile, ConfigValue, Given } from '../../../crdt/files/model.ts';
 import { missingWords } from '../../../crdt/files/problems.ts';
 import { fieldWords } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
+import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import type { PlannedService } from '../planned-services.ts';
 import { changedFields } from '../version-words.ts';
@@ -28,6 +30,25 @@ export function fileWarnings(inputs: PlanInputs): readonly string[] {
   const faults = fileFaults(inputs);
   const missing = (inputs.values ?? []).flatMap((value) => missingWords(value) ?? []);
   return [...faults, ...missing.filter((words) => !faults.some((one) => one.endsWith(words)))];
+}
+
+/** Only where the service says its user by number: names are those of the image. */
+export function unreadableIn({
+  name,
+  user = '',
+  groupAdd = [],
+  given,
+}: Service): readonly string[] {
+  const [, uid = '0', gid] = /^(\d+)(?::(\d+))?$/.exec(user) ?? [];
+  if (Number(uid) === 0) return [];
+  return (given?.files ?? []).flatMap((file) => {
+    const [owner = 0, group = 0] = file.owner.split(':').map((part) => Number(part) || 0);
+    const rights = { mode: Number.parseInt(file.mode, 8), uid: owner, gid: group };
+    // Without a group of its own a user has that of the image, which is often root's.
+    return mayRead(rights, Number(uid), [gid ?? '0', ...groupAdd].map(Number))
+      ? []
+      : `${name} runs as user ${uid}, who cannot read file ${file.name} with mode ${file.mode}: give it \`owner: "${uid}"\``;
+  });
 }
 
 /** Services, and files on hosts as 'file NAME', whose copy has a certain thing. */

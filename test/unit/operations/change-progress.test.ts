@@ -172,6 +172,9 @@ describe('a change under way', () => {
       dryRun: true,
     });
     expect(plan?.services?.[0]?.how).toContain('waits while the environment is frozen');
+    for (const { name } of world.node.hostList) world.node.setHostFact(name, {});
+    const waited = { text: text('demo/site:2'), wait: true, watchMs: 0, timeoutMs: 30_000 };
+    expect(await run<ApplyAnswer>('desired/apply', waited)).toMatchObject({ held: ['site'] });
   });
 });
 

@@ -372,3 +372,26 @@ services: { app: { role: web, image: "demo/a:1", files: ${mounts} } }`;
   expect(await said('a', 'b')).toContain('of which the program is not told');
   expect(await said('b', 'a')).toContain('reloaded');
 });
+
+const secretFor = (user: string, more = ''): string => `apiVersion: trellis/v1
+files: { key: { content: x, mode: '0600', ${more} } }
+services: { shop: { role: web, image: 'demo/shop:3', user: '${user}', files: [{ file: key, mount: /key }] } }
+`;
+
+test('a plan warns of a file that the user of its service cannot read', async () => {
+  const warnings = async (text: string) =>
+    (await run<ApplyAnswer>('desired/apply', { text, dryRun: true })).plan?.warnings;
+  expect(await warnings(secretFor('1000'))).toEqual([
+    'shop runs as user 1000, who cannot read file key with mode 0600: give it `owner: "1000"`',
+  ]);
+  expect(await warnings(secretFor('1000', "owner: '1000'"))).toEqual([]);
+  expect(await warnings(secretFor('0'))).toEqual([]);
+});
+
+test('a service that only passes to another file has no step', async () => {
+  await run('desired/apply', { text: secretFor('0'), source: 'one.yaml' });
+  const given = { text: secretFor('0'), source: 'two.yaml', overwrite: true };
+  const { plan } = await run<ApplyAnswer>('desired/apply', given);
+  expect(node.envView().services.get('shop')?.source).toBe('two.yaml');
+  expect(plan?.steps).toEqual([]);
+});

@@ -5,7 +5,9 @@ import { ManualClock } from './manual-clock.ts';
 
 const { signal } = new AbortController();
 const viewOf = (rule: object, policy = 'own'): DesiredView =>
-  ({ firewall: { policy, rules: [{ kind: 'site', protocol: 'tcp', ...rule }] } }) as DesiredView;
+  ({
+    firewall: { policy, rules: [{ kind: 'site', protocol: 'tcp', ...rule }] },
+  }) as unknown as DesiredView;
 const closed = viewOf({ port: 5432, from: { group: 0, networks: ['192.0.2.0/24'] } });
 
 function host(hasFirewall = true) {
