@@ -14,11 +14,17 @@ export interface Opened {
   readonly denied: readonly number[];
 }
 
-/** `link`: the interface with the advertised address. Rejects COMMAND_FAILED. */
+interface Wanted {
+  readonly ports: readonly number[];
+  /** The interface with the advertised address. */
+  readonly link: string | null;
+}
+
+/** Rejects COMMAND_FAILED. */
 export async function keepOpened(
   machine: Machine,
   state: StateFile,
-  wanted: { readonly ports: readonly number[]; readonly link: string | null },
+  wanted: Wanted,
 ): Promise<Opened> {
   const changes: string[] = [];
   for (const one of state.now.opened.filter(({ port }) => !wanted.ports.includes(port))) {
@@ -36,6 +42,16 @@ export async function keepOpened(
     changes.push(`port ${one.port}/tcp opened in ${one.tool}`);
   }
   return { changes, denied: ufw.denied };
+}
+
+/** The commands that `keepOpened` would run, for people. Changes nothing. */
+export async function openingsFor(machine: Machine, wanted: Wanted): Promise<readonly string[]> {
+  const { closed } = await closedByUfw(machine, wanted.ports);
+  return [...closed, ...(await closedByFirewalld(machine, wanted))].flatMap((one) =>
+    openingCommands(one)
+      .slice(0, 1)
+      .map((words) => words.join(' ')),
+  );
 }
 
 function openingCommands({ tool, port, zone }: Opening): readonly (readonly string[])[] {
@@ -88,7 +104,7 @@ export function ufwRuleFor(
 
 async function closedByFirewalld(
   machine: Machine,
-  { ports, link }: { readonly ports: readonly number[]; readonly link: string | null },
+  { ports, link }: Wanted,
 ): Promise<readonly Opening[]> {
   if ((await run(machine, ['firewall-cmd', '--state'])).code !== 0) return [];
   const own = await run(machine, ['firewall-cmd', `--get-zone-of-interface=${link ?? ''}`]);

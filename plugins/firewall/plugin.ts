@@ -25,7 +25,7 @@ import { KernelTable, removeTable, tableNameOf } from './kernel-table.ts';
 import { Lookout } from './lookout.ts';
 import { thisMachine } from './machine.ts';
 import type { Machine } from './machine.ts';
-import { keepOpened } from './other-firewalls.ts';
+import { keepOpened, openingsFor } from './other-firewalls.ts';
 import type { FirewallPorts } from './ports.ts';
 import type { FirewallReport, Kept } from './report-shapes.ts';
 import { Trials } from './trial.ts';
@@ -36,6 +36,8 @@ export interface RunningFirewall extends RunningPlugin {
   describe(): Promise<FirewallReport | null>;
   /** Changes nothing. Rejects TOOL_MISSING, COMMAND_FAILED. */
   suppose(desired: DesiredFirewall): Promise<FirewallReport>;
+  /** Commands of ufw or firewalld with which these ports of sites would be opened. Rejects COMMAND_FAILED. */
+  openings(ports: readonly number[]): Promise<readonly string[]>;
   /** A person's word that the rules on trial lock nobody out. Rejects as `suppose`. */
   keep(): Promise<Kept>;
   /** Takes away the table of a member that this host was, soon: it would go on refusing by an old list. */
@@ -152,6 +154,11 @@ class Firewall implements RunningFirewall {
     return { state: 'supposed', ...(await describeSupposed(this.#parts, desired)) };
   }
 
+  async openings(ports: readonly number[]): Promise<readonly string[]> {
+    const { machine } = this.#parts;
+    return machine.hasRight ? await openingsFor(machine, { ports, link: this.#link() }) : [];
+  }
+
   keep(): Promise<Kept> {
     return this.#inTurn(async () => {
       const { trials, context } = this.#parts;
@@ -229,6 +236,14 @@ class Firewall implements RunningFirewall {
   }
 
   /** A port for some networks is opened elsewhere only while our table keeps the others out. */
+  #link(): string | null {
+    const own = `${this.#desired?.advertise}/`;
+    const links = this.#parts.machine.interfaces();
+    return (
+      links.find(({ addresses }) => addresses.some((one) => one.startsWith(own)))?.name ?? null
+    );
+  }
+
   async #open(): Promise<readonly string[]> {
     const { machine, state, context } = this.#parts;
     const guarded = this.#keeper.inForce?.policy.rules.filter(
@@ -243,14 +258,7 @@ class Firewall implements RunningFirewall {
       .map(({ port }) => port);
     const nowMs = context.clock.monotonicMs();
     if (ports.join() === this.#opened.ports && nowMs - this.#opened.atMs < openEveryMs) return [];
-    const own = `${this.#desired?.advertise}/`;
-    const link = machine
-      .interfaces()
-      .find(({ addresses }) => addresses.some((one) => one.startsWith(own)));
-    const { changes, denied } = await keepOpened(machine, state, {
-      ports,
-      link: link?.name ?? null,
-    });
+    const { changes, denied } = await keepOpened(machine, state, { ports, link: this.#link() });
     const failures = denied.map((port) =>
       conflict(
         `other-firewall ${port}`,

@@ -110,6 +110,7 @@ async function balancerSteps(
             why: isNew ? `role ${one.role}` : line.how,
           },
         ]),
+    ...openingSteps(looks),
     ...taken.map(({ host, reason, todo }) => ({ who: host, what: reason, why: todo })),
     ...unheard.map(({ host, reason }) => ({
       who: host,
@@ -117,6 +118,15 @@ async function balancerSteps(
       why: 'it follows when it is back',
     })),
   ];
+}
+
+function openingSteps(looks: readonly BalancerLook[]): readonly Step[] {
+  const all = looks.flatMap(({ host, openings = [] }) => openings.map((what) => ({ host, what })));
+  return [...Map.groupBy(all, ({ what }) => what)].map(([what, each]) => ({
+    who: who(each.map(({ host }) => host)),
+    what,
+    why: 'that firewall is on there, and closes the port',
+  }));
 }
 
 function certificateSteps(node: NodeApi, { one, balancers }: Adding): readonly Step[] {

@@ -9,6 +9,9 @@ import { adoptedPointer, programPathPattern } from '../../../crdt/sites/site-set
 import { siteTimeoutMsDefault } from '../../../crdt/sites/site.ts';
 import type { RunningBalancer } from '../../../plugins/balancer/plugin.ts';
 import { usualFile } from '../../../plugins/balancer/administrator.ts';
+import { PluginError } from '../../../plugins/api.ts';
+import { firewallName } from '../../../plugins/firewall/plugin.ts';
+import type { RunningFirewall } from '../../../plugins/firewall/plugin.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { desiredSite } from '../../plan/sites/render-balancer.ts';
@@ -119,7 +122,23 @@ export async function lookHere(
   const balancer = balancerOf(tools);
   const counts =
     site === undefined ? [] : (await balancer.counts()).filter((one) => one.site === site);
-  return { host: selfHost(node).name, ...(await balancer.readiness(ports)), counts };
+  const openings = ports.length === 0 ? [] : await openingsOf(tools, ports);
+  return {
+    host: selfHost(node).name,
+    ...(await balancer.readiness(ports)),
+    ...(openings.length === 0 ? {} : { openings }),
+    counts,
+  };
+}
+
+/** A firewall that is off or fails opens nothing, and has an alert of its own. */
+async function openingsOf(tools: HostTools, ports: readonly number[]): Promise<readonly string[]> {
+  try {
+    return await (tools.plugin(firewallName) as RunningFirewall).openings(ports);
+  } catch (error) {
+    if (error instanceof ClusterError || error instanceof PluginError) return [];
+    throw error;
+  }
 }
 
 function sitesOn(node: NodeApi, id: string): ReturnType<typeof resolveSites> {

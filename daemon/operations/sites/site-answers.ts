@@ -133,6 +133,8 @@ export interface BalancerLook {
   readonly isInstalled: boolean;
   /** Of the ports that were asked about. */
   readonly taken: readonly { readonly port: number; readonly by: string }[];
+  /** Commands of ufw or firewalld with which those ports would be opened. Absent: none is needed. */
+  readonly openings?: readonly string[];
   readonly counts: readonly (RequestCount & { readonly site: string })[];
 }
 

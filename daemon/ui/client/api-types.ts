@@ -294,6 +294,8 @@ export interface BalancerLook {
     readonly port: number;
     readonly by: string;
   }[];
+  /** Commands of ufw or firewalld with which those ports would be opened. Absent: none is needed. */
+  readonly openings?: readonly string[];
   readonly counts: readonly {
     readonly site: string;
     /** At a TCP port: connections. */

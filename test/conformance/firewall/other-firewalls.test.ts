@@ -36,6 +36,8 @@ test('ufw: ports of sites are opened and taken back, and rules of the administra
   const own = ['ufw allow 80/tcp', 'ufw deny 5432/tcp'];
   ufw('active', own);
   const daemon = await rig.start();
+  expect(await daemon.plugin.openings([80, 443])).toEqual(['ufw allow 443/tcp comment trellis']);
+  expect(rules()).toEqual(own);
   const { failures } = await daemon.want(
     desired({ rules: [80, 443, 5432, 6379].map((port) => site(port)) }),
   );

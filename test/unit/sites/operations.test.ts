@@ -279,3 +279,12 @@ test('site add says that flags for a new service do nothing to one that exists',
   const { warnings } = await run<SiteAddAnswer>('site/add', given, { remote });
   expect(warnings?.join()).toContain('--set-env is for a new service, and shop exists');
 });
+
+test('the plan of site add names the command that opens a port in another firewall', async () => {
+  await apply('');
+  const openings = ['ufw allow 80/tcp comment trellis'];
+  const remote = async () => ({ host: 'h1', isInstalled: true, taken: [], openings, counts: [] });
+  const given = { domain: ':80', service: 'shop', dryRun: true };
+  const { parts } = await run<SiteAddAnswer>('site/add', given, { remote });
+  expect(parts).toContainEqual(expect.objectContaining({ who: 'h1', what: openings[0] }));
+});
