@@ -46,7 +46,7 @@ export const firewallCommands: readonly Command[] = [
     summary: 'keep firewall rules that are on trial',
     about:
       'Rules that could lock somebody out run out after a minute unless they are kept. Log in anew and run this in the new ' +
-      'session: the old one stays open whatever the rules say. Rules that have run out are put on trial again.',
+      'session: the old one proves nothing. Rules that have run out are put on trial again.',
     flags: [hostFlag('on this host; default: this one')],
     examples: ['trellis firewall keep'],
     call: 'firewall/keep',

@@ -176,6 +176,9 @@ export class Beliefs {
     const { suspicion } = member;
     if (suspicion === null || incarnation > member.incarnation) this.#onSuspect(member, claim);
     else if (hasSignSince(member, suspicion.sinceMs)) this.#options.probe(member, nowMs);
+    // A host that was cut off comes back with the deaths of all others, and says each more than once.
+    else if (nowMs - suspicion.sinceMs < suspicion.minMs / 2)
+      member.suspicion = { ...suspicion, maxMs: suspicion.minMs };
     else this.#become(member, 'dead', incarnation, claim.by);
   }
 

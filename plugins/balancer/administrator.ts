@@ -65,7 +65,9 @@ export async function readAdopted(
     const about = await stat(path);
     if (!about.isFile() || about.size > fileBytesMax)
       return { refusal: `it is no file of at most ${fileBytesMax >> 20} MiB` };
-    return { text: await readFile(path, 'utf8') };
+    const text = await readFile(path, 'utf8');
+    // Editors empty a file before they write it, and a full disk leaves it so.
+    return text.trim() === '' ? { refusal: 'it is empty' } : { text };
   } catch (error) {
     const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
     return { refusal: isMissing ? 'there is no such file' : reasonOf(error) };

@@ -8,6 +8,8 @@ export interface Adopted {
   readonly text: string;
   /** Of 80 and 443, those on which one of its frontends has our rules now. */
   readonly ports: ReadonlySet<number>;
+  /** Those of them on which it listens at no address of IPv6. */
+  readonly withoutIpv6: readonly number[];
   /** For people: what was put in, and where. */
   readonly insertions: readonly { readonly section: string; readonly lines: readonly string[] }[];
   /** Why it cannot carry sites; null: it can. */
@@ -60,7 +62,7 @@ export function withOurRules(text: string, rules: readonly string[]): Adopted {
     const mode = said ?? inherited ?? 'tcp';
     if (section.kind === 'defaults') defaults.set(null, mode).set(section.name, mode);
     const isFrontend = section.kind === 'frontend' || section.kind === 'listen';
-    const own = isFrontend ? section.lines.flatMap(webPortsOf) : [];
+    const own = isFrontend ? section.lines.flatMap((line) => webPortsOf(line)) : [];
     if (own.length === 0) return section.lines;
     for (const port of own) ports.add(port);
     if (mode !== 'http') {
@@ -74,7 +76,9 @@ export function withOurRules(text: string, rules: readonly string[]): Adopted {
     insertions.push({ section: section.title, lines: [...rules, ...binds] });
     return withRules(changed, rules);
   });
-  return { text: lines.join('\n'), ports, insertions, refusal };
+  const ipv6 = lines.flatMap((line) => webPortsOf(line, isIpv6Place));
+  const withoutIpv6 = [...ports].filter((port) => !ipv6.includes(port));
+  return { text: lines.join('\n'), ports, withoutIpv6, insertions, refusal };
 }
 
 /** Rules for requests run before any backend is chosen, wherever they stand; haproxy warns if they do not stand so. */
@@ -120,14 +124,21 @@ function sectionsOf(text: string): readonly Section[] {
 }
 
 /** Of a line such as `bind *:80,:::443`. One that listens on loopback alone is none for visitors. */
-function webPortsOf(line: string): readonly number[] {
+function webPortsOf(line: string, isMeant = (_place: string): boolean => true): readonly number[] {
   const [word, places = ''] = wordsOf(line);
   if (word !== 'bind') return [];
-  return places.split(',').flatMap((place) => {
-    if (/^(quic|127\.|localhost:|::1:|\[::1\])/.test(place)) return [];
-    const [, from, to = from] = /:(\d+)(?:-(\d+))?["']?$/.exec(place) ?? [];
-    return webPorts.filter((port) => Number(from) <= port && port <= Number(to));
-  });
+  return places
+    .split(',')
+    .filter(isMeant)
+    .flatMap((place) => {
+      if (/^(quic|127\.|localhost:|::1:|\[::1\])/.test(place)) return [];
+      const [, from, to = from] = /:(\d+)(?:-(\d+))?["']?$/.exec(place) ?? [];
+      return webPorts.filter((port) => Number(from) <= port && port <= Number(to));
+    });
+}
+
+function isIpv6Place(place: string): boolean {
+  return /^ipv6@|:.*:/.test(place);
 }
 
 function wordsOf(line: string): readonly string[] {

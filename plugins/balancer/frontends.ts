@@ -40,7 +40,7 @@ export function requestRules(
       : []),
     ...(sites.some(({ tls }) => tls !== 'off')
       ? [
-          `http-request redirect code 308 scheme https if ${isPlain} { var(${site}),map_str(${files.secure}) -m found }`,
+          `http-request redirect code 308 prefix https://%[var(${host})] if ${isPlain} { var(${site}),map_str(${files.secure}) -m found }`,
         ]
       : []),
     ...headerRules(trust.length > 0, when),

@@ -28,10 +28,11 @@ export async function takenPorts(
 export function takenWords(
   port: number,
   by: string,
+  host: string,
 ): { readonly reason: string; readonly todo: string } {
   const reason = `port ${port} is in use by ${by}, so no site is served there`;
   if (by.startsWith('haproxy'))
-    return { reason, todo: 'let one haproxy carry both: `trellis lb adopt`' };
+    return { reason, todo: `let one haproxy carry both: \`trellis lb adopt --host ${host}\`` };
   const role = 'or give role lb to other hosts: `trellis role add lb --host HOST`';
   return { reason, todo: `stop that program, ${role}` };
 }

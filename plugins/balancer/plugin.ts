@@ -127,7 +127,8 @@ class Balancer implements RunningBalancer {
       if (view.balancer === undefined) return { changes: await this.#remove(), failures: [] };
       this.#stamp = await this.#stampOf(view.balancer);
       const program = await findProgram();
-      if (program !== null) return await this.#carry(view.balancer, program, signal);
+      if (program !== null)
+        return await this.#carry({ ...view, balancer: view.balancer }, program, signal);
       this.#installation.begin();
       this.#say({ ...off, state: 'installing' });
       return { changes: [], failures: [], pending: ['haproxy is being installed'] };
@@ -166,7 +167,7 @@ class Balancer implements RunningBalancer {
   }
 
   async #carry(
-    balancer: DesiredBalancer,
+    { balancer, hostName }: { readonly balancer: DesiredBalancer; readonly hostName: string },
     program: Program,
     signal: AbortSignal,
   ): Promise<ReconcileOutcome> {
@@ -179,7 +180,7 @@ class Balancer implements RunningBalancer {
     const wish = await this.#wish(balancer, program, new Set(taken.keys()));
     const { draft, changes, waitMs } = await this.#carrier.carry(running, wish, signal);
     const failures = [
-      ...[...taken].map(([port, by]) => failure(`port ${port}`, takenWords(port, by))),
+      ...[...taken].map(([port, by]) => failure(`port ${port}`, takenWords(port, by, hostName))),
       ...refusalFailures(draft, adopted),
     ];
     if (waitMs !== null) {
@@ -203,8 +204,8 @@ class Balancer implements RunningBalancer {
       plan: balancer.plan,
       certificates,
       taken: [...taken].map(([port, by]) => ({ port, by })).slice(0, balancerListMax),
-      leftOut: balancer.sites
-        .map(({ name: site }) => ({ site, reason: draft.refusals.get(site) ?? '' }))
+      leftOut: [...(adopted === null ? [] : [adopted]), ...balancer.sites.map(({ name }) => name)]
+        .map((site) => ({ site, reason: draft.refusals.get(site) ?? '' }))
         .filter(({ reason }) => reason !== '')
         .slice(0, balancerListMax),
       ...(await checksOf(this.#control, balancer.pools)),

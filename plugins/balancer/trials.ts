@@ -26,6 +26,7 @@ export interface TrialOutcome {
   /** `site` null: it is about the administrator's file. */
   readonly refusals: readonly { readonly site: string | null; readonly reason: string }[];
   readonly insertions: Adopted['insertions'];
+  readonly withoutIpv6: Adopted['withoutIpv6'];
 }
 
 const refusalsMax = 10;
@@ -35,7 +36,11 @@ export async function tryOut(stateDir: string, trial: Trial): Promise<TrialOutco
   const read = trial.adopted === null ? { text: null } : await readAdopted(trial.adopted);
   const text = 'text' in read ? read.text : null;
   const shared = text === null ? null : withOurRules(text, requestRules(trial, true));
-  const outcome = { isTried: program !== null, insertions: shared?.insertions ?? [] };
+  const outcome = {
+    isTried: program !== null,
+    insertions: shared?.insertions ?? [],
+    withoutIpv6: shared?.withoutIpv6 ?? [],
+  };
   const refusal = 'refusal' in read ? read.refusal : (shared?.refusal ?? null);
   if (refusal !== null) return { ...outcome, refusals: [{ site: null, reason: refusal }] };
   if (program === null) return { ...outcome, refusals: [] };

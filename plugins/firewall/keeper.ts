@@ -145,6 +145,20 @@ export class Keeper {
     ];
   }
 
+  /** Has everybody who is logged in by SSH come by a way that the wall on trial closes? False too where that cannot be seen. */
+  async isEverySessionCut(): Promise<boolean> {
+    const { machine, trials, context } = this.#parts;
+    if (this.inForce === null || trials.running === null) return false;
+    const { policy, around } = this.inForce;
+    const admits = judgeOf(policy, trials.running.wall, around.interfaces);
+    const all = await connectionsOf(machine, null).catch((error: unknown) => {
+      context.log.debug('firewall.unseen', { error: reasonOf(error) });
+      return [];
+    });
+    const sessions = all.filter(({ isOpen }) => isOpen).filter(isSshOf(around));
+    return sessions.length > 0 && !sessions.some(admits);
+  }
+
   /** Null: nobody is locked out by the wall on trial, as far as can be seen. */
   async #doubtOf(trial: Trial, policy: Policy, around: Surroundings): Promise<Doubt | null> {
     const { machine, witness, state, trials } = this.#parts;
@@ -167,9 +181,7 @@ export class Keeper {
     // A tunnel that lived on would let a new session in, and end the moment that session has kept the rules.
     const tunnels = cut.filter(({ protocol }) => protocol === 'udp').slice(0, endedMax);
     for (const one of tunnels) await endConnection(machine, one);
-    const sshPorts = around.sshPorts.length > 0 ? around.sshPorts : [22];
-    const isSsh = (one: Connection): boolean =>
-      one.protocol === 'tcp' && sshPorts.includes(one.answeredAt);
+    const isSsh = isSshOf(around);
     const [session, tunnel] = [cut.find(isSsh), open.some(isSsh) ? tunnels[0] : undefined];
     if (session !== undefined)
       return {
@@ -183,6 +195,11 @@ export class Keeper {
       };
     return isReached ? null : unreached;
   }
+}
+
+function isSshOf({ sshPorts }: Surroundings): (one: Connection) => boolean {
+  const ports = sshPorts.length > 0 ? sshPorts : [22];
+  return ({ protocol, answeredAt }) => protocol === 'tcp' && ports.includes(answeredAt);
 }
 
 /** More than `connectionsOf` asks for one by one: with so many it reads all. */

@@ -36,9 +36,11 @@ export interface RunningFirewall extends RunningPlugin {
   describe(): Promise<FirewallReport | null>;
   /** Changes nothing. Rejects TOOL_MISSING, COMMAND_FAILED. */
   suppose(desired: DesiredFirewall): Promise<FirewallReport>;
+  /** Of SSH and of Trellis on this host, as far as rules have had to know them. */
+  neverClosed(): readonly number[];
   /** Commands of ufw or firewalld with which these ports of sites would be opened. Rejects COMMAND_FAILED. */
   openings(ports: readonly number[]): Promise<readonly string[]>;
-  /** A person's word that the rules on trial lock nobody out. Rejects as `suppose`. */
+  /** A person's word that the rules on trial lock nobody out. Rejects as `suppose`, and CONFLICT where they plainly do. */
   keep(): Promise<Kept>;
   /** Takes away the table of a member that this host was, soon: it would go on refusing by an old list. */
   forget(member: Parameters<typeof tableNameOf>[0]): void;
@@ -154,6 +156,10 @@ class Firewall implements RunningFirewall {
     return { state: 'supposed', ...(await describeSupposed(this.#parts, desired)) };
   }
 
+  neverClosed(): readonly number[] {
+    return this.#keeper.inForce?.policy.neverClosed ?? [];
+  }
+
   async openings(ports: readonly number[]): Promise<readonly string[]> {
     const { machine } = this.#parts;
     return machine.hasRight ? await openingsFor(machine, { ports, link: this.#link() }) : [];
@@ -163,6 +169,13 @@ class Firewall implements RunningFirewall {
     return this.#inTurn(async () => {
       const { trials, context } = this.#parts;
       if (this.#isStopped || (trials.running === null && !trials.hasLapsed)) return 'nothing';
+      if (await this.#keeper.isEverySessionCut()) {
+        const reason =
+          'every SSH session here came by a port that the new rules close, so they are not kept';
+        const todo =
+          'log in anew and run this in that session; if that fails, `trellis firewall allow PORT` keeps the way open';
+        throw new PluginError('CONFLICT', { reason, todo }, reason);
+      }
       const isKept = await trials.confirm();
       if (!isKept) trials.forget();
       context.requestReconcile('an operator has spoken');

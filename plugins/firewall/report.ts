@@ -60,18 +60,30 @@ function ruleRow(rule: Rule, { desired, policy, opened, isClosing }: Findings): 
     kind: rule.desired.kind,
     port: `${port}/${protocol}`,
     ...(at === null ? {} : { at }),
-    from: from === null || isExempt || !isClosing ? everybody : [...names, ...from.networks],
+    // A balancer heeds the list of a site by itself, and knows no members.
+    from:
+      from !== null && rule.desired.kind === 'site'
+        ? from.networks
+        : from === null || isExempt || !isClosing
+          ? everybody
+          : [...names, ...from.networks],
     askedBy: [rule.desired.askedBy, ...tools.map(({ tool }) => `opened in ${tool}`)].join('; '),
   };
 }
 
-function doorRow(door: Door, { desired, taken }: Findings): FirewallRow {
+function doorRow(door: Door, { desired, taken, policy }: Findings): FirewallRow {
   const port = portRangeText(door);
   const said = desired.hostPorts.find((one) => portRangeText(one) === port);
   const listener = taken.find((one) => portRangeText(rangeOf(one)) === port);
   const from = door.from ?? everybody;
   if (said === undefined)
     return { kind: 'taken-over', port, from, askedBy: `taken over: ${programOf(listener)}` };
+  if (
+    door.protocol === 'tcp' &&
+    door.first === door.last &&
+    policy.neverClosed.includes(door.first)
+  )
+    return { kind: 'allowed', port, from: everybody, askedBy: `${said.askedBy}, without effect` };
   const askedBy = said.from === false ? `${said.askedBy}, which is not kept yet` : said.askedBy;
   return { kind: 'allowed', port, from, askedBy };
 }

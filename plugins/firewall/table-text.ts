@@ -172,7 +172,7 @@ function outsideRules(policy: Policy, numbered: Numbered): string[] {
   return [
     // A neighbour may route these addresses to this host, and would be led on like a container.
     ...listing(policy.serviceAddresses, (list) => `ip daddr ${list} goto shut`),
-    ...(policy.callees === null ? [] : [`fib daddr oifname "${policy.bridge}" goto shut`]),
+    `fib daddr oifname "${policy.bridge}" goto shut`,
     'fib daddr type != local accept',
     ...listing(policy.neverClosed, (list) => `tcp dport ${list} accept`),
     ...portRules,

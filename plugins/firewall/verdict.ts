@@ -36,7 +36,7 @@ export function judgeOf(policy: Policy, wall: Wall, interfaces: readonly Interfa
     if (isContainer(source)) return inside(attempt);
     if (serviceAddresses.has(destination)) return false;
     if (own.has(destination)) return outside(attempt);
-    return policy.callees === null || !isOurContainer(destination);
+    return !isOurContainer(destination);
   };
 }
 

@@ -18,6 +18,8 @@ export interface PortPlace {
   readonly isAlone?: true;
   /** Another service has ::1. Absent: no. */
   readonly isWithoutIpv6?: true;
+  /** Another service has it at some other address of IPv6, so that only ::1 is left. Absent: no. */
+  readonly isIpv6Shared?: true;
 }
 
 export interface PlaceToHold {
@@ -34,10 +36,12 @@ export function besideEachOther(all: readonly PlaceToHold[]): readonly PlaceToHo
     all.flatMap(({ place }) => (place.protocol === protocol && place.port === port ? [place] : []));
   return all.flatMap(({ place, ways }): readonly PlaceToHold[] => {
     const others = placesOf(place);
-    if (place.isAlone !== true)
-      return others.some(({ address }) => address === loopback)
-        ? [{ place: { ...place, isWithoutIpv6: true }, ways }]
-        : [{ place, ways }];
+    if (place.isAlone !== true) {
+      if (others.some(({ address }) => address === loopback))
+        return [{ place: { ...place, isWithoutIpv6: true }, ways }];
+      const isShared = others.some(({ address }) => address.includes(':'));
+      return [{ place: isShared ? { ...place, isIpv6Shared: true } : place, ways }];
+    }
     if (place.address.includes(':') || !others.some(isEverywhere)) return [{ place, ways }];
     const isPassedOn = place.address === loopback && place.protocol === 'tcp';
     return isPassedOn ? [{ place: { ...place, address: '::1' }, ways }] : [];
@@ -50,6 +54,13 @@ function isEverywhere({ address }: PortPlace): boolean {
   return address === '0.0.0.0';
 }
 
+/** Where a port is held besides; null: at no address of IPv6. */
+function ipv6Of(place: PortPlace): '::' | '::1' | null {
+  if (place.protocol !== 'tcp' || place.isWithoutIpv6 === true) return null;
+  if (isEverywhere(place)) return place.isIpv6Shared === true ? '::1' : '::';
+  return place.address === loopback ? '::1' : null;
+}
+
 type Close = () => void;
 
 interface Held {
@@ -59,7 +70,7 @@ interface Held {
 }
 
 /** Passed on at one time, of all ports; further ones are ended at once. */
-const passedOnMax = 256;
+const passedOnMax = 2_048;
 
 export class HeldPorts {
   /** By protocol and port: at whatever address a port is held, it is in nobody else's way. Those of one address by that, too. */
@@ -69,7 +80,8 @@ export class HeldPorts {
   has(place: PortPlace): boolean {
     if (this.#held.has(keyOf(place))) return true;
     const all = this.#held.get(keyOf({ ...place, isAlone: undefined }))?.place;
-    return all !== undefined && isEverywhere(all) && !place.address.includes(':');
+    if (all === undefined || !isEverywhere(all)) return false;
+    return !place.address.includes(':') || ipv6Of(all) === '::';
   }
 
   /** Whether no other program has it. Own sockets at single addresses are out of the way for that moment. */
@@ -97,9 +109,8 @@ export class HeldPorts {
     }
     const held: Held = { place, sockets: [], ways };
     const pass = (client: Socket): void => this.#pass(client, held.ways);
-    const isOnLoopback = isEverywhere(place) || place.address === loopback;
-    const hasIpv6 = isOnLoopback && place.protocol === 'tcp' && place.isWithoutIpv6 !== true;
-    const others = hasIpv6 ? [{ ...place, address: '::1' }] : [];
+    const address = ipv6Of(place);
+    const others = address === null ? [] : [{ ...place, address }];
     for (const one of [place, ...others]) {
       const opened = await open(one, pass);
       if (typeof opened === 'function') held.sockets.push(opened);
@@ -114,8 +125,7 @@ export class HeldPorts {
     const wanted = new Map(places.map((place) => [keyOf(place), place]));
     for (const held of this.#held.values()) {
       const place = wanted.get(keyOf(held.place));
-      const isSame =
-        place?.address === held.place.address && place.isWithoutIpv6 === held.place.isWithoutIpv6;
+      const isSame = place?.address === held.place.address && ipv6Of(place) === ipv6Of(held.place);
       if (!isSame) this.#drop(held);
     }
   }
@@ -158,7 +168,7 @@ async function open(place: PortPlace, onClient: (client: Socket) => void): Promi
   const opened = await (place.protocol === 'tcp' ? openTcp(place, onClient) : openUdp(place));
   // Behind a one-to-one translation the advertised address is none of this host's: what arrives has any of them.
   const isElsewhere =
-    opened === 'EADDRNOTAVAIL' && place.address !== '::1' && place.isAlone !== true;
+    opened === 'EADDRNOTAVAIL' && !place.address.startsWith('::') && place.isAlone !== true;
   return isElsewhere ? await open({ ...place, address: '0.0.0.0' }, onClient) : opened;
 }
 
@@ -167,11 +177,14 @@ function openTcp(
   onClient: (client: Socket) => void,
 ): Promise<Close | string> {
   return new Promise((resolve) => {
-    const server = createServer({ allowHalfOpen: true }, onClient);
+    const server = createServer(
+      { allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: 60_000 },
+      onClient,
+    );
     server.unref();
     server.on('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
     // Connections that are passed on go on when it closes.
-    server.listen({ port, host: address, exclusive: true }, () =>
+    server.listen({ port, host: address, exclusive: true, ipv6Only: address === '::' }, () =>
       resolve(() => void server.close()),
     );
   });

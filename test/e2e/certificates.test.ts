@@ -77,6 +77,8 @@ describe('a site that is added with a domain and an image', { timeout: 400_000 }
       async () => (await outside.visit('http://shop.test/', h2)).status === 308,
       soon,
     );
+    const asked = ['curl', '-sI', '-H', 'Host: shop.test:80', `http://${h2!.ip}/a%20b?x=1`];
+    expect(await outside.host.mustExec(asked)).toContain('location: https://shop.test/a%20b?x=1');
     expect([outside.issued, await worker(h2!)]).toEqual([1, before]);
     expect(await outside.serial('shop.test', h1!)).toBe(await outside.serial('shop.test', h2!));
   });
@@ -223,8 +225,10 @@ backend old
     );
     const words = ['edge.test', '--service', 'shop', '--tls', 'off', '--lb', 'edge'];
     const refused = await cluster.trellis(0, ['site', 'add', ...words, '--yes']);
-    expect(refused.stderr).toMatch(/port 80 is in use by haproxy .*trellis lb adopt/);
-    await cluster.json(0, ['lb', 'adopt', '--host', 'h3', '--yes']);
+    expect(refused.stderr).toMatch(/port 80 is in use by haproxy .*trellis lb adopt --host h3/);
+    const adopted = await cluster.trellis(0, ['lb', 'adopt', '--host', 'h3', '--yes']);
+    expect(adopted.code).toBe(0);
+    expect(adopted.stdout + adopted.stderr).toContain('port 80 for IPv4 alone');
     await theirs.exited;
     await add(...words);
     expect(await isServed('http://edge.test/', h3)).toBe(true);
@@ -254,6 +258,13 @@ backend old
     expect((await alertWith(path)).text).toMatch(/line 13: .*no-such-word/);
     expect((await outside.visit('http://old.test/', h3)).body).toBe('edited');
     expect(await isServed('http://edge.test/', h3)).toBe(true);
+    h3!.writeFile(path, '');
+    await eventually(
+      async () =>
+        /is refused, .*: it is empty/.test((await cluster.trellis(0, ['lb', 'show'])).stdout),
+      soon,
+    );
+    expect((await outside.visit('http://old.test/', h3)).body).toBe('edited');
   });
 
   it('and all else of the balancer is gone when the host leaves', async () => {

@@ -29,7 +29,7 @@ services:
     role: web
     image: demo/site:1
     ports:
-      - { name: http, container: 80, host: 8081, reach: cluster }
+      - { name: http, container: 80, host: 8081, reach: cluster, expose: public }
       - { name: game, container: 80, host: 25565 }
     stopGrace: 1s
 `;
@@ -109,6 +109,17 @@ describe('the firewall', { timeout: 300_000 }, () => {
     const { ownAddress = '' } = await dbRow();
     await out.mustExec(`ip route add ${ownAddress} via ${h2.ip}`);
     await isKeptFrom(out, ownAddress);
+    // As after `nft flush ruleset`: nothing of the engine's keeps a neighbour from the containers.
+    const container = (
+      await h2.mustExec(
+        `docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' $(docker ps -q --filter label=trellis.service=db)`,
+      )
+    ).trim();
+    await h2.mustExec('iptables -I FORWARD -j ACCEPT');
+    await out.mustExec(`ip route add ${container} via ${h2.ip}`);
+    await reaches(h2, container);
+    expect((await curl(out, container)).code).toBe(timedOut);
+    await h2.mustExec('iptables -D FORWARD -j ACCEPT');
     await h2.mustExec(
       `docker run --rm demo/site:1 timeout 20 wget -q -O /dev/null http://${ownAddress}/`,
     );
@@ -123,8 +134,15 @@ describe('the firewall', { timeout: 300_000 }, () => {
     await cluster.json(0, ['service', 'restart', 'shop', '--wait']);
     await reaches(h2, `${h1.ip}:8080`);
     expect((await curl(out, `${h1.ip}:8080`)).code).toBe(timedOut);
-    await cluster.mustApply(0, desired(out.ip));
+    await h1.mustExec('ip addr add fd44::1/64 dev eth0 nodad');
+    await out.mustExec('ip addr add fd44::9/64 dev eth0 nodad');
+    await reaches(out, '[fd44::1]:8081');
+    expect((await curl(out, '[fd44::1]:8080')).code).toBe(timedOut);
+    await cluster.mustApply(0, desired(`${out.ip}, "fd44::9"`));
     await reaches(out, `${h1.ip}:8080`);
+    await reaches(out, '[fd44::1]:8080');
+    await h1.mustExec('ip addr del fd44::1/64 dev eth0');
+    await out.mustExec('ip addr del fd44::9/64 dev eth0');
   });
 
   it('declared: names what was seen beforehand, then lets only callers through, also those that prove themselves in an update', async () => {

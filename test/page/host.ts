@@ -342,7 +342,7 @@ function toolsOf({ node, roster }: PageHost, logins: Logins, load: LoadHistory):
     dataDisks: async () => [],
     load: () => load,
     plugin: (name) => {
-      if (name === 'firewall') return { openings: async () => [] } as never;
+      if (name === 'firewall') return { openings: async () => [], neverClosed: () => [] } as never;
       if (name !== balancerTopic) throw new Error(`plugin ${name} is not simulated`);
       const sites = [...node.envView().sites.keys()];
       return {

@@ -108,3 +108,20 @@ test.each([
     ]);
   },
 );
+
+test('a port at all addresses is passed on from those of IPv6, and makes room for a service that has one of them', async () => {
+  const [service, { server, port }] = [await serve(), await serve()];
+  await new Promise((resolve) => server.close(resolve));
+  const ways = [{ address: '127.0.0.1', to: `127.0.0.1:${service.port}`, isLocal: true }];
+  const everywhere = { protocol: 'tcp', port, address: '0.0.0.0' } as const;
+  const one = { protocol: 'tcp', port, address: '2001:db8::1', isAlone: true } as const;
+  const held = new HeldPorts();
+  onTestFinished(() => held.keepOnly([]));
+  await held.hold(everywhere, ways);
+  expect(await text(connect(port, '::1'))).toBe('served');
+  expect([held.has(one), await held.isFree(one)]).toEqual([true, true]);
+  const both = besideEachOther([one, everywhere].map((place) => ({ place, ways })));
+  held.keepOnly(both.map(({ place }) => place));
+  await held.hold(both[1]!.place, ways);
+  expect([held.has(one), await text(connect(port, '::1'))]).toEqual([false, 'served']);
+});

@@ -13,7 +13,7 @@ export function stateWords({
     'in-force': 'in force',
     none: 'no rules',
     trial: `on trial for ${Math.ceil(leftMs / 1_000)} s more`,
-    'taken-back': 'taken back',
+    'taken-back': 'the former rules are in force',
     failed: 'not in force',
     supposed: 'as it would be',
   }[state];
@@ -46,7 +46,7 @@ export function refusedWords({ from, to, tries }: RefusedRow): string {
 }
 
 export function otherWords(chain: string): string {
-  return `another firewall drops what it does not accept: ${chain}`;
+  return `another firewall drops what it does not accept: ${chain}; its rules for this host do not cover ports of services`;
 }
 
 export function keptWords({ host, outcome }: FirewallKeptAnswer): string {

@@ -21,6 +21,7 @@ import type { Operation } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
 import type { FirewallAnswer, FirewallKeptAnswer } from './firewall-answers.ts';
 import { setHostPort } from './host-ports.ts';
+import { askFirewall } from './own-firewall.ts';
 
 const hostParam = { host: z.string().max(64).optional() };
 const portParams = {
@@ -32,6 +33,8 @@ const portParams = {
 
 export function firewallOperations(tools: HostTools): readonly Operation[] {
   const plugin = (): RunningFirewall => tools.plugin(firewallName) as RunningFirewall;
+  const neverClosed = (): Promise<readonly number[]> =>
+    askFirewall(tools, (one) => one.neverClosed());
   return [
     define({
       group: 'firewall',
@@ -73,7 +76,7 @@ export function firewallOperations(tools: HostTools): readonly Operation[] {
         ...portParams,
         from: z.array(z.string().max(1_000)).max(portNetworksMax).default([]),
       }),
-      run: (context, given) => setHostPort(context, given, given.from),
+      run: async (context, given) => setHostPort(context, given, given.from, await neverClosed()),
     }),
     define({
       group: 'firewall',
@@ -82,7 +85,7 @@ export function firewallOperations(tools: HostTools): readonly Operation[] {
       access: 'operator',
       isMutation: true,
       params: params(portParams),
-      run: (context, given) => setHostPort(context, given, null),
+      run: async (context, given) => setHostPort(context, given, null, await neverClosed()),
     }),
   ];
 }

@@ -31,6 +31,7 @@ export function setHostPort(
   context: OperationContext,
   given: PortGiven,
   from: readonly string[] | null,
+  neverClosed: readonly number[],
 ): Promise<EditAnswer> {
   const node = nodeOf(context, given);
   const range = readPortRange(given.port);
@@ -66,7 +67,7 @@ export function setHostPort(
     ...(policy === 'closed'
       ? []
       : [`the policy is ${policy}, so this counts only after \`trellis env set firewall closed\``]),
-    ...(value === true ? [] : staysOpen(node, range, ports)),
+    ...(value === true ? [] : staysOpen(node, range, ports, neverClosed)),
   ];
   return editFirewall(context, given, { message, puts }, warnings);
 }
@@ -107,6 +108,7 @@ function staysOpen(
   node: NodeApi,
   range: PortRange,
   said: readonly PortSetting[],
+  neverClosed: readonly number[],
 ): readonly string[] {
   const has = (protocol: string, port: number): boolean =>
     protocol === range.protocol && range.first <= port && port <= range.last;
@@ -122,7 +124,7 @@ function staysOpen(
     ports.some(({ protocol, host }) => has(protocol, host ?? 0)),
   );
   return [
-    ...([22, ...usualPorts].some((port) => has('tcp', port))
+    ...([22, ...usualPorts, ...neverClosed].some((port) => has('tcp', port))
       ? ['ports of SSH and of Trellis itself are never closed']
       : []),
     ...wider.map(

@@ -73,7 +73,9 @@ async function consequencesOf(
   const node = nodeOf(context);
   if (policy === 'own') return [];
   if (policy === 'off')
-    return ['everybody who reaches a host reaches its services then, also those with `allow`'];
+    return [
+      'everybody who reaches a host reaches its services then, also those with `allow`; sites keep theirs',
+    ];
   const all = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
   const lines: string[] = [];
   for (let at = 0; at < Math.min(all.length, askedMax); at += askedAtOnce) {
@@ -108,7 +110,7 @@ async function linesOf(
     ...(refused.length === 0
       ? []
       : [
-          `${host.name} has seen connections that it refuses then: ${firstOf(refused, itemsShown)}; name a service in \`dependsOn\` of its callers`,
+          `${host.name} has seen connections that it refuses then: ${firstOf(refused, itemsShown)}; a service's callers name it in \`dependsOn\`, and others get in by \`trellis firewall allow PORT\` or the service's \`allow\``,
         ]),
     ...(taken.length === 0
       ? []

@@ -80,7 +80,7 @@ async function balancerSteps(
   const { answers, unheard } = await askHosts(context, balancers, call, lookMsMax);
   const looks = answers as readonly BalancerLook[];
   const taken = looks.flatMap((look) =>
-    look.taken.map(({ port, by }) => ({ host: look.host, ...takenWords(port, by) })),
+    look.taken.map(({ port, by }) => ({ host: look.host, ...takenWords(port, by, look.host) })),
   );
   const [first] = taken;
   if (first !== undefined && looks.every((look) => look.taken.length > 0) && unheard.length === 0)

@@ -9,15 +9,13 @@ import { adoptedPointer, programPathPattern } from '../../../crdt/sites/site-set
 import { siteTimeoutMsDefault } from '../../../crdt/sites/site.ts';
 import type { RunningBalancer } from '../../../plugins/balancer/plugin.ts';
 import { usualFile } from '../../../plugins/balancer/administrator.ts';
-import { PluginError } from '../../../plugins/api.ts';
-import { firewallName } from '../../../plugins/firewall/plugin.ts';
-import type { RunningFirewall } from '../../../plugins/firewall/plugin.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { desiredSite } from '../../plan/sites/render-balancer.ts';
 import { define, editParams, envParam, params } from '../define.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
+import { askFirewall } from '../firewall/own-firewall.ts';
 import { memberOf, nodeOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { commit, editAndPlan, propose } from '../planning/planning.ts';
@@ -33,7 +31,7 @@ const host = z.string().min(1).max(64).optional();
 const path = z
   .string()
   .max(500)
-  .regex(programPathPattern, 'an absolute path of letters, digits and . _ + @ -');
+  .regex(programPathPattern, 'must be an absolute path of letters, digits and . _ + @ -');
 const viewer = { group: 'lb', access: 'viewer', isMutation: false } as const;
 const triedSite = z.strictObject({
   name: z.string().refine(isSiteName, 'the name of a site'),
@@ -122,23 +120,13 @@ export async function lookHere(
   const balancer = balancerOf(tools);
   const counts =
     site === undefined ? [] : (await balancer.counts()).filter((one) => one.site === site);
-  const openings = ports.length === 0 ? [] : await openingsOf(tools, ports);
+  const openings = ports.length === 0 ? [] : await askFirewall(tools, (one) => one.openings(ports));
   return {
     host: selfHost(node).name,
     ...(await balancer.readiness(ports)),
     ...(openings.length === 0 ? {} : { openings }),
     counts,
   };
-}
-
-/** A firewall that is off or fails opens nothing, and has an alert of its own. */
-async function openingsOf(tools: HostTools, ports: readonly number[]): Promise<readonly string[]> {
-  try {
-    return await (tools.plugin(firewallName) as RunningFirewall).openings(ports);
-  } catch (error) {
-    if (error instanceof ClusterError || error instanceof PluginError) return [];
-    throw error;
-  }
 }
 
 function sitesOn(node: NodeApi, id: string): ReturnType<typeof resolveSites> {
@@ -160,7 +148,11 @@ function balancerRows(node: NodeApi): readonly BalancerRow[] {
     if (sites.length === 0 && adopted === null) return [];
     const troubles = [
       ...(fact?.taken ?? []).map(({ port, by }) => `port ${port} is in use by ${by}`),
-      ...(fact?.leftOut ?? []).map(({ site, reason }) => `${site} is left out: ${reason}`),
+      ...(fact?.leftOut ?? []).map(({ site, reason }) =>
+        site === adopted
+          ? `${site} is refused, and its last good version is in force: ${reason}`
+          : `${site} is left out: ${reason}`,
+      ),
       ...(fact?.down ?? []).map(
         (check) => `${check.pool} on ${check.host} fails its check: ${check.answer}`,
       ),
@@ -284,7 +276,9 @@ interface AdoptGiven extends EditOptions {
 async function adopt(context: OperationContext, given: AdoptGiven): Promise<EditAnswer> {
   const node = nodeOf(context, given);
   const on = given.host === undefined ? selfHost(node) : findHost(node, given.host);
-  const deeds = given.off ? offDeeds(node, on) : await adoptDeeds(context, on, given.file);
+  const { deeds, warnings } = given.off
+    ? { deeds: offDeeds(node, on), warnings: [] }
+    : await adoptDeeds(context, on, given.file);
   const puts = [
     {
       object: 'settings' as const,
@@ -295,7 +289,11 @@ async function adopt(context: OperationContext, given: AdoptGiven): Promise<Edit
   const message = given.off
     ? `lb adopt --off on ${on.name}`
     : `lb adopt ${given.file} on ${on.name}`;
-  const answer = await editAndPlan(context, { ...given, deeds, noPlan: true }, { message, puts });
+  const edited = await editAndPlan(context, { ...given, deeds, noPlan: true }, { message, puts });
+  // Whoever does not look at a plan first must still hear that sites of their own are gone.
+  const isUntold = given.off && given.dryRun !== true && edited.hash !== null;
+  const all = [...(isUntold ? [deeds.join(': ')] : warnings), ...(edited.warnings ?? [])];
+  const answer = all.length === 0 ? edited : { ...edited, warnings: all };
   if (given.dryRun === true) return answer;
   // A host does nothing until there is a plan.
   if (node.committedPlan() === null) await commit(context, propose(node));
@@ -319,7 +317,7 @@ async function adoptDeeds(
   context: OperationContext,
   on: Parameters<typeof runOn>[1],
   file: string,
-): Promise<readonly string[]> {
+): Promise<{ readonly deeds: readonly string[]; readonly warnings: readonly string[] }> {
   const trial = (await runOn(context, on, {
     group: 'lb',
     command: 'try',
@@ -333,7 +331,11 @@ async function adoptDeeds(
       reason: `${file} on ${on.name} cannot be adopted: ${reason}`,
       todo: 'nothing was changed; correct that, or name another file',
     });
-  return [
+  const warnings = (trial.withoutIpv6 ?? []).map(
+    (port) =>
+      `${file} listens on port ${port} for IPv4 alone, and so will the sites of ${on.name}; for IPv6 add a line like \`bind :::${port} v6only\``,
+  );
+  const deeds = [
     `${on.name} runs a copy of ${file}, which stays as it is and is watched`,
     ...trial.insertions.flatMap(({ section, lines }) => [
       `in the copy, ${section} gets:`,
@@ -341,4 +343,5 @@ async function adoptDeeds(
     ]),
     'the haproxy that runs this file now is stopped and switched off once ours serves; connections that it has may end',
   ];
+  return { deeds, warnings };
 }

@@ -215,8 +215,8 @@ async function renew(
       name,
       list: 'trellis cert ls',
     });
-  context.progress(`ordering a certificate for ${name}`);
   if (need.hosts.includes(node.self.host)) {
+    context.progress(`renewing the certificate of ${name}`);
     await tools.certificates().renew(id);
     return await inForce(context, id, given.timeoutMs);
   }

@@ -145,6 +145,8 @@ export interface BalancerTrial {
   readonly refusals: readonly { readonly site: string | null; readonly reason: string }[];
   /** Lines that are put into our copy of the administrator's file. */
   readonly insertions: readonly { readonly section: string; readonly lines: readonly string[] }[];
+  /** Of 80 and 443, those on which that file listens for IPv4 alone. Absent: the host does not say. */
+  readonly withoutIpv6?: readonly number[];
 }
 
 export interface CertificatePutAnswer extends EditAnswer {

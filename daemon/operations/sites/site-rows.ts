@@ -98,7 +98,7 @@ function onHost(one: ResolvedSite, { host, fact, isOfNow }: Carrying): Omit<Host
     return down('balancer', `${name}: ${fact.reason}`, fact.todo);
   if (fact === null || !isOfNow) return coming(`${name} has not taken up the plan yet`);
   const taken = fact.taken.find(({ port }) => listenedFor(one).includes(port));
-  const words = taken === undefined ? null : takenWords(taken.port, taken.by);
+  const words = taken === undefined ? null : takenWords(taken.port, taken.by, name);
   if (words !== null) return down('balancer', `${name}: ${words.reason}`, words.todo);
   const leftOut = fact.leftOut.find(({ site }) => site === one.site.name);
   if (leftOut !== undefined)

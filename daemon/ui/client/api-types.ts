@@ -335,6 +335,8 @@ export interface BalancerTrial {
     readonly section: string;
     readonly lines: readonly string[];
   }[];
+  /** Of 80 and 443, those on which that file listens for IPv4 alone. Absent: the host does not say. */
+  readonly withoutIpv6?: readonly number[];
 }
 
 export interface SiteAddAnswer {

@@ -132,7 +132,7 @@ test('rules on trial run out in the kernel when the daemon is gone, and are neve
   await daemon.plugin.stop();
   await expectWays(rig.lan, { closed: both(stranger, 9000) });
   await expectWays(rig.lan, { open: both(stranger, 9000), closed: both(stranger, 3000) });
-  expect(atBoot()).not.toContain('goto shut');
+  expect(atBoot()).not.toMatch(/^goto shut$/m);
 });
 
 test('rules are kept when a member has made a new connection, and only then end connections', async () => {
@@ -179,12 +179,11 @@ test('B05: rules that would lock out an SSH session are taken back, the port is 
   expect(await stateOf(daemon)).toBe('taken-back');
   await expectWays(rig.lan, { open: [way(stranger.v4, 443)] });
   expect(await rig.lan.ask('answers', 'ssh', patienceMs)).toBe(true);
-  expect([
-    await daemon.plugin.keep(),
-    await daemon.plugin.keep(),
-    await daemon.plugin.keep(),
-  ]).toEqual(['again', 'kept', 'nothing']);
-  expect(atBoot()).toContain('goto shut');
+  expect(await daemon.plugin.keep()).toBe('again');
+  await expect(daemon.plugin.keep()).rejects.toThrow('every SSH session here came by a port');
+  await rig.lan.ask('hold', 'anew', way(stranger.v4, sshPort));
+  expect([await daemon.plugin.keep(), await daemon.plugin.keep()]).toEqual(['kept', 'nothing']);
+  expect(atBoot()).toMatch(/^goto shut$/m);
   await expectWays(rig.lan, { closed: [way(stranger.v4, 443)] });
 });
 

@@ -161,7 +161,7 @@ function isMeantFromOutside(
   { source, destination, port, protocol: kind, isForHost, out }: Packet,
 ): boolean {
   if ([virtualAddress, made.serviceAddress].includes(destination)) return false;
-  if (!isForHost) return made.callees === null || out !== bridge;
+  if (!isForHost) return out !== bridge;
   const here = made.rules.filter((each) => each.protocol === kind && each.port === port);
   const usual = [8443, ...(made.sshPorts.length === 0 ? [22] : [])];
   if (

@@ -11,7 +11,8 @@ import { firewallViews } from '../../../daemon/cli/views-firewall.ts';
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
 
-const operations = [...envOperations, ...firewallOperations({} as HostTools)];
+const tools = { plugin: () => ({ neverClosed: () => [2222] }) } as unknown as HostTools;
+const operations = [...envOperations, ...firewallOperations(tools)];
 
 const answer: FirewallAnswer = {
   host: 'h1',
@@ -96,6 +97,9 @@ test('a word on all hosts overrules earlier ones on single hosts, and one that h
   await run('env/set', { key: 'firewall', value: 'closed' });
   expect((await run('firewall/strike', { port: '9100/tcp' })).warnings).toEqual([]);
   expect(said()).toEqual([['all', 9100, false]]);
+  expect((await run('firewall/strike', { port: '2222', dryRun: true })).warnings).toEqual([
+    'ports of SSH and of Trellis itself are never closed',
+  ]);
   await run('firewall/allow', { port: '7000-8000' });
   expect((await run('firewall/strike', { port: '7440' })).warnings).toEqual([
     expect.stringContaining('never closed'),
@@ -127,6 +131,6 @@ test('people see each port with who is let in, who asked, and the counts', () =>
     '3306/tcp  everybody  taken over: mysqld',
     '111/udp   nobody     not ours: rpcbind      17 refused, last 198.51.100.9',
     'blog has connected to db/sql, and would be refused',
-    'another firewall drops what it does not accept: table ip filter, chain INPUT',
+    'another firewall drops what it does not accept: table ip filter, chain INPUT; its rules for this host do not cover ports of services',
   ]);
 });

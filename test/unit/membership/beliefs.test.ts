@@ -1,0 +1,39 @@
+import { expect, test } from 'vitest';
+import type { NodeId } from '../../../crdt/ids.ts';
+import { defaultConfig } from '../../../daemon/config.ts';
+import { Beliefs, type BeliefsOptions } from '../../../daemon/membership/beliefs.ts';
+
+const [self, well, back] = ['self', 'well', 'back'] as NodeId[] as [NodeId, NodeId, NodeId];
+
+function afterTwoReports(): Beliefs {
+  const beliefs = new Beliefs({
+    self,
+    incarnation: 0,
+    config: defaultConfig,
+    random: { next: () => 0.5 },
+    log: { info: () => {} },
+    probe: () => {},
+    onChange: () => {},
+  } as unknown as BeliefsOptions);
+  for (const id of [well, back]) {
+    beliefs.add(id);
+    beliefs.onAlive(beliefs.get(id)!, 0);
+  }
+  for (const nowMs of [1_000, 1_004])
+    beliefs.onRumour({ node: well, status: 'dead', incarnation: 0, from: back }, back, nowMs);
+  return beliefs;
+}
+
+test('a death that a returning host tells twice kills nobody who denies it', () => {
+  const beliefs = afterTwoReports();
+  expect(beliefs.get(well)?.status).toBe('suspect');
+  beliefs.onRumour({ node: well, status: 'alive', incarnation: 1, from: null }, well, 1_400);
+  beliefs.judgeSuspects(60_000);
+  expect(beliefs.get(well)?.status).toBe('alive');
+});
+
+test('one that nobody denies holds after the shortest time', () => {
+  const beliefs = afterTwoReports();
+  beliefs.judgeSuspects(1_000 + defaultConfig.suspicionTimeoutMsMin);
+  expect(beliefs.get(well)?.status).toBe('dead');
+});
