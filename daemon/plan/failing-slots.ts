@@ -14,7 +14,7 @@ export class FailingSlots {
   /** When the next one has had its time. */
   dueMs = Number.POSITIVE_INFINITY;
 
-  /** Those that have failed, and have not served since for as long as a new instance is given. `open`: changes under way. */
+  /** Instances that have failed, and have not served since for as long as a new instance is given. `open`: changes under way. */
   look(
     open: readonly Goal[],
     reports: Iterable<ReportedInstance>,
@@ -41,7 +41,7 @@ export class FailingSlots {
   }
 }
 
-/** What waits, or what its host cannot start, says nothing about the version. */
+/** An instance that waits, or that its host cannot start, says nothing about the version. */
 function hasEndedBadly({ state, health }: InstanceFact): boolean {
   return state === 'exited' || (state === 'running' && health === 'unhealthy');
 }

@@ -8,7 +8,7 @@ export interface Adopted {
   readonly text: string;
   /** Of 80 and 443, those on which one of its frontends has our rules now. */
   readonly ports: ReadonlySet<number>;
-  /** Those of them on which it listens at no address of IPv6. */
+  /** Ports among these on which it listens at no address of IPv6. */
   readonly withoutIpv6: readonly number[];
   /** For people: what was put in, and where. */
   readonly insertions: readonly { readonly section: string; readonly lines: readonly string[] }[];

@@ -290,7 +290,7 @@ async function adopt(context: OperationContext, given: AdoptGiven): Promise<Edit
     ? `lb adopt --off on ${on.name}`
     : `lb adopt ${given.file} on ${on.name}`;
   const edited = await editAndPlan(context, { ...given, deeds, noPlan: true }, { message, puts });
-  // Whoever does not look at a plan first must still hear that sites of their own are gone.
+  // People who look at no plan first must still hear that sites of their own are gone.
   const isUntold = given.off && given.dryRun !== true && edited.hash !== null;
   const all = [...(isUntold ? [deeds.join(': ')] : warnings), ...(edited.warnings ?? [])];
   const answer = all.length === 0 ? edited : { ...edited, warnings: all };

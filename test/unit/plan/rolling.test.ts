@@ -223,7 +223,7 @@ test('a new version that serves elsewhere is proven only once its host says that
 });
 
 describe('an instance that fails when its host does not watch it any more', () => {
-  /** What becomes of the change in ten minutes, and in which second. */
+  /** The end of the change within ten minutes, and its second. */
   function fateOf(fact: object, change: Partial<ServiceChange> = {}, onFailure = 'rollback') {
     const self = hostId(0);
     const update = { healthTimeoutMs: 60_000, onFailure } as ServiceSpec['update'] & object;
