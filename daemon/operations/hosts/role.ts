@@ -156,7 +156,7 @@ async function change(
   const answer = await editAndPlan(context, given, { message: message.slice(0, 500), puts });
   const known = new Set(
     roleRows(node)
-      .filter((row) => row.exists)
+      .filter((row) => row.exists || row.services.length > 0)
       .map((row) => row.name),
   );
   const missing = isAdd ? roles.filter((role) => !known.has(role) && role !== balancerRole) : [];

@@ -6,6 +6,7 @@ import { levelPut } from '../../../crdt/levels.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
 import { removeOperations } from '../../../daemon/operations/desired/remove-made.ts';
+import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { roleOperations } from '../../../daemon/operations/hosts/role.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
 import { isPlanStale } from '../../../daemon/operations/planning/planning.ts';
@@ -287,4 +288,12 @@ test('the plan of site add names the command that opens a port in another firewa
   const given = { domain: ':80', service: 'shop', dryRun: true };
   const { parts } = await run<SiteAddAnswer>('site/add', given, { remote });
   expect(parts).toContainEqual(expect.objectContaining({ who: 'h1', what: openings[0] }));
+});
+
+test('a role that a service has is no typo, also where nobody has created it', async () => {
+  await apply('');
+  const warnings = async (role: string) =>
+    (await run<EditAnswer>('role/add', { roles: [role], hosts: ['h3'] })).warnings ?? [];
+  expect(await warnings('web')).toEqual([]);
+  expect(await warnings('wbe')).toEqual([expect.stringContaining('no role wbe')]);
 });
