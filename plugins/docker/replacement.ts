@@ -18,12 +18,16 @@ import { type Outcome, prove } from './proof.ts';
 import { portsOf } from './serving.ts';
 import type { SharedNetworks } from './shared-networks.ts';
 import type { Situations } from './situations.ts';
+import type { Traffic } from './traffic.ts';
 import type { Tries } from './tries.ts';
 
 const words = {
   starting: 'the new one is starting',
   watched: 'the new one serves, and is watched before it gets traffic',
 } as const;
+
+/** The host stays busy until its rules lead to the new container, so that `--wait` does not end before; but no longer than this. */
+const ledAway = { leastMs: 0, rulesMsMax: 10_000 };
 
 interface Parts {
   readonly engine: Engine;
@@ -33,6 +37,7 @@ interface Parts {
   readonly situations: Situations;
   readonly past: Pick<Past, 'replaced'>;
   readonly tries: Tries;
+  readonly traffic: Pick<Traffic, 'untilNobodyIsSent'>;
   readonly surroundings: { readonly networks: Pick<SharedNetworks, 'giveNames' | 'takeNames'> };
   readonly seen: () => SeenState;
 }
@@ -89,6 +94,7 @@ export class Replacement {
         context.log.warn('docker.names-not-taken', { container: name, reason: reasonOf(error) });
       });
       context.requestReconcile(`${name} was replaced`);
+      await this.#parts.traffic.untilNobodyIsSent(old, ledAway, this.#stopping.signal);
       return `replaced ${name}`;
     }
     next ??= await this.#find(instance);

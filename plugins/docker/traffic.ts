@@ -34,13 +34,14 @@ export class Traffic {
 
   /** Resolves when the container may end. Rejects with the signal, and as the engine does. */
   async isGone(container: Observed, limits: Limits, signal: AbortSignal): Promise<void> {
-    await this.#untilNobodyIsSent(container, limits, signal);
+    await this.untilNobodyIsSent(container, limits, signal);
     await this.#untilAlone(container.id, limits.drainMs, signal);
   }
 
-  async #untilNobodyIsSent(
+  /** Resolves when no rule of this host leads to the container any more. Rejects with the signal. */
+  async untilNobodyIsSent(
     { labels }: Observed,
-    { leastMs, rulesMsMax }: Limits,
+    { leastMs, rulesMsMax }: Omit<Limits, 'drainMs'>,
     signal: AbortSignal,
   ): Promise<void> {
     const address = labels[label.bind]?.split(' ')[0] ?? '';

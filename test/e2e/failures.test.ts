@@ -90,6 +90,9 @@ describe('a service in trouble', { timeout: 120_000 }, () => {
 
   it('is recreated when its image was built anew under the same name', async () => {
     await webImage(h1, 'demo/site:1', 'built anew');
+    // A host that is slow to load rules: `--wait` must not return while they lead to the old container.
+    const slow = '#!/bin/sh\nsleep 1\nexec /usr/sbin/iptables-restore "$@"\n';
+    h1.writeFile('/usr/local/sbin/iptables-restore', slow, 0o755);
     const same = `  site: { role: web, image: demo/site:1, stopGrace: 1s, ports: [{ name: http, container: 80, host: 8092 }] }\n`;
     expect((await apply(same)).code).toBe(0);
     expect(await page(8092)).toBe('built anew');
