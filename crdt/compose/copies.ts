@@ -159,7 +159,7 @@ function spreadOf(service: ServiceReading): boolean | undefined {
   const said = service.node(ours);
   if (said === undefined) return undefined;
   fieldsOf(said, service.pathOf(ours), service.project.errors, {
-    known: ['carries', 'keeps', 'run', 'spread', 'timeZone'],
+    known: ['allow', 'carries', 'keeps', 'run', 'spread', 'timeZone'],
   });
   const text = textIn(said, 'spread');
   if (text === undefined) return undefined;

@@ -2,6 +2,7 @@
  * Every field that a service of a Compose file may have, and what becomes of it. A field that is to be supported is one reader
  * here; what is not named at all is unknown and refused with a suggestion.
  */
+import { allowOf } from './allow.ts';
 import { formatDuration } from '../durations.ts';
 import { literal } from '../file/templates.ts';
 import { imageOf } from './build.ts';
@@ -37,6 +38,7 @@ const readers: readonly { readonly fields: readonly string[]; readonly read: Rea
   { fields: ['entrypoint'], read: (service) => given('entrypoint', entrypoint(service)) },
   { fields: ['environment', 'env_file'], read: environmentOf },
   { fields: ['ports', 'expose'], read: portsOf },
+  { fields: [], read: allowOf },
   { fields: ['volumes', 'tmpfs', 'use_api_socket'], read: volumesOf },
   { fields: ['secrets', 'configs'], read: carriedFilesOf },
   { fields: ['depends_on', 'links'], read: orderOf },

@@ -327,7 +327,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     health: {
       title: 'health check',
       about:
-        'How to check that an instance is healthy. Unhealthy instances get no traffic while another one is healthy. Absent: the check of the image.',
+        'How to check that an instance is healthy. Unhealthy instances get no traffic while another one is healthy, and none from a site. Absent: the check of the image.',
       example: '{ http: /healthz, interval: 2s }',
       form: healthForm,
       change: 'restart',

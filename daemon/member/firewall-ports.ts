@@ -14,7 +14,7 @@ const knockMsMax = 3_000;
 
 export function firewallPorts(
   { node, network, ownFact }: OwnMember,
-  docker: () => Pick<RunningDocker, 'addresses'> | null,
+  docker: () => Pick<RunningDocker, 'addresses' | 'sharedBridges'> | null,
 ): FirewallPorts {
   const factOf = (owner: NodeId): HostFact | undefined =>
     node.fact('host', owner)?.value as HostFact | undefined;
@@ -55,6 +55,7 @@ export function firewallPorts(
       );
       return [network.port(), ...[node.self, ...beside].flatMap((one) => portsOf(one.node))];
     },
+    sharedBridges: () => docker()?.sharedBridges() ?? [],
     containers: () =>
       Object.entries(docker()?.addresses() ?? {}).map(([place, address]) => ({
         instance: instanceOf(place),

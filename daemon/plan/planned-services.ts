@@ -207,7 +207,7 @@ function replacedWords(
   const frozen = isFrozen ? 'waits while the environment is frozen; ' : '';
   const way =
     onFailure === 'halt' || former === undefined || isFormer
-      ? `it stands still ${failing}`
+      ? `the change halts ${failing}`
       : `back to ${formerName(former, service)} ${failing}`;
   const back = `${frozen}${way}`;
   const placed = plan.placements.filter((one) => one.service === service.id).length;

@@ -45,7 +45,9 @@ function hasPassed(row: StatRow | undefined): boolean {
 
 function answerOf(row: StatRow): string {
   const status = row['check_status']?.replace('* ', '') ?? '';
-  if (status === 'L7STS') return `status ${row['check_code']}`;
+  // haproxy forgets the code while the next check runs.
+  if (status === 'L7STS')
+    return Number(row['check_code']) > 0 ? `status ${row['check_code']}` : 'a bad status';
   if (status === 'L4CON') return 'the connection is refused';
   return status.endsWith('TOUT')
     ? 'no answer in time'

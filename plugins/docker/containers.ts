@@ -118,6 +118,7 @@ export class Containers {
   readonly #replacement: Replacement;
   readonly #before: Before;
   readonly #drains: Drains;
+  readonly #shared: Surroundings['networks'];
   readonly #reloads: Reloads;
   readonly given: GivenFiles;
 
@@ -164,6 +165,7 @@ export class Containers {
     this.#drains = new Drains(replacing);
     this.#reloads = new Reloads(replacing);
     this.given = parts.surroundings.given;
+    this.#shared = parts.surroundings.networks;
     this.#before = new Before(replacing);
     this.arrivals = new Arrivals(replacing);
     this.departures = new Departures(replacing);
@@ -276,6 +278,8 @@ export class Containers {
     await this.#formerLife.end();
     this.#formerLife.report(batch);
     if (await this.#network.ensure()) batch.changes.push(`network ${this.#network.name} created`);
+    if (view.instances.some(({ settings }) => settings?.networks !== undefined))
+      await this.#shared.learnBridges();
     const busy = new Set([...this.#tasks.busy(), ...this.departures.ending()]);
     const containers = await listContainers(this.#engine);
     await this.#volumes.adopt(containers);

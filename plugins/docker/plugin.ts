@@ -68,6 +68,8 @@ export interface RunningDocker extends RunningPlugin {
   formerHosts(): readonly FormerHost[];
   /** Addresses of containers by place (see `places.ts`), also of those that are about to be made. */
   addresses(): Readonly<Record<string, string>>;
+  /** Of the networks that services share here. */
+  sharedBridges(): readonly string[];
 }
 
 export interface DockerPlugin extends Plugin<DockerConfig> {
@@ -138,6 +140,7 @@ async function start(
     },
     formerHosts: () => parts.formerLife.hosts,
     addresses: () => parts.network.addresses,
+    sharedBridges: () => parts.surroundings.networks.bridges,
     exclusive: parts.containers.exclusive.control({
       view: () => view,
       seen: (instance) => observer.containerOf(instance),

@@ -34,6 +34,8 @@ export class SharedNetworks {
   readonly #making = new Map<string, Promise<void>>();
   /** Names of networks that may be there. Null: nobody has looked yet. */
   #known: Set<string> | null = null;
+  /** Bridges of those that are there, by name. Null: nobody has looked yet. */
+  #bridges: Map<string, string> | null = null;
   /** For messages. */
   hostName = 'this host';
   /** Addresses that instances have chosen, in whatever network. */
@@ -52,6 +54,16 @@ export class SharedNetworks {
   follow({ hostName, instances }: Pick<DesiredView, 'hostName' | 'instances'>): void {
     this.hostName = hostName;
     this.#fixed = instances.flatMap(({ settings }) => Object.values(settings?.addresses ?? {}));
+  }
+
+  /** For the firewall. */
+  get bridges(): readonly string[] {
+    return [...(this.#bridges?.values() ?? [])];
+  }
+
+  /** Asks the engine once, which has them from an earlier daemon. */
+  async learnBridges(): Promise<void> {
+    this.#bridges ??= new Map((await this.#list()).map(({ Name, Id }) => [Name, bridgeOf(Id)]));
   }
 
   /** A network with another range is another one, so that nobody has to leave the old one before all are made anew. */
@@ -127,6 +139,7 @@ export class SharedNetworks {
         await this.#engine.call(`remove network ${name}`, (signal) =>
           this.#engine.docker.getNetwork(name).remove({ abortSignal: signal }),
         );
+        this.#bridges?.delete(name);
       } catch (error) {
         if (isMissing(error)) continue;
         // Somebody is still in it: looked at again later.
@@ -203,9 +216,10 @@ export class SharedNetworks {
       IPAM: { Config: [config] },
     };
     try {
-      await this.#engine.call(`create network ${name}`, (signal) =>
+      const { id } = await this.#engine.call(`create network ${name}`, (signal) =>
         this.#engine.docker.createNetwork({ ...options, abortSignal: signal }),
       );
+      this.#bridges?.set(name, bridgeOf(id));
       return null;
     } catch (error) {
       const status = statusIn(error);
@@ -226,6 +240,11 @@ export class SharedNetworks {
       if (statusIn(error) !== 403 || !/already exists/i.test(reasonOf(error))) throw error;
     }
   }
+}
+
+/** As the engine names it. */
+function bridgeOf(networkId: string): string {
+  return `br-${networkId.slice(0, 12)}`;
 }
 
 /** 254 addresses each, in two ranges of which hosts seldom use much. */

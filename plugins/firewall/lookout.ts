@@ -38,7 +38,7 @@ export class Lookout {
   mark(desired: DesiredFirewall): string {
     const seen = this.#ports.peers().flatMap(({ seenAt }) => seenAt);
     const containers = desired.inside === undefined ? [] : this.#ports.containers();
-    return JSON.stringify([seen, this.#ports.ownPorts(), containers]);
+    return JSON.stringify([seen, this.#ports.ownPorts(), containers, this.#ports.sharedBridges()]);
   }
 
   /** The next look asks SSH again. */
@@ -61,6 +61,7 @@ export class Lookout {
     const members = Object.entries(this.#members(desired));
     return {
       bridge: bridgeNameOf(this.#context.self),
+      sharedBridges: this.#ports.sharedBridges(),
       interfaces: this.#machine.interfaces(),
       ownPorts: this.#ports.ownPorts(),
       sshPorts: this.#state.now.sshPorts,

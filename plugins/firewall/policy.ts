@@ -13,6 +13,8 @@ export interface Policy {
   readonly neverClosed: readonly number[];
   /** Of our containers. */
   readonly bridge: string;
+  /** The bridge of our containers, and those of the networks that they share. */
+  readonly bridges: readonly string[];
   /** Interfaces that are named like an engine's bridges, and are none. */
   readonly strangeBridges: readonly string[];
   readonly serviceAddresses: readonly string[];
@@ -56,6 +58,8 @@ export interface Interface {
 
 export interface Surroundings {
   readonly bridge: string;
+  /** Absent: there are none. */
+  readonly sharedBridges?: readonly string[];
   readonly interfaces: readonly Interface[];
   /** Of daemon, guard and API. */
   readonly ownPorts: readonly number[];
@@ -105,9 +109,11 @@ export function policyOf(desired: DesiredFirewall, around: Surroundings): Policy
     ...around.sshPorts,
     ...usual.filter((one) => !claimed.has(one)),
   ];
+  const bridge = isContainerBridge(around.bridge) ? around.bridge : 'docker0';
   return {
     neverClosed: [...new Set(open.filter(isPort))].toSorted((a, b) => a - b),
-    bridge: isContainerBridge(around.bridge) ? around.bridge : 'docker0',
+    bridge,
+    bridges: [bridge, ...(around.sharedBridges ?? []).filter(isContainerBridge).toSorted()],
     strangeBridges: around.interfaces
       .map(({ name }) => name.split(':')[0] ?? name)
       .filter((name) => /^(br|tr)-/.test(name) && !isContainerBridge(name))

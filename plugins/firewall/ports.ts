@@ -18,5 +18,7 @@ export interface FirewallPorts {
   knock(host: HostId): Promise<boolean>;
   /** TCP ports of the daemons on this machine, with their guards and APIs. */
   ownPorts(): readonly number[];
+  /** Of the networks that containers of ours share. */
+  sharedBridges(): readonly string[];
   containers(): Surroundings['containers'];
 }

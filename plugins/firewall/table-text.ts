@@ -172,7 +172,7 @@ function outsideRules(policy: Policy, numbered: Numbered): string[] {
   return [
     // A neighbour may route these addresses to this host, and would be led on like a container.
     ...listing(policy.serviceAddresses, (list) => `ip daddr ${list} goto shut`),
-    `fib daddr oifname "${policy.bridge}" goto shut`,
+    ...policy.bridges.map((name) => `fib daddr oifname "${name}" goto shut`),
     'fib daddr type != local accept',
     ...listing(policy.neverClosed, (list) => `tcp dport ${list} accept`),
     ...portRules,

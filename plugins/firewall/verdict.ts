@@ -27,7 +27,7 @@ export function judgeOf(policy: Policy, wall: Wall, interfaces: readonly Interfa
       ),
     );
   const isContainer = networksOf(isContainerBridge);
-  const isOurContainer = networksOf((name) => name === policy.bridge);
+  const isOurContainer = networksOf((name) => policy.bridges.includes(name));
   const serviceAddresses = new Set(policy.serviceAddresses);
   const [inside, outside] = [insideJudge(policy, own), portJudge(policy, wall)];
   return (attempt) => {

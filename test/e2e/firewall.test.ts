@@ -16,6 +16,7 @@ services:
     role: data
     image: demo/site:1
     ports: [ { name: http, container: 80 } ]
+    networks: { back: [] }
     stopGrace: 1s
   shop:
     role: web
@@ -110,15 +111,16 @@ describe('the firewall', { timeout: 300_000 }, () => {
     await out.mustExec(`ip route add ${ownAddress} via ${h2.ip}`);
     await isKeptFrom(out, ownAddress);
     // As after `nft flush ruleset`: nothing of the engine's keeps a neighbour from the containers.
-    const container = (
-      await h2.mustExec(
-        `docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' $(docker ps -q --filter label=trellis.service=db)`,
-      )
-    ).trim();
+    const addresses = await h2.mustExec(
+      `docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}} {{end}}' $(docker ps -q --filter label=trellis.service=db)`,
+    );
+    expect(addresses.trim().split(' ')).toHaveLength(2);
     await h2.mustExec('iptables -I FORWARD -j ACCEPT');
-    await out.mustExec(`ip route add ${container} via ${h2.ip}`);
-    await reaches(h2, container);
-    expect((await curl(out, container)).code).toBe(timedOut);
+    for (const container of addresses.trim().split(' ')) {
+      await out.mustExec(`ip route add ${container} via ${h2.ip}`);
+      await reaches(h2, container);
+      expect((await curl(out, container)).code).toBe(timedOut);
+    }
     await h2.mustExec('iptables -D FORWARD -j ACCEPT');
     await h2.mustExec(
       `docker run --rm demo/site:1 timeout 20 wget -q -O /dev/null http://${ownAddress}/`,

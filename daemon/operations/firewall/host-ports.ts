@@ -132,7 +132,7 @@ function staysOpen(
     ),
     ...services.map(
       ({ name }) =>
-        `where the port leads to service ${name}, \`allow\` of that service says who is let in`,
+        `where the port leads to service ${name} this has no effect: \`allow\` of that service says who is let in, in a Compose file under \`x-trellis\``,
     ),
   ];
 }

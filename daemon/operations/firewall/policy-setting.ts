@@ -82,6 +82,10 @@ async function consequencesOf(
     const some = all.slice(at, at + askedAtOnce);
     lines.push(...(await Promise.all(some.map((host) => linesOf(context, host, policy)))).flat());
   }
+  if (policy === 'closed')
+    lines.push(
+      'a host on which somebody could be locked out takes the rules back after a minute: log in anew, and if `trellis firewall show` says "on trial", run `trellis firewall keep`',
+    );
   const look = `look with \`trellis firewall show --as ${policy} --host H\``;
   return all.length > askedMax
     ? [...lines, `${all.length - askedMax} more hosts were not asked; ${look}`]

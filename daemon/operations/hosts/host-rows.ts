@@ -13,7 +13,7 @@ import { isJob } from '../../plan/render-settings.ts';
 import type { HostRow, HostState } from './host-answers.ts';
 import type { InstanceRow } from '../services/service-answers.ts';
 import { isoOf } from '../time-words.ts';
-import { changesIn } from '../services/change-progress.ts';
+import { changesIn, deadEndOf } from '../services/change-progress.ts';
 import type { AwaitedFiles } from '../services/awaited-files.ts';
 import { asJobInstance } from '../jobs/job-instance.ts';
 import type { RowMemory } from '../row-memory.ts';
@@ -241,6 +241,7 @@ function rowsOfHost(
       guard: isGuarded ? (guard ?? null) : null,
       files: isAwaited ? (files ?? null) : null,
       turn: turns.get(`${fact.instance} ${host.name}`) ?? null,
+      deadEnd: deadEndOf(node, fact),
     });
   });
 }
@@ -272,6 +273,8 @@ interface SeenAround {
   readonly files: AwaitedFiles | null;
   /** The instance is to be replaced in turn; null: it is not. */
   readonly turn: 'waiting' | 'replacing' | null;
+  /** See `deadEndOf`. */
+  readonly deadEnd: string | null;
 }
 
 function judgedRow(fact: InstanceFact, host: HostView, seen: SeenAround): InstanceRow {
@@ -283,6 +286,9 @@ function judgedRow(fact: InstanceFact, host: HostView, seen: SeenAround): Instan
     closedPort,
     isDue: fact.isDue === true || awaitsTurn(fact, turn),
     ...(idlePort === null ? {} : { idlePort }),
+    ...(seen.deadEnd === null
+      ? {}
+      : { reason: `NOT_SERVING: the new one did not serve (${seen.deadEnd})` }),
   };
   const leased =
     guard !== null

@@ -96,6 +96,14 @@ function lookAround(node: NodeApi, inputs: PlanInputs): Around {
   return { node, inputs, hosts, names, turned, giver: newest?.host ?? null };
 }
 
+/** Why the version that is wanted did not serve in this instance's place, where there is none to go back to; else null. */
+export function deadEndOf(node: NodeApi, fact: InstanceFact): string | null {
+  const inputs = node.committedPlan()?.inputs;
+  if (inputs === undefined || fact.refused === undefined || fact.isDue !== true) return null;
+  const goal = goalsOf(inputs).of(fact.serviceId);
+  return goal?.other === null && hasRefusedIt(fact, goal) ? fact.refused.reason : null;
+}
+
 function answerOf(
   goal: Goal,
   service: Service,
@@ -171,7 +179,8 @@ function slotOf(
   const fact = isHeard ? instanceOn(around.node, host, `${serviceName}-${slot}`) : undefined;
   const runs = fact !== undefined && fact.state === 'running' && fact.containerId !== '';
   // A host that does not say what it runs knows no turns, and has replaced at once what is not due.
-  const isThere = runs && (fact.revision ?? wanted) === wanted && fact.isDue !== true;
+  const isOfWanted = runs && (fact.revision ?? wanted) === wanted;
+  const isThere = isOfWanted && fact.isDue !== true;
   const hasRefused =
     fact?.refused !== undefined && hasRefusedIt(fact, { wanted: tried, change: tried.change });
   const refusal = hasRefused ? (fact.refused?.reason ?? null) : null;
@@ -186,7 +195,7 @@ function slotOf(
         ? 'there'
         : isTurned
           ? 'replacing'
-          : runs && !isThere
+          : runs && !isThere && !(isOfWanted && fact.health === 'unhealthy')
             ? 'waiting'
             : 'missing';
   return {
@@ -194,8 +203,16 @@ function slotOf(
       instance: `${serviceName}-${slot}`,
       host: host?.name ?? around.names.get(id) ?? id.slice(0, 12),
       state,
-      version: runs ? (isThere ? versions.target : versions.other) : null,
-      why: refusal ?? (isThere ? fact.healthAnswer : fact?.reason) ?? null,
+      version: runs
+        ? isThere || fact.revision === wanted
+          ? versions.target
+          : versions.other
+        : null,
+      why:
+        refusal ??
+        (isOfWanted ? fact.healthAnswer : undefined) ??
+        (isThere ? null : fact?.reason) ??
+        null,
     },
     startedMs: isThere && refusal === null ? fact.sinceMs : null,
     hasRefusedWanted:
@@ -259,10 +276,18 @@ function changedAt(node: NodeApi, inputs: PlanInputs, service: ObjectId): number
   moments.set(inputs, found);
   const before = found.get(service);
   if (before !== undefined) return before;
+  const { given } = inputs.services.find(({ id }) => id === service) ?? {};
+  const { values, configFiles } = node.envView();
+  // A value or a file that it takes changes it too.
+  const objects = new Set<string | undefined>([
+    service,
+    ...(given?.values ?? []).map(([name]) => values.get(name)?.id),
+    ...(given?.files ?? []).map(({ name }) => configFiles.get(name)?.id),
+  ]);
   const edit = node.past
     .edits()
     .slice(0, editsMax)
-    .find((one) => node.past.writes(one).some(({ object }) => object === service));
+    .find((one) => node.past.writes(one).some(({ object }) => objects.has(object)));
   const atMs = edit?.atWallMs ?? null;
   found.set(service, atMs);
   return atMs;

@@ -180,7 +180,8 @@ function judgeDue(seen: SeenInstance, name: string): Verdict {
       ? { ...running, state: 'outdated', cause: `${name} runs as before until its turn comes` }
       : { ...running, state: 'starting', cause: `${name} is being made anew` };
   const cause = `${name} still runs as it was before: ${refusal.words}`;
-  const todo = `${refusal.todo(seen)}; or go back with \`trellis service rollback ${seen.service}\``;
+  const back = `; or go back with \`trellis service rollback ${seen.service}\``;
+  const todo = `${refusal.todo(seen)}${seen.reason?.startsWith('NOT_SERVING') === true ? '' : back}`;
   return { state: 'outdated', cause, todo, isLasting: refusal.isLasting };
 }
 
@@ -292,6 +293,11 @@ const refusals: Readonly<Record<string, Omit<Refusal, 'words'>>> = {
     todo: ({ host }) => `rename or remove that container on ${host}`,
   },
   PROGRAM_FAULT: { isLasting: true, todo: () => 'correct `command` in its file, or the image' },
+  NOT_SERVING: {
+    isLasting: true,
+    todo: ({ service }) =>
+      `no version is known that served; apply one that does, or try again with \`trellis service restart ${service}\``,
+  },
   START_FAILED: { isLasting: true, todo: afterEnd },
   ENGINE_REFUSED: {
     isLasting: 'perhaps',

@@ -96,7 +96,12 @@ function onHost(one: ResolvedSite, { host, fact, isOfNow }: Carrying): Omit<Host
   if (fact?.state === 'installing') return coming(`${name} installs haproxy`);
   if (fact !== null && fact.reason !== '' && (!isOfNow || fact.state === 'failed'))
     return down('balancer', `${name}: ${fact.reason}`, fact.todo);
-  if (fact === null || !isOfNow) return coming(`${name} has not taken up the plan yet`);
+  // A plan about something else does not make a site that is down one that is coming.
+  const isStillDown =
+    fact?.down.some((check) => check.pool === poolKey(one)) === true &&
+    fact.empty.includes(poolKey(one) ?? '');
+  if (fact === null || (!isOfNow && !isStillDown))
+    return coming(`${name} has not taken up the plan yet`);
   const taken = fact.taken.find(({ port }) => listenedFor(one).includes(port));
   const words = taken === undefined ? null : takenWords(taken.port, taken.by, name);
   if (words !== null) return down('balancer', `${name}: ${words.reason}`, words.todo);

@@ -243,6 +243,7 @@ export class Daemon {
       said: () => [],
       knock: () => Promise.resolve(false),
       ownPorts: () => [7440, 7441, 8444],
+      sharedBridges: () => [],
       containers: () => [],
     };
     const plugin = firewallPlugin({ ...alone, ...ports }, machine);

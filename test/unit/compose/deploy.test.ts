@@ -117,3 +117,13 @@ test('data without copies has a lease all the same', () => {
     'did you mean copies?',
   );
 });
+
+test('`allow` under x-trellis narrows who may use the published ports', () => {
+  const allowing = (text: string) => service(`ports: ["8081:80"]\nx-trellis: { allow: ${text} }`);
+  expect(allowing('[10.1.2.3/8, "fd00::1"]').a).toMatchObject({
+    allow: ['10.0.0.0/8', 'fd00::1/128'],
+  });
+  expect(allowing('192.0.2.7').a).toMatchObject({ allow: ['192.0.2.7/32'] });
+  expect(JSON.stringify(allowing('[office]').errors)).toContain('x-trellis.allow');
+  expect(allowing('{ a: b }').errors).not.toEqual([]);
+});

@@ -124,7 +124,7 @@ describe('a change under way', () => {
     const how = async (): Promise<string | undefined> =>
       (await run<EditAnswer>('service/rollback', { dryRun: true })).planned?.services?.[0]?.how;
     expect(await how()).toBe(
-      '1 instance, new before old; it stands still if it does not serve; 2 stay as they are',
+      '1 instance, new before old; the change halts if it does not serve; 2 stay as they are',
     );
     runs('demo/site:1', 'demo/site:1', 'demo/site:1');
     expect(await how()).toBe('without a stop');
@@ -242,4 +242,36 @@ test('a way back to a version that is refused too stands still, and says so', as
   const told = await progress();
   expect(told?.state).toBe('halted');
   expect(told?.cause).toContain(`and neither did :1 on ${world.homeOf('site-0')}`);
+});
+
+test('a version that does not serve, after one that never did, fails with its reason', async () => {
+  const serviceId = world.node.envView().services.get('site')!.id;
+  const sick = { serviceId, revision: revision('demo/site:1'), health: 'unhealthy' } as const;
+  runs(sick, sick, sick);
+  await run('desired/apply', { text: text('demo/site:2') });
+  const { committed } = world.node;
+  world.node.committed = { ...committed!, inputs: { ...committed!.inputs, changes: [] } };
+  const refused = { revision: revision('demo/site:2'), reason: '404 for /' };
+  runs({ ...sick, isDue: true }, { ...sick, isDue: true, refused }, { ...sick, isDue: true });
+  for (const { name } of world.node.hostList) world.node.setHostFact(name, {});
+  expect(watchedServices(world.node, null)).toMatchObject([{ service: 'site', isLasting: true }]);
+  const waiting = run('desired/apply', {
+    text: text('demo/site:2'),
+    wait: true,
+    timeoutMs: 30_000,
+  });
+  await expect(waiting).rejects.toThrow(
+    /the new one did not serve \(404 for \/\).*no version is known/s,
+  );
+});
+
+test('a new instance that has turned unhealthy is shown with its own version', async () => {
+  await run('desired/apply', { text: text('demo/site:2') });
+  const sick = { health: 'unhealthy', healthAnswer: '404 for /', isDue: true } as const;
+  runs({ revision: revision('demo/site:2'), ...sick }, 'demo/site:1', 'demo/site:1');
+  expect((await progress())?.slots[0]).toMatchObject({
+    state: 'missing',
+    version: ':2',
+    why: '404 for /',
+  });
 });

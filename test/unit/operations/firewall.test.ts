@@ -81,6 +81,7 @@ test('a dry run says what each host would refuse and take over, and which host c
     expect.stringMatching(/^h1 has seen .*: blog to db\/sql;/),
     expect.stringMatching(/^h1 leaves open what listens now: 3306\/tcp \(mysqld\);/),
     'h2 cannot say what it would refuse: ss is missing',
+    expect.stringContaining('`trellis firewall keep`'),
   ]);
   expect([node.envView().firewall, node.committedPlan()]).toEqual([undefined, null]);
 });

@@ -39,7 +39,7 @@ test.each([
   [
     'update: { maxUnavailable: 2, onFailure: halt }',
     'example.org/site@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef',
-    'image demo/site:1 → example.org/site@sha256:0123456789ab | 3 instances, 2 at a time, new before old; it stands still if the first does not serve',
+    'image demo/site:1 → example.org/site@sha256:0123456789ab | 3 instances, 2 at a time, new before old; the change halts if the first does not serve',
   ],
   [
     'networkMode: host',
