@@ -57,7 +57,7 @@ test('a site is added, shows its requests and its certificate, and is removed', 
   const overhang = 'document.documentElement.scrollWidth - document.documentElement.clientWidth';
   expect(await page.evaluate(overhang)).toBe(0);
   await page.getByRole('button', { name: 'Remove' }).click();
-  await dialog.getByText('site 192.0.2.7').waitFor();
+  await dialog.getByText('site 192.0.2.7', { exact: true }).waitFor();
   await dialog.getByRole('button', { name: 'Remove site' }).click();
   await page.getByText('There is no site yet').waitFor();
   expect(errors).toEqual([]);

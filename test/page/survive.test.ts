@@ -98,7 +98,7 @@ test('logging out removes everything that was typed, also from the memory of the
   await page.getByLabel('Passphrase').fill(passphrase);
   await page.getByRole('button', { name: 'Log in' }).click();
   await page.getByRole('link', { name: 'Add service' }).first().click();
-  await page.getByRole('link', { name: /file/i }).click();
+  await page.getByRole('link', { name: 'From a file' }).click();
   expect(await file.inputValue()).toBe('');
 });
 

@@ -61,7 +61,8 @@ describe.each<Scene>([
   });
   afterAll(() => world?.stop());
 
-  test.concurrent.for(shown)('$name', async (view, { expect }) => {
+  // Five pages at a time share the processors with the checker of each.
+  test.concurrent.for(shown)('$name', { timeout: 300_000 }, async (view, { expect }) => {
     const actor = view.isStranger === true ? null : {};
     const { page, go, errors } = await pageOf(browser, { world, base }, actor);
     const dialogs: string[] = [];

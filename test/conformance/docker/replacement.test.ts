@@ -104,6 +104,7 @@ describe('replacement', { timeout: 600_000 }, () => {
   });
   afterEach(async () => {
     client?.disconnect();
+    client = null;
   });
   afterAll(async () => {
     await host?.destroy();
@@ -203,8 +204,11 @@ describe('replacement', { timeout: 600_000 }, () => {
     await serves('1');
     await serves('1', 'web-1');
     await ask();
-    await both(site('2', { replacement: oldFirst }), site('2', { replacement: waits }));
-    await eventually(async () => (await plugin.fact('web-0')).isLeaving, { withinMs });
+    // On a busy machine the old one has left before the plugins come to rest.
+    await Promise.all([
+      both(site('2', { replacement: oldFirst }), site('2', { replacement: waits })),
+      eventually(async () => (await plugin.fact('web-0')).isLeaving, { withinMs }),
+    ]);
     await serves('2');
     expect(await plugin.fact('web-1')).toMatchObject({ revision: '1', isDue: true });
     await both(site('2', { replacement: waits }), site('2', { replacement: oldFirst }));
