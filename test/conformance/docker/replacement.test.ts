@@ -133,6 +133,8 @@ describe('replacement', { timeout: 600_000 }, () => {
     const waits = { ...newFirst, mayBegin: false };
     await keep(site('1'));
     await serves('1');
+    // The replacement of what the test before has left is told of only when it is over.
+    await eventually(async () => (await names()).length === 1, { withinMs });
     const { containerId } = await plugin.fact('web-0');
     await keep(site('2', { replacement: waits }));
     const outcome = await plugin.call.reconcile(view(h1, [site('2', { replacement: waits })]));
