@@ -70,7 +70,7 @@ interface Held {
 }
 
 /** Passed on at one time, of all ports; further ones are ended at once. */
-const passedOnMax = 2_048;
+const passedOnMax = 256;
 
 export class HeldPorts {
   /** By protocol and port: at whatever address a port is held, it is in nobody else's way. Those of one address by that, too. */

@@ -188,12 +188,7 @@ describe('sites', { timeout: 600_000 }, () => {
       soon,
     );
     expect(await worker(at!)).not.toBe(before);
-    // A new haproxy counts every host as well until its first check, whose failure ends the connections of exclusive work.
-    const { status } = await eventually(async () => {
-      const visit = await outside.visit('http://db.test/', at);
-      return visit.status !== 0 && visit;
-    }, soon);
-    expect(status).toBe(503);
+    expect((await outside.visit('http://db.test/', at)).status).toBe(503);
     await eventually(async () => {
       const rows = await cluster.ask<SiteRow[]>(0, 'site/ls');
       expect(rows.find(({ name }) => name === 'db.test')).toMatchObject({

@@ -61,8 +61,7 @@ describe.each<Scene>([
   });
   afterAll(() => world?.stop());
 
-  // Five pages at a time share the processors with the checker of each.
-  test.concurrent.for(shown)('$name', { timeout: 300_000 }, async (view, { expect }) => {
+  test.concurrent.for(shown)('$name', async (view, { expect }) => {
     const actor = view.isStranger === true ? null : {};
     const { page, go, errors } = await pageOf(browser, { world, base }, actor);
     const dialogs: string[] = [];

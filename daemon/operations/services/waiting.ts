@@ -276,9 +276,8 @@ function isTrying(
   right: ReadonlySet<string>,
 ): boolean {
   return reportedInstances(node.fact('docker', host.node)?.value).some(
-    ({ service, state, isDue }) =>
-      (strange.has(service) &&
-        (isDue === true || ['waiting', 'pulling', 'failed'].includes(state))) ||
+    ({ service, state }) =>
+      (strange.has(service) && ['waiting', 'pulling', 'failed'].includes(state)) ||
       (right.has(service) && state === 'failed'),
   );
 }

@@ -41,11 +41,6 @@ export const turnsMutants: readonly Mutant[] = [
         find: 'if ((slot.isServing || isProven) && others >= maxUnavailable)',
         replace: 'if (heeds(slot) && others >= maxUnavailable)',
       },
-      // A turn that is marked as free is declined by a host that serves: see the next mutant.
-      {
-        find: 'turned.set(slot, others >= maxUnavailable)',
-        replace: 'turned.set(slot, heeds(slot) && others >= maxUnavailable)',
-      },
     ],
     falls: ['T1'],
     hunt: { count: 400 },

@@ -25,14 +25,9 @@ export function unsettledIn(
   indexOf: (host: string) => number,
 ): string | null {
   const goals = new Goals(inputs, sha256);
-  const halted = new Set<ObjectId>();
   for (const { service, slot, serviceName, host } of plan.placements) {
     const { wanted: { revision: wanted } = { revision: '' }, change } = goals.of(service) ?? {};
     if (change === null && isStuck(engines, service, wanted)) continue;
-    if (change?.isBack === true && isRefused(engines, service, wanted)) {
-      halted.add(service);
-      continue;
-    }
     const there = engines.map((engine) =>
       engine.truth().find((one) => one.serviceId === service && one.slot === slot),
     );
@@ -44,9 +39,7 @@ export function unsettledIn(
     if (there.filter((other) => other !== undefined).length > 1)
       return `${name} runs elsewhere, too`;
   }
-  const open = (inputs.changes ?? []).find(
-    ({ service, isDone }) => isDone !== true && !halted.has(service),
-  );
+  const open = (inputs.changes ?? []).find(({ isDone }) => isDone !== true);
   return open === undefined ? null : `a change of ${open.service} is still open`;
 }
 
@@ -60,12 +53,5 @@ function isStuck(engines: readonly SimEngine[], service: ObjectId, revision: str
           one.serviceId === service &&
           (one.refused === revision || (one.revision === revision && !one.isServing)),
       ),
-  );
-}
-
-/** Where a host has tried the version before, too, and keeps what served instead, nothing is left to go back to. */
-function isRefused(engines: readonly SimEngine[], service: ObjectId, revision: string): boolean {
-  return engines.some((engine) =>
-    engine.truth().some((one) => one.serviceId === service && one.refused === revision),
   );
 }
