@@ -248,7 +248,7 @@ class Firewall implements RunningFirewall {
     this.#mark = mark;
   }
 
-  /** A port for some networks is opened elsewhere only while our table keeps the others out. */
+  /** The interface with the advertised address. */
   #link(): string | null {
     const own = `${this.#desired?.advertise}/`;
     const links = this.#parts.machine.interfaces();
@@ -257,6 +257,7 @@ class Firewall implements RunningFirewall {
     );
   }
 
+  /** A port for some networks is opened elsewhere only while our table keeps the others out. */
   async #open(): Promise<readonly string[]> {
     const { machine, state, context } = this.#parts;
     const guarded = this.#keeper.inForce?.policy.rules.filter(
