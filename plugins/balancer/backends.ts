@@ -47,7 +47,7 @@ export function backendLines(site: DesiredSite, pool: DesiredPool | null, isOn: 
     ...(isTcp ? tcpLines(site) : httpLines(site)),
     ...site.include,
     ...(pool?.candidates ?? []).flatMap((candidate) =>
-      entryLines(isOn ? candidate : { ...candidate, serving: 0 }, pool!, hasCookie),
+      entryLines(isOn ? candidate : { ...candidate, serving: 0 }, pool!, { isTcp, hasCookie }),
     ),
   ];
 }
@@ -77,20 +77,25 @@ function tcpLines({ isSticky, timeoutMs }: DesiredSite): readonly string[] {
   ];
 }
 
-function entryLines(candidate: Candidate, pool: DesiredPool, hasCookie: boolean): string[] {
+function entryLines(
+  candidate: Candidate,
+  pool: DesiredPool,
+  { isTcp, hasCookie }: { readonly isTcp: boolean; readonly hasCookie: boolean },
+): string[] {
+  const ending = pool.isExclusive ? ' on-marked-down shutdown-sessions' : '';
   const common = [
     placeOf(candidate, pool.number),
     `track ${checkerOf(pool.key)}/${serverOf(candidate)}`,
-    ...(pool.isExclusive ? ['on-marked-down shutdown-sessions'] : []),
   ].join(' ');
   // The reserve has no cookie: haproxy would send its visitors there also while the host is switched off.
-  const chosen = `${common} weight ${weightOf(candidate)}${hasCookie ? ` cookie ${candidate.host.slice(0, 8)}` : ''}`;
+  const chosen = `${common}${ending} weight ${weightOf(candidate)}${hasCookie ? ` cookie ${candidate.host.slice(0, 8)}` : ''}`;
   return [
     `server ${entryOf(candidate, 'a')} ${chosen}${candidate.serving > 0 ? '' : ' disabled'}`,
     ...(pool.isExclusive
       ? []
       : [`server ${entryOf(candidate, 'b')} ${chosen} pool-max-conn 0 disabled`]),
-    `server ${entryOf(candidate, 'z')} ${common} backup`,
+    // A new haproxy counts every host as well until its first check: a visitor who waits for one then is to get an answer.
+    `server ${entryOf(candidate, 'z')} ${common}${isTcp ? ending : ''} backup`,
   ];
 }
 

@@ -137,7 +137,8 @@ export class BalancerProcess {
       await runTool('systemctl', ['daemon-reload']);
     }
     const [keeper, master] = [await this.#pidOf('keeper.pid'), await this.#pidOf('haproxy.pid')];
-    if (keeper !== null) signal(keeper, 'SIGTERM');
+    // The keeper's whole group: a haproxy that is starting, or that executes itself anew, is not found by its file.
+    if (keeper !== null) signal(-keeper, 'SIGUSR1');
     if (master !== null) signal(master, 'SIGUSR1');
     await rm(this.#script, { force: true });
     await rm(this.#runDir, { recursive: true, force: true });
@@ -186,7 +187,7 @@ export class BalancerProcess {
   }
 }
 
-export function signal(pid: number, name: 'SIGTERM' | 'SIGUSR1'): void {
+export function signal(pid: number, name: 'SIGUSR1'): void {
   try {
     process.kill(pid, name);
   } catch (error) {

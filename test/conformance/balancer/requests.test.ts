@@ -1,9 +1,11 @@
 /** Requests through a real haproxy to real servers: who gets them, what they say of the visitor, and that a swap loses none. */
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { Agent, createServer } from 'node:http';
 import type { RequestListener, Server } from 'node:http';
+import { connect } from 'node:net';
 import type { Socket } from 'node:net';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test } from 'vitest';
 import type { Candidate, DesiredPool, DesiredSite } from '../../../plugins/balancer-api.ts';
 import { entryCommands, writtenEntries } from '../../../plugins/balancer/entries.ts';
 import { checksOf } from '../../../plugins/balancer/figures.ts';
@@ -235,6 +237,27 @@ test.each([
   await using haproxy = await startHaproxy({ sites, pools: [], trust: [] });
   expect([400, 403]).toContain((await haproxy.ask('a.test', { path })).status);
   expect((await haproxy.ask('a.test', { path: '/administration' })).status).toBe(200);
+});
+
+test('the first visitor of a new haproxy gets 503 for a stopped exclusive service whose host is silent', async () => {
+  const port = await freePort();
+  // A program that accepts nothing: once its queue is full, nobody who connects gets an answer.
+  const program = `net.createServer().listen({ port: ${port}, host: '127.0.0.1', backlog: 1 }, () => {
+    fs.writeSync(1, 'there');
+    process.kill(process.pid, 'SIGSTOP');
+  })`;
+  const deaf = spawn(process.execPath, ['-e', program]);
+  const queued: Socket[] = [];
+  onTestFinished(() => {
+    for (const socket of queued) socket.destroy();
+    deaf.kill('SIGKILL');
+  });
+  await once(deaf.stdout, 'data');
+  queued.push(connect(port, '127.0.0.1'), connect(port, '127.0.0.1'));
+  await Promise.all(queued.map((socket) => once(socket, 'connect')));
+  const stopped = routes(port, [candidate(1, { serving: 0 })], {}, { isExclusive: true });
+  await using haproxy = await startHaproxy(stopped);
+  expect((await haproxy.ask('a.test')).status).toBe(503);
 });
 
 test("a host that fails the service's own check gets nothing, and its answer is known", async () => {

@@ -1,4 +1,5 @@
 /** The script that starts haproxy without a daemon. */
+import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -36,4 +37,11 @@ frontend web
   await balancer.start();
   const running = await eventually(() => control.running(), { withinMs: 30_000 });
   expect(running.description).toBe(name);
+  // As while haproxy starts, or executes itself anew.
+  truncateSync(join(runDir, 'haproxy.pid'));
+  await balancer.remove();
+  await eventually(() => spawnSync('pgrep', ['-f', runDir]).status === 1, {
+    withinMs: 30_000,
+    what: 'nothing of the balancer runs',
+  });
 });

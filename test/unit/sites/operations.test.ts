@@ -132,6 +132,13 @@ test('a site is said to serve only by balancers that have the plan, its ports an
     reason: 'no instance of shop answers on port 8080 (h1: status 500)',
   });
   expect(siteTroubles(node, 0)).toMatchObject([{ subject: 'site a.test' }]);
+  // A plan about something else does not end the alert.
+  await apply(
+    'a.test: { service: shop, tls: off }',
+    {},
+    `${shop}, other: { role: web, image: "other:1" }`,
+  );
+  expect(await row()).toMatchObject({ state: 'down' });
   says('h1');
   node.host('h2').liveness = 'dead';
   expect(await row()).toMatchObject({ state: 'partly', reason: 'h2 does not answer' });
