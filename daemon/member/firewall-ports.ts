@@ -55,7 +55,7 @@ export function firewallPorts(
       );
       return [network.port(), ...[node.self, ...beside].flatMap((one) => portsOf(one.node))];
     },
-    sharedBridges: () => docker()?.sharedBridges() ?? [],
+    sharedBridges: () => docker()?.sharedBridges() ?? null,
     containers: () =>
       Object.entries(docker()?.addresses() ?? {}).map(([place, address]) => ({
         instance: instanceOf(place),

@@ -68,8 +68,8 @@ export interface RunningDocker extends RunningPlugin {
   formerHosts(): readonly FormerHost[];
   /** Addresses of containers by place (see `places.ts`), also of those that are about to be made. */
   addresses(): Readonly<Record<string, string>>;
-  /** Of the networks that services share here. */
-  sharedBridges(): readonly string[];
+  /** Of the networks that services share here; null: the engine has not said yet. */
+  sharedBridges(): readonly string[] | null;
 }
 
 export interface DockerPlugin extends Plugin<DockerConfig> {

@@ -56,9 +56,9 @@ export class SharedNetworks {
     this.#fixed = instances.flatMap(({ settings }) => Object.values(settings?.addresses ?? {}));
   }
 
-  /** For the firewall. */
-  get bridges(): readonly string[] {
-    return [...(this.#bridges?.values() ?? [])];
+  /** For the firewall. Null: the engine has not said yet. */
+  get bridges(): readonly string[] | null {
+    return this.#bridges === null ? null : [...this.#bridges.values()];
   }
 
   /** Asks the engine once, which has them from an earlier daemon. */

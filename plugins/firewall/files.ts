@@ -25,6 +25,8 @@ export interface State {
   /** Of each member: the addresses that it named last, and those from which its connections came, newest first. */
   readonly members: Readonly<Record<HostId, { said: readonly string[]; seen: readonly string[] }>>;
   readonly sshPorts: readonly number[];
+  /** Of the networks that containers share: they run on while their engine does not answer. */
+  readonly sharedBridges: readonly string[];
   /** Ports that we have opened in another firewall. */
   readonly opened: readonly Opening[];
 }
@@ -36,7 +38,14 @@ export interface Opening {
   readonly zone: string;
 }
 
-const empty: State = { kept: null, taken: null, members: {}, sshPorts: [], opened: [] };
+const empty: State = {
+  kept: null,
+  taken: null,
+  members: {},
+  sshPorts: [],
+  sharedBridges: [],
+  opened: [],
+};
 
 export class StateFile {
   readonly #path: string;
@@ -85,6 +94,7 @@ function stateOf(value: unknown): State {
     taken: listOf(said['taken']),
     members: Object.fromEntries(members),
     sshPorts: listOf(said['sshPorts']) ?? [],
+    sharedBridges: listOf(said['sharedBridges']) ?? [],
     opened: listOf(said['opened']) ?? [],
   };
 }

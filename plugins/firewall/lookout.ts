@@ -52,7 +52,10 @@ export class Lookout {
       desired.policy === 'closed' ||
       desired.rules.some(({ kind, from }) => kind !== 'number' && from !== undefined);
     if (mayCloseSsh) await this.#lookAtSsh();
-    await this.#state.save({ members: this.#members(desired) });
+    await this.#state.save({
+      members: this.#members(desired),
+      sharedBridges: this.#sharedBridges(),
+    });
     return this.known(desired);
   }
 
@@ -61,7 +64,7 @@ export class Lookout {
     const members = Object.entries(this.#members(desired));
     return {
       bridge: bridgeNameOf(this.#context.self),
-      sharedBridges: this.#ports.sharedBridges(),
+      sharedBridges: this.#sharedBridges(),
       interfaces: this.#machine.interfaces(),
       ownPorts: this.#ports.ownPorts(),
       sshPorts: this.#state.now.sshPorts,
@@ -70,6 +73,10 @@ export class Lookout {
       ),
       containers: desired.inside === undefined ? [] : this.#ports.containers(),
     };
+  }
+
+  #sharedBridges(): readonly string[] {
+    return this.#ports.sharedBridges() ?? this.#state.now.sharedBridges;
   }
 
   async #lookAtSsh(): Promise<void> {

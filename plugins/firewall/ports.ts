@@ -18,7 +18,7 @@ export interface FirewallPorts {
   knock(host: HostId): Promise<boolean>;
   /** TCP ports of the daemons on this machine, with their guards and APIs. */
   ownPorts(): readonly number[];
-  /** Of the networks that containers of ours share. */
-  sharedBridges(): readonly string[];
+  /** Of the networks that containers of ours share; null: the engine has not said yet. */
+  sharedBridges(): readonly string[] | null;
   containers(): Surroundings['containers'];
 }

@@ -265,6 +265,21 @@ test('a member gets in from where its connections come, also when it has not bee
   });
 });
 
+test('a shared network stays shut for a daemon that starts without an engine, until the engine says that it is gone', async () => {
+  const [wanted, bridge] = [desired({ rules: [fixedRule(5000, friends)] }), 'br-0123456789ab'];
+  const isShutBy = async (bridges: readonly string[] | null): Promise<boolean> => {
+    const daemon = await rig.start({ ports: { sharedBridges: () => bridges } });
+    await daemon.want(wanted);
+    await daemon.plugin.stop();
+    return rig.host.sh('nft list ruleset').includes(`"${bridge}"`);
+  };
+  expect([await isShutBy([bridge]), await isShutBy(null), await isShutBy([])]).toEqual([
+    true,
+    true,
+    false,
+  ]);
+});
+
 test('the rules are loaded at boot without a daemon, and a daemon that finds them in force changes nothing', async () => {
   const wanted = desired({ rules: [fixedRule(5000, friends)] });
   const first = await rig.start();
