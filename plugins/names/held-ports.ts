@@ -112,7 +112,10 @@ export class HeldPorts {
     const address = ipv6Of(place);
     const others = address === null ? [] : [{ ...place, address }];
     for (const one of [place, ...others]) {
-      const opened = await open(one, pass);
+      const first = await open(one, pass);
+      // Another program may have the port at a single address of IPv6, which leaves loopback free.
+      const isCrowded = first === 'EADDRINUSE' && one !== place && one.address === '::';
+      const opened = isCrowded ? await open({ ...one, address: '::1' }, pass) : first;
       if (typeof opened === 'function') held.sockets.push(opened);
       else if (one === place) return opened !== 'EADDRINUSE';
     }
