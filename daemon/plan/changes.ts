@@ -22,7 +22,7 @@ interface Known {
   readonly sha256: (bytes: Uint8Array) => Uint8Array;
   /** Of a change that is made now. */
   readonly number: number;
-  /** Does any instance of the service serve as this revision? */
+  /** Does any instance of the service serve as this revision, by the last word of its host? */
   isServing(service: ObjectId, revision: string): boolean;
   /** Is an open change of the service complete? Absent: only the plan knows. */
   isComplete?(service: ObjectId): boolean;

@@ -88,11 +88,11 @@ export class HostReports {
     return out;
   }
 
-  /** Revisions that serve somewhere, by service. */
-  serving(): ReadonlyMap<ObjectId, ReadonlySet<string>> {
+  /** Revisions that serve somewhere, by service. The last word of a dead host counts: its death says nothing against a version. */
+  served(): ReadonlyMap<ObjectId, ReadonlySet<string>> {
     const out = new Map<ObjectId, Set<string>>();
-    for (const { instance, isDead } of this.instances()) {
-      if (isDead || !isWell(instance)) continue;
+    for (const { instance } of this.instances()) {
+      if (!isWell(instance)) continue;
       const { serviceId, revision = '' } = instance;
       const known = out.get(serviceId);
       if (known === undefined) out.set(serviceId, new Set([revision]));

@@ -251,7 +251,7 @@ export class Planning {
         inForce !== null &&
         this.#rolling.isComplete(service, { committed: inForce, places: () => this.effective() }),
       isServing: (service, revision) => {
-        const serving = this.hosts.serving().get(service) ?? new Set();
+        const serving = this.hosts.served().get(service) ?? new Set();
         // Containers of earlier releases do not say which revision they are, and a daemon that has just started has heard of none.
         const isKnown = this.hosts
           .instances()

@@ -358,12 +358,11 @@ export class Rolling {
       // Failover has had its time by then; a service with nothing else that could serve is not changed without its host.
       const { perRole } = goal.wanted.service.count;
       const hasOthers = perRole === undefined || perRole.min > 1;
-      const deadMs = nowMs - (this.#deadSince.get(host) ?? nowMs);
       slots.get(service)?.push({
         key,
         host,
         // The change itself may have ended a host to which it had come.
-        isGivenUp: hasOthers && deadMs > givenUpMs && !this.#isTurned(key, host),
+        isGivenUp: hasOthers && this.#isGone(host, nowMs) && !this.#isTurned(key, host),
         ...stateOf(isLive ? report?.instance : undefined, goal),
       });
     }
@@ -463,9 +462,20 @@ export class Rolling {
     return new Map(
       this.#facts().map(({ host, fact: { heeds, ticket, busy, passed }, isAlive, isWhole }) => [
         host,
-        { heeds, ticket, busy: new Map(busy), passed, isHeard: isAlive && isWhole },
+        {
+          heeds,
+          ticket,
+          busy: new Map(busy),
+          passed,
+          isHeard: isAlive && isWhole,
+          isGone: this.#isGone(host),
+        },
       ]),
     );
+  }
+
+  #isGone(host: HostId, nowMs = this.#lookedMs): boolean {
+    return nowMs - (this.#deadSince.get(host) ?? nowMs) > givenUpMs;
   }
 
   #noteDead(nowMs: number): void {

@@ -60,6 +60,8 @@ export interface HeedingHost {
   readonly passed?: readonly string[] | undefined;
   /** The host answers, and all that is known of it was said in one run of its daemon. */
   readonly isHeard: boolean;
+  /** The host is dead for longer than any replacement takes. Absent: no. */
+  readonly isGone?: boolean;
 }
 
 export interface HostTurn {
@@ -156,16 +158,19 @@ function turnsOf(
   return turned;
 }
 
-/** Slots that are being replaced though the giver's plan has them no more: a plan made side by side may win, and have them. */
+/**
+ * Slots that are being replaced though the giver's plan has them no more: a later plan may have them again, and so may one that a host
+ * beyond a cut has made side by side.
+ */
 function unplannedOf(
   { id, slots }: RollingService,
   { hosts, open }: Omit<Situation, 'term'>,
 ): number {
   const planned = new Set(slots.map(({ key }) => key));
   const replaced = [
-    ...[...hosts.values()].flatMap(({ busy, isHeard }) => (isHeard ? [...busy.keys()] : [])),
+    ...[...hosts.values()].flatMap(({ busy, isGone }) => (isGone === true ? [] : [...busy.keys()])),
     ...[...open.values()].flatMap(({ host, turn }) =>
-      hosts.get(host)?.isHeard === true ? turn[0] : [],
+      hosts.get(host)?.isGone === true ? [] : turn[0],
     ),
   ];
   const prefix = slotKey(id, '');

@@ -256,6 +256,11 @@ function whyNobody(
         : `${first.name} comes first`,
     };
   const missing = slots.find(({ state }) => state === 'missing');
+  const silent = missing === undefined ? silentReplacer(service.id, node) : undefined;
+  if (silent !== undefined)
+    return {
+      why: `${silent.name} stopped answering while it replaced an instance, and is waited for up to five minutes; \`trellis service update ${service.name} --now\` goes on without it`,
+    };
   const isDead = [...hosts.values()].some(
     ({ name, liveness }) => name === missing?.host && liveness === 'dead',
   );
@@ -266,6 +271,16 @@ function whyNobody(
         ? 'the next turn has yet to come'
         : `${missing.instance} on ${missing.host} does not serve${isDead ? waysOut : ''}`,
   };
+}
+
+/** A dead host whose last word was that it replaces an instance of the service, in a slot that the plan has no more. */
+function silentReplacer(service: ObjectId, node: NodeApi): HostView | undefined {
+  const planned = new Set(node.effectivePlacements().map((one) => slotKey(one.service, one.slot)));
+  return node.hosts().find((host) => {
+    if (host.liveness !== 'dead') return false;
+    const fact = node.fact(turnsTopic, host.node)?.value as TurnsFact | null | undefined;
+    return fact?.busy.some(([key]) => key.startsWith(slotKey(service, '')) && !planned.has(key));
+  });
 }
 
 const moments = new WeakMap<PlanInputs, Map<ObjectId, number | null>>();

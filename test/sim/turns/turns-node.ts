@@ -1,4 +1,5 @@
 /** The thinnest node around `Rolling`: facts, a plan, an engine. Lets turns run alone, much faster than whole nodes. */
+import type { TurnsFact } from '../../../crdt/facts/turns-fact.ts';
 import type { ClusterId, HostId, NodeId } from '../../../crdt/ids.ts';
 import type { EnvView, HostView, Liveness } from '../../../crdt/model.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
@@ -38,6 +39,7 @@ export interface TurnsNodeOptions {
   readonly envView: EnvView;
   readonly plannerLease: (index: number) => number | null;
   readonly levelOf: (index: number) => number;
+  readonly onSaid?: (fact: TurnsFact) => void;
 }
 
 export class TurnsNode implements SimNode {
@@ -84,7 +86,7 @@ export class TurnsNode implements SimNode {
       number: seq,
       isServing: (service, revision) =>
         this.#hosts.instances().every(({ instance }) => instance.serviceId !== service) ||
-        this.#hosts.serving().get(service)?.has(revision) === true,
+        this.#hosts.served().get(service)?.has(revision) === true,
     });
     const inputs = isByOperator ? { ...decided, changes } : decided;
     this.gossip.commit(planOf(inputs, { seq, author: index }));
@@ -184,7 +186,10 @@ export class TurnsNode implements SimNode {
       leases: { ...noLeases, plannerLease: () => this.#options.plannerLease(index) },
       turns: {
         facts: () => this.gossip.facts('turns'),
-        publish: (fact) => this.gossip.publish('turns', fact),
+        publish: (fact) => {
+          this.#options.onSaid?.(fact);
+          this.gossip.publish('turns', fact);
+        },
         run,
       },
       reach: () => null,

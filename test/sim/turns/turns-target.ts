@@ -14,6 +14,7 @@ import type { WorldOptions } from '../world.ts';
 import { changedServices, drawEdit } from './changed-services.ts';
 import type { ChangedService } from './changed-services.ts';
 import { Post } from './gossip.ts';
+import { HeedChecker } from './heeded.ts';
 import { ReplacementChecker } from './replacements.ts';
 import { takenBack, unsettledIn } from './settled.ts';
 import { SimPlannerLease } from './sim-planner-lease.ts';
@@ -49,12 +50,14 @@ class TurnsWorld extends World<TurnsNode> {
     const runs: number[] = [];
     const engines: SimEngine[] = [];
     const post = new Post();
+    const heeded = new HeedChecker();
     const lease = new SimPlannerLease();
     const options: WorldOptions<TurnsNode> = {
       seed,
       ...swarm,
       ...(print === undefined ? {} : { print }),
-      pending: () => this.#unsettled(),
+      // A breach of T3 is told last: where it leads to an outage, that is the better proof.
+      pending: () => this.#unsettled() ?? heeded.breach,
       factory: (ports, index) =>
         new TurnsNode({
           ports,
@@ -67,6 +70,7 @@ class TurnsWorld extends World<TurnsNode> {
           envView,
           plannerLease: (of) => lease.epochOf(of),
           levelOf: () => knownLevel,
+          onSaid: (fact) => heeded.hear(fact),
         }),
     };
     super(options);

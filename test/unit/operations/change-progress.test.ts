@@ -68,6 +68,7 @@ const turns = (next: string | null): void => {
   const gives = { term: [3, 1], turns: given };
   world.node.setFact('turns', 'h1', { v: 1, heeds: [3, 1], ticket: '1', busy: [], gives });
 };
+const gone = { id: '9'.repeat(32), node: 'n9', name: 'h9', liveness: 'dead' } as const;
 const goBack = (): void => {
   const { committed } = world.node;
   if (committed === null) throw new Error('nothing is committed');
@@ -149,6 +150,15 @@ describe('a change under way', () => {
       'an instance is missing',
       () => runs('demo/site:2', 'demo/site:1', { state: 'exited' }),
       'site-2',
+    ],
+    [
+      'a host died while it replaced an instance that is scaled away',
+      () => {
+        const busy = [[`${world.node.envView().services.get('site')?.id}/3`, 'x']];
+        world.node.hostList.push({ ...world.node.hostList[0], ...gone } as never);
+        world.node.setFact('turns', gone.name, { v: 1, heeds: [3, 1], ticket: '9', busy });
+      },
+      'h9 stopped answering while it replaced an instance',
     ],
     ['nothing is known', () => undefined, 'the next turn has yet to come'],
   ])('says why it waits where %s', async (_what, happens, words) => {

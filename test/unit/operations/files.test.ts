@@ -14,6 +14,7 @@ import type { PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { editDocument } from '../../../daemon/operations/edit-document.ts';
 import { filesOperations } from '../../../daemon/operations/files/files.ts';
 import type { Operation } from '../../../daemon/operations/operation.ts';
+import { changesIn } from '../../../daemon/operations/services/change-progress.ts';
 import { rollbackOperations } from '../../../daemon/operations/services/rollback.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { updateOperations } from '../../../daemon/operations/services/update.ts';
@@ -142,6 +143,15 @@ describe('values', () => {
     expect(contentOn('h2')).toEqual({ text: 'west EUR\n' });
     expect((await apply(example)).exit).toBe(0);
     expect(decodePlanInputs(encode(node.committedPlan()?.inputs))).not.toBeNull();
+  });
+
+  test('the change that one makes in a service is as old as its edit', async () => {
+    await apply(example, sender);
+    await run('config/set', { name: 'shop.currency', text: 'USD' });
+    const object = node.envView().values.get('shop.currency')!.id;
+    node.historyList[0] = { ...node.historyList[0]!, atWallMs: 6_000 };
+    node.past.writes = () => [{ object, pointer: '/value', value: 'USD' }];
+    expect(changesIn(node).get('shop')?.since).toBe('1970-01-01T00:00:06.000Z');
   });
 
   test('get says where one comes from, and unset goes back to the default', async () => {

@@ -72,7 +72,9 @@ describe('turns are given', () => {
     const alone = service([slot(0)], { isProven: true });
     const busy = new Map([['site/1', 'new']]);
     expect(slotsFor(alone, { hosts: heeding({ h2: { busy } }) })).toEqual([]);
-    expect(slotsFor(alone, { hosts: heeding({ h2: { busy, isHeard: false } }) })).toEqual([
+    const silent = { busy, isHeard: false };
+    expect(slotsFor(alone, { hosts: heeding({ h2: silent }) })).toEqual([]);
+    expect(slotsFor(alone, { hosts: heeding({ h2: { ...silent, isGone: true } }) })).toEqual([
       'site/0',
     ]);
   });
