@@ -16,6 +16,9 @@ interface Try {
   readonly change?: number;
   /** Why it did not serve. Absent: it is being tried. */
   readonly reason?: string;
+  /** Of the container that did not serve, and of its files: with other metadata of its host a revision is another try. */
+  readonly spec?: string;
+  readonly files?: string;
   /** The instance is still described as it was then. */
   readonly isCurrent: boolean;
 }
@@ -48,8 +51,9 @@ export class Tries {
 
   /** Was the container with these labels made from what was tried last and did not serve? */
   isOfRefused(labels: Readonly<Record<string, string>>): boolean {
-    const refusal = this.refusalOf(labels[label.instance] ?? '');
-    return refusal !== null && (labels[label.revision] ?? labels[label.spec]) === refusal.revision;
+    const { reason, revision, spec } = this.#known.get(labels[label.instance] ?? '') ?? {};
+    if (reason === undefined || (spec !== undefined && spec !== labels[label.spec])) return false;
+    return (labels[label.revision] ?? labels[label.spec]) === revision;
   }
 
   /** Is the instance being tried as it is described now, in the place of the container before it? */
@@ -65,12 +69,12 @@ export class Tries {
 
   /** Takes in how instances are described now. */
   follow(instances: readonly DesiredInstance[]): void {
-    const wanted = new Map(instances.map((one) => [one.instance, tryOf(one)]));
+    const wanted = new Map(instances.map((one) => [one.instance, one]));
     let isNews = false;
     for (const [instance, known] of this.#known) {
       const now = wanted.get(instance);
-      const isOther = now === undefined || !isSameTry(known, now);
-      if (now === undefined || (isOther && known.reason === undefined))
+      const isOther = now === undefined || !isSameTry(known, tryOf(now));
+      if (now === undefined || (isOther ? known.reason === undefined : isCorrected(known, now)))
         this.#known.delete(instance);
       else if (isOther && known.isCurrent)
         this.#known.set(instance, { ...known, isCurrent: false });
@@ -87,7 +91,13 @@ export class Tries {
   }
 
   async refuse(instance: DesiredInstance, reason: string): Promise<void> {
-    this.#known.set(instance.instance, { ...tryOf(instance), reason, isCurrent: true });
+    this.#known.set(instance.instance, {
+      ...tryOf(instance),
+      reason,
+      spec: instance.spec,
+      files: instance.files?.hash ?? '',
+      isCurrent: true,
+    });
     await this.#write();
   }
 
@@ -124,4 +134,8 @@ function isSameTry(
   b: Pick<Try, 'revision' | 'change'>,
 ): boolean {
   return a.revision === b.revision && a.change === b.change;
+}
+
+function isCorrected({ spec, files }: Try, now: DesiredInstance): boolean {
+  return spec !== undefined && (spec !== now.spec || files !== (now.files?.hash ?? ''));
 }

@@ -196,6 +196,23 @@ describe('replacement', { timeout: 600_000 }, () => {
     },
   );
 
+  test('what does not serve under the same revision, as with other metadata of its host, leaves the old one alone until it is corrected', async () => {
+    await keep(site('same'));
+    await serves('same');
+    const { containerId } = await plugin.fact('web-0');
+    const bad = site('same', { command: ['/bin/false'] });
+    await keep(bad);
+    await eventually(
+      async () => (await plugin.fact('web-0')).reason?.includes('did not serve') === true,
+      { withinMs, what: 'the old one waits' },
+    );
+    expect(await plugin.fact('web-0')).toMatchObject({ containerId, state: 'running' });
+    await keep(site('same', { env: { CORRECTED: 'yes' } }));
+    await serves('same');
+    expect((await plugin.fact('web-0')).refused).toBe(undefined);
+    expect((await plugin.fact('web-0')).containerId).not.toBe(containerId);
+  });
+
   test('where only one can be at a time, others get its traffic before it ends', async () => {
     const oldFirst = { ...newFirst, isNewFirst: false };
     const waits = { ...oldFirst, mayBegin: false };

@@ -252,10 +252,28 @@ describe('what was tried', () => {
     tries.follow([web()]);
     expect(tries.isRefused(web())).toBe(false);
     const made = (revision: string): boolean =>
-      tries.isOfRefused({ [label.instance]: 'web-0', [label.revision]: revision });
+      tries.isOfRefused({
+        [label.instance]: 'web-0',
+        [label.revision]: revision,
+        [label.spec]: web().spec,
+      });
     expect([made('r2'), made('r1')]).toEqual([true, false]);
     await tries.written();
   });
+
+  test.each([
+    ['its container', { spec: 'corrected' }],
+    ['its files', { files: { hash: 'corrected' } }],
+  ])(
+    'and did not serve is forgotten when %s are others under the same revision',
+    async (_what, more) => {
+      const tries = open();
+      await tries.refuse(web(), 'no');
+      tries.follow([{ ...web(), ...more } as never]);
+      expect(tries.refusalOf('web-0')).toBe(null);
+      await tries.written();
+    },
+  );
 
   test('and is not decided yet is carried on with', async () => {
     await open().begin(web());
