@@ -1,0 +1,24 @@
+/** Held ports beside other programs, in a network namespace that has a second address of IPv6. */
+import { execFileSync } from 'node:child_process';
+import { expect, test } from 'vitest';
+
+const source = new URL('../../plugins/names/held-ports.ts', import.meta.url);
+
+test('a port is passed on from ::1 where another program has it at some other address of IPv6', () => {
+  const program = `
+    import { once } from 'node:events';
+    import { connect, createServer } from 'node:net';
+    import { text } from 'node:stream/consumers';
+    import { HeldPorts } from '${source.href}';
+    const serve = (port, host, answer) =>
+      once(createServer((socket) => socket.end(answer)).listen(port, host).unref(), 'listening');
+    await serve(80, '2001:db8::1', 'other');
+    await serve(81, '127.0.0.1', 'service');
+    const ways = [{ address: '127.0.0.1', to: '127.0.0.1:81', isLocal: true }];
+    await new HeldPorts().hold({ protocol: 'tcp', port: 80, address: '0.0.0.0' }, ways);
+    console.log(await text(connect(80, '::1')), await text(connect(80, '2001:db8::1')));`;
+  const script =
+    'ip link set lo up && ip addr add 2001:db8::1/128 dev lo nodad && exec "$0" --input-type=module -e "$1"';
+  const said = execFileSync('unshare', ['--net', 'sh', '-c', script, process.execPath, program]);
+  expect(String(said)).toBe('service other\n');
+});
