@@ -1,6 +1,6 @@
 /** Pieces of text that several views share. */
 import type { EditAnswer, PlanAnswer } from '../operations/edit-answers.ts';
-import type { ForeignFields } from '../operations/desired/desired-answers.ts';
+import type { ForeignFields } from '../operations/desired/apply-answers.ts';
 import type { InstanceRow } from '../operations/services/service-answers.ts';
 import { apartGroups } from '../operations/desired/apart-words.ts';
 import type { ApplyNotes } from '../operations/desired/apply-answers.ts';

@@ -41,7 +41,7 @@ export const desiredViews: Views = {
     if (data.plan !== null && data.dryRun) lines.push(...summaryLines(data.plan, style));
     lines.push(...foreignLines(data.foreign, style));
     lines.push(...noteLines(data, style, applyCommand({ ...params, prune: true })));
-    lines.push(appliedLine(data));
+    lines.push(appliedLine(data, params['now'] === true));
     const but = (data.stopped ?? []).length === 0 ? '' : ' that is not stopped';
     const held =
       data.held === undefined ? '' : `, ${data.held.join(', ')} as before: the change waits`;
@@ -57,7 +57,7 @@ export const desiredViews: Views = {
     ].join('\n'),
   plan: (data: PlanAnswer, { style, params }) => {
     const lines = planLines(data, style);
-    lines.push(...summaryLines(data, style));
+    lines.push(...summaryLines(data, style), ...foreignLines(data.foreign, style));
     lines.push(...noteLines(data, style, applyCommand({ ...params, prune: true })));
     lines.push(...adviceLines(data));
     if (data.unplaceable.length > 0) lines.push(roomHint(params));
@@ -146,10 +146,11 @@ function changeLines(
   return more === 0 ? lines : [...lines, `and ${count(more, 'more change')}`];
 }
 
-function appliedLine(data: ApplyAnswer): string {
+function appliedLine(data: ApplyAnswer, isNow: boolean): string {
   if (data.dryRun)
     return `dry run: ${count(data.changes.length + (data.more ?? 0), 'field')} would change`;
-  if (data.hash === null) return 'nothing had to change';
+  const isHurried = isNow && (data.plan?.services ?? []).length > 0;
+  if (data.hash === null) return isHurried ? 'the change goes on at once' : 'nothing had to change';
   return `applied: ${count(data.changed, 'field')} changed, edit ${data.hash.slice(0, 12)}`;
 }
 

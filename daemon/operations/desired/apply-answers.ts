@@ -11,8 +11,20 @@ export interface ApplyNotes {
   readonly apart?: readonly ApartServices[];
   /** Storage that does not begin on the host that was named for it. Absent: none, or the daemon does not say. */
   readonly settled?: readonly SettledStorage[];
+  /** Fields that the file leaves out, and that stay all the same. Absent: none, or the daemon does not say. */
+  readonly foreign?: readonly ForeignFields[];
   /** Of a plan or a dry run. Absent: none, it is being done, or the daemon does not say. */
   readonly unseenImages?: readonly UnseenImage[];
+}
+
+/** An object of another file, as `apply`, `plan` and `diff` tell of it. */
+export interface ForeignFields {
+  /** 'service site'. */
+  readonly object: string;
+  /** Source that it belongs to. */
+  readonly source: string;
+  /** 'resources/memoryBytes'. */
+  readonly fields: readonly string[];
 }
 
 export interface ApartServices {

@@ -8,7 +8,7 @@ import { pathsOverlap } from '../../../crdt/storage-path.ts';
 import { ClusterError } from '../../errors.ts';
 import { writtenPaths } from '../../plan/written-paths.ts';
 import type { ApartServices, ApplyNotes, UnusedFiles } from './apply-answers.ts';
-import { namesOf } from './file-changes.ts';
+import { foreignFields, namesOf } from './file-changes.ts';
 
 interface Applied {
   readonly before: EnvView;
@@ -20,7 +20,9 @@ interface Applied {
 
 export function applyNotes({ before, after, services, summary }: Applied): ApplyNotes {
   const apart = services.flatMap((name) => apartFrom(before, after, name)).slice(0, apartShownMax);
+  const foreign = foreignFields(summary);
   return {
+    ...(foreign.length === 0 ? {} : { foreign }),
     ...(apart.length === 0 ? {} : { apart }),
     absent: namesOf(summary, 'absent'),
     stopped: services.filter((name) => after.services.get(name)?.isEnabled === false),

@@ -3,7 +3,7 @@
  * A contract: add fields, never change or drop one.
  */
 import type { LeafValue } from '../../../crdt/document/leaves.ts';
-import type { ApplyNotes } from './apply-answers.ts';
+import type { ApplyNotes, ForeignFields } from './apply-answers.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
 
 export interface ApplyAnswer extends ApplyNotes {
@@ -27,16 +27,6 @@ export interface ApplyAnswer extends ApplyNotes {
   readonly held?: readonly string[];
   /** Fields that the file leaves out, and that stay all the same. */
   readonly foreign: readonly ForeignFields[];
-}
-
-/** An object of another file, as `apply` and `diff` tell of it. */
-export interface ForeignFields {
-  /** 'service site'. */
-  readonly object: string;
-  /** Source that it belongs to. */
-  readonly source: string;
-  /** 'resources/memoryBytes'. */
-  readonly fields: readonly string[];
 }
 
 export interface DiffAnswer {

@@ -3,7 +3,8 @@ import type { ChangeSummary } from '../../../crdt/file/apply-result.ts';
 import { sectionInFile } from '../../../crdt/kinds/kinds.ts';
 import type { ObjectKind } from '../../../crdt/kinds/kinds.ts';
 import { segmentsOf } from '../../../crdt/document/pointer.ts';
-import type { ApplyAnswer, ForeignFields } from './desired-answers.ts';
+import type { ForeignFields } from './apply-answers.ts';
+import type { ApplyAnswer } from './desired-answers.ts';
 
 const changesShownMax = 10_000;
 

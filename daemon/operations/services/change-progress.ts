@@ -149,7 +149,7 @@ function answerOf(
     ...told,
     ...words,
     since: sinceMs === null ? null : isoOf(sinceMs),
-    turnsFrom: isOpen ? giver : null,
+    turnsFrom: isOpen && change?.isNow !== true ? giver : null,
     back: news.some((word) => word !== 'restart')
       ? `trellis service rollback ${service.name}`
       : null,
@@ -187,15 +187,16 @@ function slotOf(
   const isWell = fact?.health === 'none' || fact?.health === 'healthy';
   // A slot keeps its turn while its new instance is watched: a program that keeps ending runs in between.
   const isTurned = around.turned.has(slotKey(service, slot));
+  const isOld = runs && !isThere && !(isOfWanted && fact.health === 'unhealthy');
   const state =
     refusal !== null && wanted === tried.revision
       ? 'refused'
       : (isThere && isWell && !isTurned) ||
           (fact?.isDone === true && (fact.revision ?? wanted) === wanted)
         ? 'there'
-        : isTurned
+        : isTurned || (isOld && tried.change?.isNow === true)
           ? 'replacing'
-          : runs && !isThere && !(isOfWanted && fact.health === 'unhealthy')
+          : isOld
             ? 'waiting'
             : 'missing';
   return {
@@ -239,7 +240,15 @@ function whyNobody(
   const view = node.envView();
   if (view.isFrozen)
     return { why: 'the environment is frozen, until `trellis env set frozen off`', isMeant: true };
-  if (giver === null) return { why: 'no host gives turns, which takes most of the voters' };
+  if (giver === null) {
+    const former = deadHost(node, ({ gives }) => gives !== undefined);
+    return {
+      why:
+        former === undefined
+          ? 'no host gives turns, which takes most of the voters'
+          : `${former.name} gave the turns and does not answer; another host takes over by itself if most of the voters are there`,
+    };
+  }
   const { window = view.window } = service;
   if (window !== undefined && orderOf(service, inputs).order === 'stop-first') {
     const now = `\`trellis service update ${service.name} --now\``;
@@ -276,16 +285,22 @@ function whyNobody(
 /** A dead host whose last word was that it replaces an instance of the service, in a slot that the plan has no more. */
 function silentReplacer(service: ObjectId, node: NodeApi): HostView | undefined {
   const planned = new Set(node.effectivePlacements().map((one) => slotKey(one.service, one.slot)));
+  return deadHost(node, ({ busy }) =>
+    busy.some(([key]) => key.startsWith(slotKey(service, '')) && !planned.has(key)),
+  );
+}
+
+function deadHost(node: NodeApi, hasSaid: (last: TurnsFact) => boolean): HostView | undefined {
   return node.hosts().find((host) => {
     if (host.liveness !== 'dead') return false;
     const fact = node.fact(turnsTopic, host.node)?.value as TurnsFact | null | undefined;
-    return fact?.busy.some(([key]) => key.startsWith(slotKey(service, '')) && !planned.has(key));
+    return fact != null && hasSaid(fact);
   });
 }
 
 const moments = new WeakMap<PlanInputs, Map<ObjectId, number | null>>();
 
-/** When an operator changed the service last; null: that edit is not here any more. */
+/** When an operator changed more than the number of the service's instances last; null: that edit is not here any more. */
 function changedAt(node: NodeApi, inputs: PlanInputs, service: ObjectId): number | null {
   const found = moments.get(inputs) ?? new Map<ObjectId, number | null>();
   moments.set(inputs, found);
@@ -302,7 +317,11 @@ function changedAt(node: NodeApi, inputs: PlanInputs, service: ObjectId): number
   const edit = node.past
     .edits()
     .slice(0, editsMax)
-    .find((one) => node.past.writes(one).some(({ object }) => objects.has(object)));
+    .find((one) =>
+      node.past
+        .writes(one)
+        .some(({ object, pointer }) => objects.has(object) && !pointer.startsWith('/count')),
+    );
   const atMs = edit?.atWallMs ?? null;
   found.set(service, atMs);
   return atMs;

@@ -147,6 +147,8 @@ export interface PlanAnswer {
   readonly apart?: readonly ApartServices[];
   /** Storage that does not begin on the host that was named for it. Absent: none, or the daemon does not say. */
   readonly settled?: readonly SettledStorage[];
+  /** Fields that the file leaves out, and that stay all the same. Absent: none, or the daemon does not say. */
+  readonly foreign?: readonly ForeignFields[];
   /** Of a plan or a dry run. Absent: none, it is being done, or the daemon does not say. */
   readonly unseenImages?: readonly UnseenImage[];
   /** First 12 digits of the hash of the inputs: `plan apply` takes it. */
@@ -195,6 +197,16 @@ export interface SettledStorage {
   readonly beginOn: string;
   /** Other hosts have its files too. */
   readonly isCopied: boolean;
+}
+
+/** An object of another file, as `apply`, `plan` and `diff` tell of it. */
+export interface ForeignFields {
+  /** 'service site'. */
+  readonly object: string;
+  /** Source that it belongs to. */
+  readonly source: string;
+  /** 'resources/memoryBytes'. */
+  readonly fields: readonly string[];
 }
 
 /** An image that services are to run, and that neither the cluster nor this host has. No registry was asked for it. */
@@ -1039,6 +1051,8 @@ export interface ApplyAnswer {
   readonly apart?: readonly ApartServices[];
   /** Storage that does not begin on the host that was named for it. Absent: none, or the daemon does not say. */
   readonly settled?: readonly SettledStorage[];
+  /** Fields that the file leaves out, and that stay all the same. */
+  readonly foreign: readonly ForeignFields[];
   /** Of a plan or a dry run. Absent: none, it is being done, or the daemon does not say. */
   readonly unseenImages?: readonly UnseenImage[];
   readonly hash: string | null;
@@ -1062,8 +1076,6 @@ export interface ApplyAnswer {
   readonly seenBy?: readonly string[];
   /** After waiting: services that run as before, because their change waits for a window or a freeze. Absent: none. */
   readonly held?: readonly string[];
-  /** Fields that the file leaves out, and that stay all the same. */
-  readonly foreign: readonly ForeignFields[];
 }
 
 export interface FieldChange {
@@ -1071,16 +1083,6 @@ export interface FieldChange {
   readonly path: string;
   readonly from: LeafValue;
   readonly to: LeafValue;
-}
-
-/** An object of another file, as `apply` and `diff` tell of it. */
-export interface ForeignFields {
-  /** 'service site'. */
-  readonly object: string;
-  /** Source that it belongs to. */
-  readonly source: string;
-  /** 'resources/memoryBytes'. */
-  readonly fields: readonly string[];
 }
 
 export interface DiffAnswer {

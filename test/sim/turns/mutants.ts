@@ -16,7 +16,7 @@ export const turnsMutants: readonly Mutant[] = [
       },
     ],
     falls: ['T1', 'T2'],
-    hunt: { count: 400 },
+    hunt: { first: [253], count: 400 },
   },
   {
     name: 'busy-unsaid',

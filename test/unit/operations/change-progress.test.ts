@@ -137,6 +137,25 @@ describe('a change under way', () => {
     expect(plan?.services).toMatchObject([{ name: 'site', how: '2 instances, all at once' }]);
   });
 
+  test('that is hurried knows of no turns', async () => {
+    await run('service/update', { service: 'site', now: true });
+    const change = await progress();
+    expect([change?.turnsFrom, change?.slots.map(({ state }) => state)]).toEqual([
+      null,
+      ['there', 'replacing', 'replacing'],
+    ]);
+  });
+
+  test('is no younger for another number of instances', async () => {
+    const { node } = world;
+    const [object, edit] = [node.envView().services.get('site')!.id, node.historyList[0]!];
+    node.historyList.unshift({ ...edit, atWallMs: 9_000 });
+    node.past.writes = ({ atWallMs }) => [
+      { object, pointer: atWallMs === 9_000 ? '/count/perRole/min' : '/image', value: 3 },
+    ];
+    expect((await progress())?.since).toBe('1970-01-01T00:00:06.000Z');
+  });
+
   test('is over when all of it is there', async () => {
     runs('demo/site:2', 'demo/site:2', 'demo/site:2');
     turns(null);
@@ -159,6 +178,11 @@ describe('a change under way', () => {
         world.node.setFact('turns', gone.name, { v: 1, heeds: [3, 1], ticket: '9', busy });
       },
       'h9 stopped answering while it replaced an instance',
+    ],
+    [
+      'the host that gave turns is dead',
+      () => (world.node.host('h1').liveness = 'dead'),
+      'h1 gave the turns and does not',
     ],
     ['nothing is known', () => undefined, 'the next turn has yet to come'],
   ])('says why it waits where %s', async (_what, happens, words) => {

@@ -123,6 +123,17 @@ const withFile = (file: string, more = '') => `files: { one: ${file} }
 services: { shop: { role: web, image: "demo/shop:3", count: { perHost: 1 }, files: [{ file: one, mount: /etc/one }]${more} } }
 `;
 
+test('the plan of a file names what stays as another file has it', async () => {
+  const shop = (more: string) => `services: { shop: { role: web, image: "demo/shop:3"${more} } }`;
+  await apply(shop(', stopGrace: 3s'));
+  const copy = join(directory, 'copy.yaml');
+  writeFileSync(copy, `apiVersion: trellis/v1\n${shop('')}`);
+  for (const command of ['plan', 'apply'])
+    expect((await cli([command, '-f', copy])).stdout).toMatch(
+      /service shop belongs to \S+site\.yaml/,
+    );
+});
+
 describe('values', () => {
   test('a missing one is refused with its line, and nothing is written', async () => {
     const { exit, stderr } = await apply(example);
