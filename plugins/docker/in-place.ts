@@ -58,6 +58,11 @@ export class InPlace {
     return this.#starting.has(instance);
   }
 
+  /** Does a new container count as starting, with nobody to find out whether it serves? See `watch`. */
+  isUnwatched(instance: string): boolean {
+    return this.#starting.has(instance) && !this.#watched.has(instance);
+  }
+
   /** Ends and removes the old container of an instance. False: it is wanted again, and stays. Rejects as the engine does. */
   async giveWay(instance: DesiredInstance, old: Observed, view: DesiredView): Promise<boolean> {
     const { lifecycle, situations, tries, onChange } = this.#parts;

@@ -251,6 +251,9 @@ export class Observer {
     const seen = this.#seen.get(id);
     this.#health.watch((instance) => this.#desired(instance));
     this.changed();
+    const instance = seen?.labels[label.instance] ?? '';
+    if (seen?.state === 'running' && this.#containers.inPlace.isUnwatched(instance))
+      this.#context.requestReconcile(`${seen.name} is to be watched`);
     if (seen === undefined || seen.state === 'running' || seen.isLooping) return;
     this.#wantReconcile(seen.name, `${seen.name} is ${seen.state}`);
   }

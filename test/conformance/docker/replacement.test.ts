@@ -5,7 +5,8 @@
 import type { ChildProcess } from 'node:child_process';
 import { cp, mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, Replacement } from '../../../plugins/api.ts';
 import { eventually } from '../../await.ts';
 import { type TestHost, createTestHost, importBusybox } from './engine.ts';
@@ -108,6 +109,37 @@ describe('replacement', { timeout: 600_000 }, () => {
   });
   afterAll(async () => {
     await host?.destroy();
+  });
+
+  test('a new one that is started later than it was made asks to be watched', async () => {
+    const restart = async (config: object): Promise<void> => {
+      await plugin.kill();
+      plugin = await startPlugin(host, h1, { config });
+    };
+    // A view that is kept, and work that outlasts its reconcile, are looked at again anyway.
+    await restart({ ...fast, reconcileWaitMs: 50_000 });
+    onTestFinished(() => restart(fast));
+    const replacement = { ...newFirst, isNewFirst: false };
+    const later = site('later', { replacement });
+    const reconcile = (one: DesiredInstance, isOver: (fact: InstanceFact) => boolean) =>
+      eventually(
+        async () => {
+          const { changes, pending } = await plugin.call.reconcile(view(h1, [one]));
+          return (
+            changes.length === 0 && pending === undefined && isOver(await plugin.fact('web-0'))
+          );
+        },
+        { withinMs },
+      );
+    await reconcile(site('first', { replacement }), ({ state }) => state === 'running');
+    await reconcile({ ...later, isEnabled: false }, ({ spec }) => spec === later.spec);
+    const { requested } = await plugin.call.counts();
+    await plugin.call.reconcile(view(h1, [later]));
+    await eventually(async () => (await plugin.call.counts()).requested > requested, {
+      withinMs: 30_000,
+      what: 'another look is asked for',
+    });
+    await reconcile(later, ({ state, health }) => state === 'running' && health === 'none');
   });
 
   test('new first: no request is lost, whether connections are new, kept or slow', async () => {
