@@ -24,6 +24,8 @@ interface Known {
   readonly number: number;
   /** Does any instance of the service serve as this revision, by the last word of its host? */
   isServing(service: ObjectId, revision: string): boolean;
+  /** Do more of its instances fail their check than serve? Absent: nobody knows. */
+  isMostlyUnhealthy?(service: ObjectId, revision: string): boolean;
   /** Is an open change of the service complete? Absent: only the plan knows. */
   isComplete?(service: ObjectId): boolean;
 }
@@ -153,10 +155,11 @@ function formerOf(
   },
 ): ServiceChange | null {
   const { change, committed, known } = now;
+  const revision = revisionOf(was, imageOf(was, committed.images), known.sha256);
   const isGood =
     change === undefined
       ? (isJob(was) && !mayServe(was, committed)) ||
-        known.isServing(was.id, revisionOf(was, imageOf(was, committed.images), known.sha256))
+        (known.isServing(was.id, revision) && known.isMostlyUnhealthy?.(was.id, revision) !== true)
       : change.isBack !== true && (change.isDone === true || known.isComplete?.(was.id) === true);
   const made = { service: was.id, number: known.number };
   if (isGood) return { ...made, former: was, formerImage: imageOf(was, committed.images) ?? null };

@@ -101,6 +101,14 @@ export class HostReports {
     return out;
   }
 
+  /** Do more instances of this revision fail their check than serve? */
+  isMostlyUnhealthy(service: ObjectId, revision: string): boolean {
+    const own = this.instances().flatMap(({ instance }) =>
+      instance.serviceId === service && instance.revision === revision ? instance : [],
+    );
+    return own.filter(({ health }) => health === 'unhealthy').length > own.filter(isWell).length;
+  }
+
   /**
    * Hosts that still run services as they were before these became exclusive: without a lease, or under another. An instance
    * that does not run there may be about to start. Nothing is known of a dead host, and nobody waits for it.

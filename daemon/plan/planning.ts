@@ -250,6 +250,7 @@ export class Planning {
       isComplete: (service) =>
         inForce !== null &&
         this.#rolling.isComplete(service, { committed: inForce, places: () => this.effective() }),
+      isMostlyUnhealthy: (service, revision) => this.hosts.isMostlyUnhealthy(service, revision),
       isServing: (service, revision) => {
         const serving = this.hosts.served().get(service) ?? new Set();
         // Containers of earlier releases do not say which revision they are, and a daemon that has just started has heard of none.
