@@ -15,6 +15,9 @@ const native = { experimental: { viteModuleRunner: false } };
 // Ends what hangs. How long something may take is what a test says itself: a machine may have other things to do.
 const single = { ...native, testTimeout: 90_000, hookTimeout: 90_000 };
 
+// Tabs of a browser compute all the time: with more of them than processors, each only takes longer.
+const tabs = { ...single, maxConcurrency: 2 };
+
 // One world at a time: hosts share the machine's kernel.
 const hosts = { ...native, fileParallelism: false, testTimeout: 120_000, hookTimeout: 180_000 };
 
@@ -60,7 +63,7 @@ export default defineConfig({
         ? [{ test: { ...native, name: 'model', include: ['test/model/**/*.test.ts'] } }]
         : []),
       ...(isNamed('page')
-        ? [{ test: { ...single, name: 'page', include: ['test/page/**/*.test.ts'] } }]
+        ? [{ test: { ...tabs, name: 'page', include: ['test/page/**/*.test.ts'] } }]
         : []),
       ...(isNamed('e2e') ? e2e : []),
     ],

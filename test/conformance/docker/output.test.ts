@@ -1,4 +1,6 @@
 /** Output of an instance, run by run: in the engine's log, which goes on over restarts, and after its container was recreated. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { InstanceRun } from '../../../plugins/api.ts';
 import { eventually } from '../../await.ts';
@@ -66,6 +68,11 @@ test('a host that was off knows that a program has ended meanwhile and runs agai
   await eventually(async () => (await saidIn(id, [], 0)).at(-1) === 'one', { withinMs: 10_000 });
   const before = await plugin.call.runs('talk-0');
   expect(before.at(-1)).toMatchObject({ endedAt: null });
+  // Only what is on disk outlives the kill.
+  const file = join(host.dir, 'state/past/talk-0/runs.json');
+  await eventually(() => readFileSync(file, 'utf8').includes(JSON.stringify(before)), {
+    withinMs: 10_000,
+  });
   await plugin.kill();
   await host.docker.getContainer(id).restart({ t: 0 });
   plugin = await startPlugin(host, h1, { config });
