@@ -1,4 +1,4 @@
-/** Turns with one rule broken at a time: each has to be caught by a law of `replacements.ts` or `heeded.ts`. See `../lease/mutants.ts`. */
+/** Turns with one rule broken at a time: each has to be caught by a law of `replacements.ts`. See `../lease/mutants.ts`. */
 import type { Mutant } from '../lease/mutants.ts';
 
 const turns = 'daemon/plan/turns.ts';
@@ -42,7 +42,7 @@ export const turnsMutants: readonly Mutant[] = [
         replace: 'if (heeds(slot) && others >= maxUnavailable)',
       },
     ],
-    falls: ['T1', 'T3'],
+    falls: ['T1'],
     hunt: { count: 400 },
   },
   {
