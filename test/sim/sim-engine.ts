@@ -160,6 +160,20 @@ export class SimEngine implements Engine {
     this.#change(name, () => void this.#places.delete(name));
   }
 
+  /** The program of an instance begins again in its container, and passes its check after `forMs`. */
+  warmUp(name: string, forMs: number): void {
+    const main = this.#places.get(name)?.main;
+    if (main === undefined) throw new Error(`no instance ${name}`);
+    const start = ++main.starts;
+    const set = (isWell: boolean): void => {
+      if (main.starts !== start) return;
+      this.#change(name, () => Object.assign(main, { isWell, sinceMs: this.#scheduler.nowMs }));
+      this.listener?.();
+    };
+    set(false);
+    this.#inThisBoot(forMs, () => set(true));
+  }
+
   powerOff(): void {
     if (!this.isOn) return;
     const before = this.running();

@@ -6,6 +6,7 @@ import { scripts } from './scenarios/scripts.ts';
 import { storageMutants } from '../storage/mutants.ts';
 import { runSeed } from '../run-seed.ts';
 import { turnsMutants } from '../turns/mutants.ts';
+import { turnsScripts } from '../turns/scripts.ts';
 import { turnsTarget } from '../turns/turns-target.ts';
 import { runStorageSeed } from '../storage/run-storage-seed.ts';
 
@@ -19,16 +20,14 @@ let steps = 0;
 let found = { law: '', how: '', detail: '' };
 const { hunt } = mutant;
 if (hunt.script !== undefined) {
-  const script = scripts[hunt.script];
+  const script = (isOfTurns ? turnsScripts : scripts)[hunt.script];
   if (script === undefined) throw new Error(`no script ${hunt.script}`);
   try {
     script();
   } catch (error) {
-    found = {
-      law: error instanceof Breach ? error.law : 'script',
-      how: `script ${hunt.script}`,
-      detail: error instanceof Error ? error.message : String(error),
-    };
+    const detail = error instanceof Error ? error.message : String(error);
+    const law = error instanceof Breach ? error.law : (turnsLawIn(detail) ?? 'script');
+    found = { law, how: `script ${hunt.script}`, detail };
   }
 } else {
   const first = hunt.first ?? [];
@@ -50,5 +49,9 @@ console.log(JSON.stringify({ name, isCaught, ...found, steps, ms: 0 }));
 
 function runTurns(seed: number) {
   const { failure, steps = 0 } = runSeed(turnsTarget, seed);
-  return { failure, steps, law: /\bT\d(?=: )/.exec(failure ?? '')?.[0] ?? null };
+  return { failure, steps, law: turnsLawIn(failure ?? '') };
+}
+
+function turnsLawIn(failure: string): string | null {
+  return /\bT\d(?=: )/.exec(failure)?.[0] ?? null;
 }

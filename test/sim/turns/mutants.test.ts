@@ -5,12 +5,20 @@ import { applyMutant } from '../lease/mutate.ts';
 import type { TrueInstance } from '../sim-engine.ts';
 import { turnsMutants } from './mutants.ts';
 import { ReplacementChecker } from './replacements.ts';
+import { turnsScripts } from './scripts.ts';
 
 test('the text that each mutant replaces is still in the source', () => {
   const read = (file: string): string =>
     readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');
   for (const mutant of turnsMutants) expect(applyMutant(mutant, read).size).toBeGreaterThan(0);
 });
+
+test.each(Object.entries(turnsScripts))(
+  'the schedule %s breaks no law, and its change ends',
+  (_, script) => {
+    expect(script).not.toThrow();
+  },
+);
 
 const serviceId = '1'.repeat(16) as ObjectId;
 const instance = (slot: string, more: Partial<TrueInstance> = {}): TrueInstance => ({

@@ -43,7 +43,7 @@ export const turnsMutants: readonly Mutant[] = [
       },
     ],
     falls: ['T1'],
-    hunt: { count: 400 },
+    hunt: { script: 'stalled-host' },
   },
   {
     name: 'free-turn-taken',

@@ -46,6 +46,12 @@ export class SimPlannerLease {
     this.#restlessness = 0;
   }
 
+  /** In order, and at once. The caller tells the hosts. */
+  handTo(index: number): void {
+    this.#holder = index;
+    this.#epoch++;
+  }
+
   #look(ground: LeaseGround): void {
     const { world, random } = ground;
     const before = `${this.epochOf(this.#holder ?? -1)}`;

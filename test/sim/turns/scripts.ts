@@ -1,0 +1,63 @@
+/** Schedules that random faults do not reach. Each passes on the real turns, and throws when a law is broken or what it waits for does not come. */
+import type { ObjectId } from '../../../crdt/ids.ts';
+import { imageNamed } from '../sim-image.ts';
+import { SimRandom } from '../sim-random.ts';
+import type { ChangedService } from './changed-services.ts';
+import { TurnsWorld } from './turns-world.ts';
+
+const agent: ChangedService = {
+  name: 'agent',
+  id: '1'.repeat(16) as ObjectId,
+  maxUnavailable: 1,
+  isNewFirst: false,
+  watchMs: 1_000,
+  spec: {
+    name: 'agent',
+    role: 'web',
+    image: imageNamed(1, 'good'),
+    count: { perHost: { min: 1, max: 1 } },
+    update: { maxUnavailable: 1, order: 'stop-first', watchMs: 1_000 },
+  },
+};
+
+/**
+ * A new giver has heard nobody heed it yet. Free turns for them would mostly cost nothing, since a host declines one for a slot that
+ * serves. They do where a host takes one while its program warms up, stalls, and acts on it when the program serves.
+ */
+function stalledHost(): void {
+  const random = new SimRandom('stalled host');
+  const world = new TurnsWorld({ seed: 1, swarm: { nodeCount: 5 }, random, services: [agent] });
+  world.lease.rest();
+  world.run({ forMs: 20_000 });
+  const others = world.up().filter((host) => world.lease.epochOf(host) === null);
+  const instanceAt = (host: number) => world.engines[host]?.truth()[0];
+  const former = instanceAt(0)?.revision;
+  const isFormer = (host: number): boolean => instanceAt(host)?.revision === former;
+  const isLeaving = (host: number): boolean =>
+    isFormer(host) && instanceAt(host)?.isMissing === true;
+
+  world.edit(0, agent.id, { image: imageNamed(2, 'good') });
+  const isHalfWay = (): boolean => !world.up().every(isFormer) && others.some(isLeaving);
+  world.runUntil(isHalfWay, { withinMs: 60_000 });
+  const dead = others.find(isLeaving);
+  const stalled = others.find((host) => host !== dead && isFormer(host));
+  const next = others.find((host) => host !== dead && host !== stalled);
+  if (dead === undefined || stalled === undefined || next === undefined)
+    throw new Error('the change is not half-way');
+  // The one slot that may be missing stays so.
+  world.crash(dead);
+
+  world.engines[stalled]?.warmUp(instanceAt(stalled)?.instance ?? '', 1_500);
+  world.run({ forMs: 500 });
+  world.lease.handTo(next);
+  for (const host of world.up()) world.node(host).changed();
+  // Awake for long enough to hear the new giver, and gone before its engine's next look.
+  world.run({ forMs: 20 });
+  world.pause(stalled, { forMs: 2_000 });
+  world.run({ forMs: 10_000 });
+
+  world.start(dead);
+  world.converge({ withinMs: 60_000 });
+}
+
+export const turnsScripts: Readonly<Record<string, () => void>> = { 'stalled-host': stalledHost };
