@@ -26,6 +26,8 @@ interface Known {
   isServing(service: ObjectId, revision: string): boolean;
   /** Do more of its instances fail their check than serve? Absent: nobody knows. */
   isMostlyUnhealthy?(service: ObjectId, revision: string): boolean;
+  /** Do its containers start, and has none failed? Absent: nobody knows. */
+  isComingUp?(service: ObjectId, revision: string): boolean;
   /** Is an open change of the service complete? Absent: only the plan knows. */
   isComplete?(service: ObjectId): boolean;
 }
@@ -145,7 +147,7 @@ function firstOf(
   return [{ service: service.id, number, former: service, formerImage, isFirst: true }];
 }
 
-/** Null: there is nothing to go back to. A version that never served on all its places is none. */
+/** Null: there is nothing to go back to. A version that never served on all its places is none, unless it is the first and still starts. */
 function formerOf(
   was: Service,
   now: {
@@ -159,6 +161,8 @@ function formerOf(
   const isGood =
     change === undefined
       ? (isJob(was) && !mayServe(was, committed)) ||
+        // After a reboot nobody can tell a version that has served for a year from one that starts for the first time.
+        known.isComingUp?.(was.id, revision) === true ||
         (known.isServing(was.id, revision) && known.isMostlyUnhealthy?.(was.id, revision) !== true)
       : change.isBack !== true && (change.isDone === true || known.isComplete?.(was.id) === true);
   const made = { service: was.id, number: known.number };

@@ -103,10 +103,20 @@ export class HostReports {
 
   /** Do more instances of this revision fail their check than serve? */
   isMostlyUnhealthy(service: ObjectId, revision: string): boolean {
-    const own = this.instances().flatMap(({ instance }) =>
+    const own = this.#instancesOf(service, revision);
+    return own.filter(({ health }) => health === 'unhealthy').length > own.filter(isWell).length;
+  }
+
+  /** Do containers of this revision start, as after a reboot, and has none failed? */
+  isComingUp(service: ObjectId, revision: string): boolean {
+    const own = this.#instancesOf(service, revision);
+    return own.some(isStarting) && !own.some(hasFailed);
+  }
+
+  #instancesOf(service: ObjectId, revision: string): readonly InstanceFact[] {
+    return this.instances().flatMap(({ instance }) =>
       instance.serviceId === service && instance.revision === revision ? instance : [],
     );
-    return own.filter(({ health }) => health === 'unhealthy').length > own.filter(isWell).length;
   }
 
   /**
@@ -170,4 +180,12 @@ export class HostReports {
 
 function isWell({ state, health }: InstanceFact): boolean {
   return state === 'running' && (health === 'none' || health === 'healthy');
+}
+
+function isStarting({ state, health }: InstanceFact): boolean {
+  return state === 'created' || (state === 'running' && health === 'starting');
+}
+
+function hasFailed({ state, health, restarts }: InstanceFact): boolean {
+  return state === 'failed' || health === 'unhealthy' || restarts > 0;
 }

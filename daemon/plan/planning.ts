@@ -251,6 +251,7 @@ export class Planning {
         inForce !== null &&
         this.#rolling.isComplete(service, { committed: inForce, places: () => this.effective() }),
       isMostlyUnhealthy: (service, revision) => this.hosts.isMostlyUnhealthy(service, revision),
+      isComingUp: (service, revision) => this.hosts.isComingUp(service, revision),
       isServing: (service, revision) => {
         const serving = this.hosts.served().get(service) ?? new Set();
         // Containers of earlier releases do not say which revision they are, and a daemon that has just started has heard of none.

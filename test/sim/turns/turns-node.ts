@@ -84,6 +84,7 @@ export class TurnsNode implements SimNode {
     const changes = changesAfter(decided, plan.inputs, {
       sha256: (bytes) => ports.crypto.sha256(bytes),
       number: seq,
+      isComingUp: (service, revision) => this.#hosts.isComingUp(service, revision),
       isServing: (service, revision) =>
         this.#hosts.instances().every(({ instance }) => instance.serviceId !== service) ||
         this.#hosts.served().get(service)?.has(revision) === true,

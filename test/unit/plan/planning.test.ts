@@ -16,6 +16,7 @@ import { quietDynamics } from '../../../daemon/plan/candidate-dynamics.ts';
 import type { Holder } from '../../../daemon/plan/leases.ts';
 import { noLeases } from '../../../daemon/plan/planning-leases.ts';
 import { Planning } from '../../../daemon/plan/planning.ts';
+import { revisionOf } from '../../../daemon/plan/revisions.ts';
 import { SimCrypto } from '../../sim/sim-crypto.ts';
 import { hostId, serviceOf, storageOf } from '../../property/plan/plan-arbitraries.ts';
 
@@ -190,6 +191,28 @@ class World {
     return placements.map((one) => `${one.serviceName}-${one.slot}@${ids.indexOf(one.host)}`);
   }
 }
+
+test.each<[string, Partial<InstanceFact>[], boolean]>([
+  ['serve', [{}, {}], true],
+  ['start after a reboot', [{ health: 'starting' }, { state: 'created' }], true],
+  ['start, beside one that has ended', [{ health: 'starting' }, { state: 'exited' }], true],
+  ['start again and again', [{ health: 'starting', restarts: 3 }], false],
+  ['start, beside one that failed', [{ health: 'starting' }, { state: 'failed' }], false],
+  ['mostly fail their check', [{}, { health: 'unhealthy' }, { health: 'unhealthy' }], false],
+  ['have no image yet', [{ state: 'pulling', containerId: '' }], false],
+])('a first version whose instances %s, as a way back', (_, said, isKept) => {
+  const first = serviceOf(0, { ...perRole(said.length), image: 'site:1' });
+  const world = new World([first]);
+  world.needs = knownLevel;
+  const revision = revisionOf(first, undefined, (bytes) => new SimCrypto().sha256(bytes));
+  world.report(
+    second,
+    said.map((how, slot) => instance(first, { ...how, revision, slot: String(slot) })),
+  );
+  world.services = [{ ...first, image: 'site:2' }];
+  const { changes = [] } = world.planning.inputs();
+  expect(changes.map(({ former }) => former.image)).toEqual(isKept ? ['site:1'] : []);
+});
 
 test('the report of a dead host that a job ended there is handed on, as long as it is the same work', () => {
   const world = new World([serviceOf(0, { ...perRole(2), restart: 'never' })]);
