@@ -26,7 +26,7 @@ interface Known {
   isServing(service: ObjectId, revision: string): boolean;
   /** Do more of its instances fail their check than serve? Absent: nobody knows. */
   isMostlyUnhealthy?(service: ObjectId, revision: string): boolean;
-  /** Do its containers start, and has none failed? Absent: nobody knows. */
+  /** Does the service start as this revision alone, and has no instance failed? Absent: nobody knows. */
   isComingUp?(service: ObjectId, revision: string): boolean;
   /** Is an open change of the service complete? Absent: only the plan knows. */
   isComplete?(service: ObjectId): boolean;

@@ -14,6 +14,7 @@ import { toPlanHost } from './plan-host.ts';
 import type { PlanningOptions } from './planning-options.ts';
 import type { LiveInstance } from './render-input.ts';
 import { reportedInstances } from './reported.ts';
+import { isThere } from './slot-states.ts';
 
 export interface ReportedInstance {
   readonly host: HostView;
@@ -103,20 +104,19 @@ export class HostReports {
 
   /** Do more instances of this revision fail their check than serve? */
   isMostlyUnhealthy(service: ObjectId, revision: string): boolean {
-    const own = this.#instancesOf(service, revision);
+    const own = this.instances().flatMap(({ instance }) =>
+      instance.serviceId === service && instance.revision === revision ? instance : [],
+    );
     return own.filter(({ health }) => health === 'unhealthy').length > own.filter(isWell).length;
   }
 
-  /** Do containers of this revision start, as after a reboot, and has none failed? */
+  /** Does the service start as this revision, as after a reboot? Not where an instance has failed, or is of another one. */
   isComingUp(service: ObjectId, revision: string): boolean {
-    const own = this.#instancesOf(service, revision);
-    return own.some(isStarting) && !own.some(hasFailed);
-  }
-
-  #instancesOf(service: ObjectId, revision: string): readonly InstanceFact[] {
-    return this.instances().flatMap(({ instance }) =>
-      instance.serviceId === service && instance.revision === revision ? instance : [],
+    const own = this.instances().flatMap(({ instance }) =>
+      instance.serviceId === service ? instance : [],
     );
+    const isOther = (one: InstanceFact): boolean => isThere(one) && one.revision !== revision;
+    return own.some(isStarting) && !own.some(hasFailed) && !own.some(isOther);
   }
 
   /**

@@ -198,6 +198,7 @@ test.each<[string, Partial<InstanceFact>[], boolean]>([
   ['start, beside one that has ended', [{ health: 'starting' }, { state: 'exited' }], true],
   ['start again and again', [{ health: 'starting', restarts: 3 }], false],
   ['start, beside one that failed', [{ health: 'starting' }, { state: 'failed' }], false],
+  ['start, beside one of another version', [{ health: 'starting' }, { revision: 'older' }], false],
   ['mostly fail their check', [{}, { health: 'unhealthy' }, { health: 'unhealthy' }], false],
   ['have no image yet', [{ state: 'pulling', containerId: '' }], false],
 ])('a first version whose instances %s, as a way back', (_, said, isKept) => {
@@ -207,7 +208,7 @@ test.each<[string, Partial<InstanceFact>[], boolean]>([
   const revision = revisionOf(first, undefined, (bytes) => new SimCrypto().sha256(bytes));
   world.report(
     second,
-    said.map((how, slot) => instance(first, { ...how, revision, slot: String(slot) })),
+    said.map((how, slot) => instance(first, { revision, slot: String(slot), ...how })),
   );
   world.services = [{ ...first, image: 'site:2' }];
   const { changes = [] } = world.planning.inputs();
