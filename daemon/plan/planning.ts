@@ -47,6 +47,8 @@ export class Planning {
   /** Data that instances have written outside any storage. */
   readonly kept: KeptData;
   readonly #rolling: Rolling;
+  /** Has watched the instances. A planning that is only supposed has not, and would take no change for complete. */
+  #watcher: Planning = this;
   #placements: readonly Placement[] = [];
   #failoverDueMs = Number.POSITIVE_INFINITY;
   readonly #departures = new Departures();
@@ -210,7 +212,9 @@ export class Planning {
   inputsOf(view: EnvView, members: readonly HostView[]): PlanInputs {
     const kept = this.kept.among(members);
     const supposed = { envView: () => view, hosts: () => members, kept };
-    return new Planning({ ...this.#options, ...supposed }).inputs();
+    const planning = new Planning({ ...this.#options, ...supposed });
+    planning.#watcher = this;
+    return planning.inputs();
   }
 
   #withFiles(inputs: PlanInputs): PlanInputs {
@@ -249,7 +253,10 @@ export class Planning {
       number: (pointer?.seq ?? 0) + 1,
       isComplete: (service) =>
         inForce !== null &&
-        this.#rolling.isComplete(service, { committed: inForce, places: () => this.effective() }),
+        this.#watcher.#rolling.isComplete(service, {
+          committed: inForce,
+          places: () => this.effective(),
+        }),
       isMostlyUnhealthy: (service, revision) => this.hosts.isMostlyUnhealthy(service, revision),
       isComingUp: (service, revision) => this.hosts.isComingUp(service, revision),
       isServing: (service, revision) => {

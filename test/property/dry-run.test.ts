@@ -333,3 +333,23 @@ test('dry runs stay right while hosts are removed one after the other, with the 
   }
   expect(cluster.node.hosts().map(({ name }) => name)).toEqual(['h1']);
 });
+
+test('a dry run knows the way back of a change that is complete, before the plan says so', async () => {
+  const cluster = await begun(1);
+  const apply = (image: string): Wish => ({
+    name: 'desired/apply',
+    params: { text: file(image, 1, ''), source: 'site.yaml' },
+  });
+  const isOpen = (): boolean =>
+    cluster.node.committedPlan()?.inputs.changes?.some(({ isDone }) => isDone !== true) === true;
+  cluster.settle(10_000);
+  await check(cluster, apply('site:2'));
+  let looks = 0;
+  const hows = new Set<string | undefined>();
+  for (; isOpen() && looks < 100; looks++) {
+    const seen = await cluster.run('desired/apply', { ...apply('site:3').params, dryRun: true });
+    if ('answer' in seen) hows.add((seen.answer as ApplyAnswer).plan?.services?.[0]?.how);
+    cluster.world.run({ forMs: 500 });
+  }
+  expect([...hows].map((how) => /back to (\S+)/.exec(how ?? '')?.[1])).toEqual([':1', ':2']);
+});
