@@ -138,6 +138,7 @@ function answerOf(
   const words = changeWords(told, {
     isBack,
     isOver: change?.isDone === true,
+    isWatched: giver !== null,
     onFailure: service.update?.onFailure,
     untouched: [...new Set(untouched)],
     noWayBack: [...new Set(seen.flatMap((one) => (one.hasRefusedWanted ? one.slot.host : [])))],

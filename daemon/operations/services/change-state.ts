@@ -9,6 +9,8 @@ interface Seen {
   readonly isBack: boolean;
   /** The plan says that the change is complete. */
   readonly isOver: boolean;
+  /** A host gives turns, and will write into the plan when the change is complete. Until then a failure still takes it back. */
+  readonly isWatched: boolean;
   readonly onFailure: UpdateSettings['onFailure'];
   /** As the plan has it; null: it has none. */
   readonly refusal: { readonly host: string; readonly reason: string } | null;
@@ -62,9 +64,13 @@ export function changeWords(
       todo: `${again}; ${rollback} goes back`,
     };
   const there = slots.filter(({ state }) => state === 'there').length;
-  if (seen.isOver || there === slots.length) return { state: 'done', cause: null, todo: null };
+  const isAllThere = there === slots.length;
+  if (seen.isOver || (isAllThere && !seen.isWatched))
+    return { state: 'done', cause: null, todo: null };
   const next = slots.filter(({ state }) => state === 'replacing').map(placeOf);
   const far = `${service} ${deedOf({ what, from, to })}: ${there} of ${slots.length} ${there === 1 ? 'is' : 'are'} done`;
+  if (isAllThere)
+    return { state: 'going', cause: `${far}, and watched a moment longer`, todo: null };
   if (next.length > 0) {
     const cause = `${far}, ${listed(next)} ${next.length === 1 ? 'is' : 'are'} next`;
     return { state: 'going', cause, todo: null };

@@ -249,7 +249,8 @@ function look(node: NodeApi, { services, watchMs }: Wait): Look {
   const late = [...new Set([...behind, ...busy])].map((name) => `host ${name}`);
   // A program that has kept ending and runs now need not outlive all that it did before.
   const lacking = own
-    .filter((one) => !isServiceRight(one.row) && one.steadyMs === 0 && !isHeld(one))
+    .filter((one) => (!isServiceRight(one.row) && one.steadyMs === 0) || isChanging(one))
+    .filter((one) => !isHeld(one))
     .map(whatLacks);
   // An instance that was scaled down or taken out of the file has not gone as long as it runs.
   const known = new Set(all.map(({ row }) => row.name));
@@ -319,10 +320,16 @@ function isHeld({ change }: ServiceStanding): boolean {
   return change?.isHeld === true;
 }
 
-function whatLacks({ row, change }: ServiceStanding): string {
+/** However well its instances run, the change may still go back. */
+function isChanging({ change }: ServiceStanding): boolean {
+  return change?.state === 'going' || change?.state === 'waiting';
+}
+
+function whatLacks(standing: ServiceStanding): string {
+  const { row, change } = standing;
   const { name, running, healthy, desired } = row;
   if (desired === 0) return `${name} to stop`;
-  if (change?.state === 'going' || change?.state === 'waiting') {
+  if (change !== undefined && isChanging(standing)) {
     const there = change.slots.filter(({ state }) => state === 'there');
     return `${name} (${there.length}/${change.slots.length} replaced)`;
   }

@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { Service } from '../../../crdt/objects.ts';
+import type { ServiceChange } from '../../../crdt/plan.ts';
 import { systemCrypto } from '../../../daemon/crypto.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
@@ -69,12 +70,13 @@ const turns = (next: string | null): void => {
   world.node.setFact('turns', 'h1', { v: 1, heeds: [3, 1], ticket: '1', busy: [], gives });
 };
 const gone = { id: '9'.repeat(32), node: 'n9', name: 'h9', liveness: 'dead' } as const;
-const goBack = (): void => {
+const record = (said: Partial<ServiceChange>): void => {
   const { committed } = world.node;
   if (committed === null) throw new Error('nothing is committed');
-  const changes = committed.inputs.changes?.map((one) => ({ ...one, isBack: true as const }));
+  const changes = committed.inputs.changes?.map((one) => ({ ...one, ...said }));
   world.node.committed = { ...committed, inputs: { ...committed.inputs, changes: changes ?? [] } };
 };
+const goBack = (): void => record({ isBack: true });
 const progress = async (): Promise<ChangeAnswer | undefined> =>
   (await run<ChangeAnswer[]>('service/progress'))[0];
 
@@ -156,9 +158,28 @@ describe('a change under way', () => {
     expect((await progress())?.since).toBe('1970-01-01T00:00:06.000Z');
   });
 
-  test('is over when all of it is there', async () => {
-    runs('demo/site:2', 'demo/site:2', 'demo/site:2');
+  test('is over when all of it is there and the plan says so: until then a failure takes it back', async () => {
+    const steady = { revision: revision('demo/site:2'), sinceMs: 1 };
+    runs(steady, steady, steady);
     turns(null);
+    for (const { name } of world.node.hostList) world.node.setHostFact(name, {});
+    const wait = () =>
+      run('desired/apply', { text: text('demo/site:2'), wait: true, watchMs: 0, timeoutMs: 1_000 });
+    expect(await progress()).toMatchObject({
+      state: 'going',
+      cause: 'site goes from :1 to :2: 3 of 3 are done, and watched a moment longer',
+    });
+    await expect(wait()).rejects.toThrow('site (3/3 replaced)');
+    record({ isDone: true });
+    const [change] = await run<ChangeAnswer[]>('service/progress', { service: 'site' });
+    expect(change).toMatchObject({ state: 'done', cause: null });
+    expect(statusOf(world.node, 0).ok).toBe(true);
+    await wait();
+  });
+
+  test('is over when all of it is there, where no host could write that into the plan', async () => {
+    runs('demo/site:2', 'demo/site:2', 'demo/site:2');
+    world.node.setFact('turns', 'h1', null);
     expect(await progress()).toMatchObject({ state: 'done', cause: null });
     expect(statusOf(world.node, 0).ok).toBe(true);
   });
