@@ -19,6 +19,8 @@ const againMs = 900;
 const answerCharsMax = 100;
 const kept = new Agent({ keepAlive: true, maxSockets: 1 });
 const open = new Set();
+const explainedMax = 3;
+let explained = 0;
 let isEnding = false;
 
 // ---- Time in which this process ran -----------------------------------------------------------------------------
@@ -46,7 +48,8 @@ function tick() {
   stoodMs += stood;
   tickedMs = nowMs;
   waitedMs = waitedNow();
-  for (const one of open) if (runMs() - one.heardMs > patienceMs) one.finish('failed', 'SILENT');
+  for (const one of open)
+    if (runMs() - one.heardMs > patienceMs) one.finish('failed', `SILENT${kernelOn(one.socket)}`);
 }
 
 function runMs() {
@@ -110,6 +113,7 @@ function ask(kind, path, options) {
       },
     );
     request.on('socket', (socket) => {
+      one.socket = socket;
       if (!socket.connecting) return;
       socket.once('connect', () => {
         one.heardMs = runMs();
@@ -132,6 +136,17 @@ function wasSentAgain({ localPort }) {
     encoding: 'utf8',
   });
   return /retrans:\d+\/[1-9]/.test(stdout);
+}
+
+/** Where a silent connection led and how far it came: afterwards nobody can tell. The first few only, since asking stops all requests. */
+function kernelOn(socket) {
+  const port = socket?.localPort;
+  if (port === undefined || explained++ >= explainedMax) return '';
+  const said = [
+    ['ss', '-tinH', 'sport', '=', `:${port}`],
+    ['conntrack', '-L', '-p', 'tcp', '--orig-port-src', String(port)],
+  ].map(([tool, ...words]) => spawnSync(tool, words, { encoding: 'utf8' }).stdout ?? '');
+  return ` (${said.join(' ').replaceAll(/\s+/g, ' ').trim()})`;
 }
 
 // ---- Consumers --------------------------------------------------------------------------------------------------
