@@ -568,6 +568,8 @@ export interface PortForwarding {
   canForward(port: FixedPort, advertise: string): boolean;
   /** Does a rule of this host lead to this container's address, as far as is known? */
   leadsTo(address: string): boolean;
+  /** Call before a container ends to which no rule leads any more: the kernel forgets its closed connections. Never rejects. */
+  forgetClosed(address: string, signal: AbortSignal): Promise<void>;
   /** Another program that listens on the port already, as people know it; null: none. */
   takenBy(
     port: FixedPort,

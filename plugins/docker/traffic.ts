@@ -22,7 +22,7 @@ export interface TrafficOptions {
   readonly engine: Engine;
   readonly context: Pick<PluginContext, 'clock'>;
   /** Null: nobody knows what leads where. */
-  readonly forwarding: () => Pick<PortForwarding, 'leadsTo'> | null;
+  readonly forwarding: () => Pick<PortForwarding, 'leadsTo' | 'forgetClosed'> | null;
 }
 
 export class Traffic {
@@ -36,15 +36,18 @@ export class Traffic {
   async isGone(container: Observed, limits: Limits, signal: AbortSignal): Promise<void> {
     await this.untilNobodyIsSent(container, limits, signal);
     await this.#untilAlone(container.id, limits.drainMs, signal);
+    const address = addressOf(container);
+    if (address !== '') await this.#options.forwarding()?.forgetClosed(address, signal);
+    signal.throwIfAborted();
   }
 
   /** Resolves when no rule of this host leads to the container any more. Rejects with the signal. */
   async untilNobodyIsSent(
-    { labels }: Observed,
+    container: Observed,
     { leastMs, rulesMsMax }: Omit<Limits, 'drainMs'>,
     signal: AbortSignal,
   ): Promise<void> {
-    const address = labels[label.bind]?.split(' ')[0] ?? '';
+    const address = addressOf(container);
     const beganMs = this.#nowMs();
     let freeMs: number | null = null;
     for (;;) {
@@ -70,6 +73,10 @@ export class Traffic {
   #nowMs(): number {
     return this.#options.context.clock.monotonicMs();
   }
+}
+
+function addressOf({ labels }: Observed): string {
+  return labels[label.bind]?.split(' ')[0] ?? '';
 }
 
 async function rest(signal: AbortSignal): Promise<void> {

@@ -38,7 +38,7 @@ interface Rights {
   readonly loopback: boolean;
 }
 
-export class FixedPorts implements Omit<PortForwarding, 'leadsTo'> {
+export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'> {
   readonly #held = new HeldPorts();
   /** Other programs had them at the last look, by port. */
   readonly #taken = new Map<string, PortPlace>();

@@ -16,6 +16,7 @@ import type {
   ReconcileOutcome,
   RunningPlugin,
 } from '../api.ts';
+import { forgetClosed } from './closed-connections.ts';
 import { endConnections } from './connections.ts';
 import { describeNames, type NamesReport } from './describe.ts';
 import { readShared, replaceShared } from './files.ts';
@@ -125,6 +126,7 @@ class Names implements RunningNames {
       canForward: (port, advertise) => fixed.canForward(port, advertise),
       takenBy: (port, place) => fixed.takenBy(port, place),
       leadsTo: (address) => this.#ledTo?.has(address) !== false,
+      forgetClosed,
     };
   }
 
