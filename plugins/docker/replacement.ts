@@ -87,7 +87,7 @@ export class Replacement {
     if (next !== null && typeof outcome === 'object' && 'startedAt' in outcome) {
       await networks.giveNames(instance, next.id);
       past.replaced(instance.instance, outcome.startedAt);
-      await this.#takeOver(next, old);
+      await this.#takeOver(instance, next, old);
       situations.settle(instance.instance, null);
       // Without this a neighbour may ask the old one until its end, and no longer.
       await networks.takeNames(old.id).catch((error: unknown) => {
@@ -152,13 +152,16 @@ export class Replacement {
     return await prove(candidate, this.#parts, this.#stopping.signal);
   }
 
-  async #takeOver(next: Observed, old: Observed): Promise<void> {
+  async #takeOver(instance: DesiredInstance, next: Observed, old: Observed): Promise<void> {
     const name = servingNameOf(nameOf(next));
     const all = await listContainers(this.#parts.engine);
     const isTaken = all.some(({ names }) => names.includes(oldNameOf(name, old.id, false)));
     const own = all.find(({ id }) => id === old.id);
-    if (own !== undefined && roleOf(own, this.#parts.context.self) === 'serving')
-      await this.#rename(old.id, oldNameOf(name, old.id, isTaken));
+    if (own !== undefined && roleOf(own, this.#parts.context.self) === 'serving') {
+      const isRenamed = await this.#rename(old.id, oldNameOf(name, old.id, isTaken));
+      // Docker 20.10 says "not found" also of a container that waits for its next start. That one has no connections to end.
+      if (!isRenamed) await this.#parts.lifecycle.retire(instance.instance, own);
+    }
     await this.finish(next);
   }
 
@@ -167,7 +170,8 @@ export class Replacement {
     await this.#rename(next.id, servingNameOf(nameOf(next)));
   }
 
-  async #rename(id: string, name: string): Promise<void> {
+  /** False: the engine does not find it. */
+  async #rename(id: string, name: string): Promise<boolean> {
     const { engine } = this.#parts;
     try {
       await engine.call(
@@ -175,9 +179,10 @@ export class Replacement {
         (signal) => engine.docker.getContainer(id).rename({ name, abortSignal: signal }),
         { mayBlock: true },
       );
+      return true;
     } catch (error) {
-      // Somebody has removed the old one in that very moment, which is what was to become of it.
       if (!isMissing(error)) throw error;
+      return false;
     }
   }
 }
