@@ -439,6 +439,8 @@ export interface Leaving {
 export interface Replacement {
   /** False: a container that runs stays although it does not fit, because others of its service are replaced now. */
   readonly mayBegin: boolean;
+  /** A change under way wants this description, and it serves nowhere yet: every container of it is tried. Absent: it is no such one. */
+  readonly isUnproven?: true;
   /** The new container serves before the old one ends. False: the two cannot run beside each other. */
   readonly isNewFirst: boolean;
   /** Until the new one serves. */

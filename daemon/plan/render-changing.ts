@@ -28,6 +28,7 @@ export function renderChanging(
     ...(description.isFormer ? { isFormer: true } : {}),
     replacement: {
       mayBegin,
+      ...(other === null || isProven || description.isFormer ? {} : { isUnproven: true }),
       isNewFirst: changing.isNewFirst(description.service),
       healthTimeoutMs,
       watchMs: isProven ? 0 : watchMs,

@@ -156,14 +156,16 @@ export class ContainerActions {
     });
     if (this.#situations.faultOf(name) === null)
       this.#situations.settle(name, { state: 'waiting' });
+    const isBeside = place !== this.#places.of(name);
     await this.#before.run(instance, {
-      isReplaced: old !== null || place !== this.#places.of(name),
+      isReplaced: old !== null || isBeside,
       describe: async () => {
         const free = old === null ? place : (this.#places.free(name) ?? place);
         return (await this.#describe(instance, view, { imageId, place: free })).options;
       },
     });
     if (old !== null && !(await this.#inPlace.giveWay(instance, old, view))) return;
+    if (old === null && !isBeside) await this.#inPlace.fillGap(instance);
     const { options, isAhead } = await this.#describe(instance, view, { imageId, place });
     const waits = this.#turns.waitsFor(instance, null, view);
     // Made now, started when it is its turn; a job that has ended on another host stays as it is made.
@@ -173,7 +175,8 @@ export class ContainerActions {
     else await this.#exclusive.create(due, options);
     if (waits !== null || isAhead) this.#exclusive.lookAgain();
     // Once the engine lists it, it is watched.
-    if (old !== null && instance.replacement !== undefined) this.#exclusive.lookAgain();
+    if (old === null ? this.#inPlace.isStarting(name) : instance.replacement !== undefined)
+      this.#exclusive.lookAgain();
     this.#situations.settle(
       instance.instance,
       waits === null ? null : { state: 'waiting', reason: `waits for ${waits}` },

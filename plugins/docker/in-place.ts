@@ -9,6 +9,7 @@ import type { Engine } from './engine.ts';
 import { reasonOf } from './errors.ts';
 import type { Gates } from './gates.ts';
 import { label } from './labels.ts';
+import type { LastEnds } from './last-ends.ts';
 import type { Lifecycle } from './lifecycle.ts';
 import { prove } from './proof.ts';
 import type { Situations } from './situations.ts';
@@ -23,6 +24,7 @@ interface Parts {
   readonly engine: Engine;
   readonly context: PluginContext;
   readonly gates: Pick<Gates, 'isOpen'>;
+  readonly lastEnds: Pick<LastEnds, 'isEndedByUs'>;
   readonly lifecycle: Pick<Lifecycle, 'replace'>;
   readonly situations: Situations;
   readonly traffic: Traffic;
@@ -75,17 +77,26 @@ export class InPlace {
       const isServing = old.state === 'running' && !tries.isOfRefused(old.labels);
       if (isServing && hasOthers(instance, old, view)) await this.#leave(instance, old);
       if (!situations.isWanted(instance)) return false;
-      // Without a turn, it is made anew because it was gone, and its description serves elsewhere. Behind a closed gate it only waits.
-      if (replacement.mayBegin && this.#mayRun(instance)) {
-        await tries.begin(instance);
-        this.#starting.add(name);
-      }
+      if (replacement.mayBegin || replacement.isUnproven === true) await this.#try(instance);
       await lifecycle.replace(instance, old);
       return true;
     } finally {
       // Until it is gone, or stays, nobody is to be sent to it again.
       if (this.#leaving.delete(name)) onChange();
     }
+  }
+
+  /** Call before a container is made where there is none: a version that serves nowhere yet has to prove itself there, too. */
+  async fillGap(instance: DesiredInstance): Promise<void> {
+    if (instance.replacement?.isUnproven !== true || this.#parts.tries.isRefused(instance)) return;
+    await this.#try(instance);
+  }
+
+  /** Behind a closed gate a container only waits. */
+  async #try(instance: DesiredInstance): Promise<void> {
+    if (!this.#mayRun(instance)) return;
+    await this.#parts.tries.begin(instance);
+    this.#starting.add(instance.instance);
   }
 
   /** Call when the work on an instance has failed: an engine that finds no program in the image will not find one later. */
@@ -125,14 +136,15 @@ export class InPlace {
 
   /** Never rejects: a try that is cut short is taken up again at the next look. */
   async #prove(instance: DesiredInstance, own: Observed): Promise<void> {
-    const { tries, situations, context } = this.#parts;
+    const { tries, situations, lastEnds, context } = this.#parts;
     const address = own.labels[label.bind]?.split(' ')[0] ?? '';
     const candidate = {
       instance,
       container: own.id,
       expected: { address, ports: [] },
-      // Behind a closed gate a container is asked nothing.
-      isWanted: () => situations.isWanted(instance) && this.#mayRun(instance),
+      // Behind a closed gate a container is asked nothing, and an end that was ordered says nothing of its version.
+      isWanted: () =>
+        situations.isWanted(instance) && this.#mayRun(instance) && !lastEnds.isEndedByUs(own.id),
       isReady: () => true,
       // Traffic for the new container does not wait for the verdict.
       isAlone: () => false,

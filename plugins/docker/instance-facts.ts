@@ -6,6 +6,7 @@ import { besideOf, servingNameOf } from './places.ts';
 import type { Refusal } from './tries.ts';
 import type { Situation } from './situations.ts';
 import { label } from './labels.ts';
+import { portsToServe } from './listeners.ts';
 import { deadReason, shortAnswer } from './seen.ts';
 import type { Seen } from './seen.ts';
 
@@ -114,7 +115,9 @@ function factOf(
   // Told with the end itself: until a reconcile has dealt with it, the host would tell of a failure.
   const isJobOver =
     !isDue && state === 'exited' && lastEnd !== null && desired?.whenEnded !== undefined;
-  const isDone = isJobOver && lastEnd.exitCode === 0;
+  // A server that ends with 0 is about to be refused, and must not count as done until then.
+  const isToServe = isJobOver && known.isOnTrial(instance) && portsToServe(desired).length > 0;
+  const isDone = isJobOver && lastEnd.exitCode === 0 && !isToServe;
   const isWorkOver = isDone || (isJobOver && desired.whenEnded === 'never');
   const probe = seen.isRunning ? known.probeOf(seen.id) : null;
   const idlePort = seen.isRunning ? known.idlePortOf(instance) : null;

@@ -112,6 +112,11 @@ export class LastEnds {
     return true;
   }
 
+  /** From `willEnd` until its next start. */
+  isEndedByUs(id: string): boolean {
+    return this.#own.isExpected(id);
+  }
+
   /** Takes `willEnd` back: the container had ended by itself before. */
   hadEnded(id: string): void {
     this.#own.remove(id);

@@ -281,6 +281,86 @@ describe('replacement', { timeout: 600_000 }, () => {
     await serves('2');
   });
 
+  test.each(['is gone', 'has ended'])(
+    'a version that serves nowhere yet is tried without a turn too, where the container before it %s',
+    async (fate) => {
+      const waits = { ...newFirst, isNewFirst: false, mayBegin: false };
+      const once = { whenEnded: 'never', restart: 'no' } as const;
+      const job = { ...once, command: ['/bin/true'], ports: [] };
+      await plugin.call.keep(view(h1, fate === 'is gone' ? [] : [site('job', job)]));
+      await eventually(
+        async () =>
+          fate === 'is gone' ? (await names()).length === 0 : (await plugin.fact('web-0')).isDone,
+        { withinMs },
+      );
+      const replacement = { ...waits, isUnproven: true } as const;
+      await keep(site(fate, { ...once, replacement, env: { EXIT: '7' } }));
+      const refused = await eventually(async () => (await plugin.fact('web-0')).refused, {
+        withinMs: 60_000,
+        what: 'the new one is refused',
+      });
+      expect(refused).toEqual({ revision: fate, reason: 'exit code 7: cannot find config' });
+    },
+  );
+
+  test('one that keeps ending gives way while it waits for its next start', async () => {
+    await plugin.call.keep(view(h1, []));
+    await eventually(async () => (await names()).length === 0, { withinMs });
+    await keep(site('looping', { command: ['/bin/false'] }));
+    // The engine doubles its pause with every end: by now it is longer than a replacement takes.
+    await eventually(async () => (await host.docker.getContainer(web).inspect()).RestartCount > 7, {
+      withinMs,
+    });
+    const failures: unknown[] = [];
+    const corrected = site('corrected');
+    await keep(corrected);
+    await eventually(
+      async () => {
+        const { state, reason, revision } = await plugin.fact('web-0');
+        if (reason?.startsWith('ENGINE_REFUSED') === true) failures.push(reason);
+        return (
+          failures.length > 0 ||
+          (state === 'running' && revision === 'corrected' && (await names()).join() === web)
+        );
+      },
+      { withinMs },
+    );
+    expect(failures).toEqual([]);
+  });
+
+  test('the kernel has forgotten the closed connections of the old one before the engine ends it', async () => {
+    // The shell takes no notice of the request to end, so that there is time to look.
+    const command = ['/bin/sh', '-c', '/node/node /web/web-server.mjs; true'];
+    await keep(site('deaf', { command, stopGraceMs: 15_000 }));
+    await serves('deaf');
+    const { address, containerId } = await plugin.fact('web-0');
+    const closed = (): Promise<string> =>
+      host.run('conntrack', '-L', '-p', 'tcp', '--reply-src', `${address}`, '--state', 'TIME_WAIT');
+    await ask();
+    await eventually(async () => (await closed()).includes('TIME_WAIT'), { withinMs });
+    expect(failedOf(await answers())).toEqual([]);
+    await keep(site('1'));
+    await eventually(async () => !(await closed()).includes('TIME_WAIT'), { withinMs });
+    expect((await host.docker.getContainer(containerId).inspect()).State.Running).toBe(true);
+    await eventually(async () => (await names()).length === 1, { withinMs });
+  });
+
+  test('a stop during the trial says nothing against the version', async () => {
+    await keep(site('1'));
+    await serves('1');
+    const replacement = { ...newFirst, isNewFirst: false, watchMs: 600_000 };
+    const tried = site('stopped', { replacement });
+    await keep(tried);
+    await serves('stopped');
+    await eventually(async () => (await plugin.fact('web-0')).health === 'none', { withinMs });
+    await keep({ ...tried, isEnabled: false });
+    await eventually(async () => (await plugin.fact('web-0')).state === 'exited', { withinMs });
+    await keep(tried);
+    await serves('stopped');
+    await eventually(async () => (await plugin.fact('web-0')).health === 'none', { withinMs });
+    expect((await plugin.fact('web-0')).refused).toBe(undefined);
+  });
+
   test('the new one need not be watched once the old one serves no more', async () => {
     await keep(site('1'));
     await serves('1');

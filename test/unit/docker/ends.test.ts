@@ -360,3 +360,17 @@ test('reports about few instances are whole, those about hundreds are cut to fit
   expect(many[0]?.reason).toMatch(/…$/);
   expect(JSON.stringify(many).length).toBeLessThan(230 << 10);
 });
+
+test('a server that ends with 0 is not reported as done while it is on trial', () => {
+  const labels = { 'trellis.instance': 'web-0', 'trellis.service': 'web', 'trellis.spec': 's' };
+  const seen = [{ id: 'c', name: 'c', state: 'exited', labels, ended: null }] as unknown as Seen[];
+  const isDoneWith = (port: object): boolean => {
+    const ports = [{ name: 'http', protocol: 'tcp', container: 80, ...port }];
+    const desired = { service: 'web', instance: 'web-0', spec: 's', containerName: 'c', ports };
+    const view = { instances: [{ ...desired, whenEnded: 'never' }], routes: [] };
+    const lastEndOf = () => ({ atMs: 1, exitCode: 0, text: '' });
+    const known = { view: view as unknown as DesiredView, seen, lastEndOf, isOnTrial: () => true };
+    return factsOf(known)[0]?.isDone === true;
+  };
+  expect([{ host: 8080 }, {}].map(isDoneWith)).toEqual([false, true]);
+});

@@ -13,9 +13,8 @@ const describe = (image: string, isFormer: boolean): Description => ({
 });
 const goal: Goal = { wanted: describe('2', false), other: describe('1', true), change: null };
 
-/** Image that the instance is described with. */
-function imageOf(changing: Partial<Changing>): string {
-  const described = renderChanging(
+function rendered(changing: Partial<Changing>): DesiredInstance {
+  return renderChanging(
     {
       goal,
       runs: { spec: 'spec 1', isActive: true },
@@ -29,6 +28,11 @@ function imageOf(changing: Partial<Changing>): string {
     },
     ({ service: { image } }) => ({ image, spec: `spec ${image}` }) as DesiredInstance,
   );
+}
+
+/** Image that the instance is described with. */
+function imageOf(changing: Partial<Changing>): string {
+  const described = rendered(changing);
   expect(described.isFormer === true).toBe(described.image === '1');
   return described.image;
 }
@@ -54,6 +58,20 @@ test('on the way back, what does not run begins with the former version', () => 
 
 test('a version that is neither of the two waits for its turn under the new description', () => {
   expect(imageOf({ runs: { spec: 'spec 0', isActive: true } })).toBe('2');
+});
+
+test('a new version is unproven until it serves somewhere, with a turn or without', () => {
+  const third = { runs: { spec: 'spec 0', isActive: true } };
+  const isUnproven = (changing: Partial<Changing>) => rendered(changing).replacement?.isUnproven;
+  expect([third, { isBusy: true }].map(isUnproven)).toEqual([true, true]);
+  const back: Goal = { wanted: goal.other!, other: goal.wanted, change: null };
+  const others = [
+    {},
+    { ...third, isProven: true },
+    { goal: back },
+    { goal: { ...goal, other: null } },
+  ];
+  expect(others.map(isUnproven)).toEqual(others.map(() => undefined));
 });
 
 test('a command runs before a change until the new version serves, and never for the way back', () => {
