@@ -47,18 +47,19 @@ export class Planning {
   /** Data that instances have written outside any storage. */
   readonly kept: KeptData;
   readonly #rolling: Rolling;
-  /** Has watched the instances. A planning that is only supposed has not, and would take no change for complete. */
-  #watcher: Planning = this;
+  readonly #watcher: Rolling;
   #placements: readonly Placement[] = [];
   #failoverDueMs = Number.POSITIVE_INFINITY;
   readonly #departures = new Departures();
 
-  constructor(options: PlanningOptions) {
+  /** `watcher`: for a planning that is only supposed. Its own has watched no instance, and would take no change for complete. */
+  constructor(options: PlanningOptions, watcher?: Rolling) {
     this.#options = options;
     this.hosts = new HostReports(options);
     this.leases = new LeasePart(options, this.hosts);
     this.#failover = new Failover(options.config);
     this.#rolling = new Rolling(options, this.hosts);
+    this.#watcher = watcher ?? this.#rolling;
     this.#automatic = new AutomaticPlanning(options, {
       hosts: this.hosts,
       desired: () => this.desired(),
@@ -212,9 +213,7 @@ export class Planning {
   inputsOf(view: EnvView, members: readonly HostView[]): PlanInputs {
     const kept = this.kept.among(members);
     const supposed = { envView: () => view, hosts: () => members, kept };
-    const planning = new Planning({ ...this.#options, ...supposed });
-    planning.#watcher = this;
-    return planning.inputs();
+    return new Planning({ ...this.#options, ...supposed }, this.#rolling).inputs();
   }
 
   #withFiles(inputs: PlanInputs): PlanInputs {
@@ -253,7 +252,7 @@ export class Planning {
       number: (pointer?.seq ?? 0) + 1,
       isComplete: (service) =>
         inForce !== null &&
-        this.#watcher.#rolling.isComplete(service, {
+        this.#watcher.isComplete(service, {
           committed: inForce,
           places: () => this.effective(),
         }),

@@ -43,7 +43,7 @@ export async function prove(
     signal.throwIfAborted();
     if (!candidate.isWanted()) return 'unwanted';
     const look = await lookAt(engine, instance, { container, expected });
-    // It may have been ended on purpose while the engine answered.
+    // The container may have been ended on purpose while the engine answered.
     if (!candidate.isWanted()) return 'unwanted';
     if (look === null) throw new Error(`the new container of ${instance.instance} was removed`);
     const verdict = trial.judge(look, nowMs());

@@ -348,7 +348,8 @@ test('a dry run knows the way back of a change that is complete, before the plan
   const hows = new Set<string | undefined>();
   for (; isOpen() && looks < 100; looks++) {
     const seen = await cluster.run('desired/apply', { ...apply('site:3').params, dryRun: true });
-    if ('answer' in seen) hows.add((seen.answer as ApplyAnswer).plan?.services?.[0]?.how);
+    if ('answer' in seen)
+      hows.add((seen.answer as unknown as ApplyAnswer).plan?.services?.[0]?.how);
     cluster.world.run({ forMs: 500 });
   }
   expect([...hows].map((how) => /back to (\S+)/.exec(how ?? '')?.[1])).toEqual([':1', ':2']);
