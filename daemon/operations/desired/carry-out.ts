@@ -177,9 +177,15 @@ async function untilItRuns(
   const warnings = [...(plan?.warnings ?? []), ...taken];
   const changes = changesIn(nodeOf(context));
   const held = services.filter((name) => changes.get(name)?.isHeld === true);
+  const now = nodeOf(context).envView().services;
+  // Somebody may have stopped or started one meanwhile.
+  const stopped = file.services.flatMap(({ name }) =>
+    now.get(name)?.isEnabled === false ? name : [],
+  );
   return {
     ...planned,
     ...seen,
+    ...(stopped.length === 0 && planned.stopped === undefined ? {} : { stopped }),
     ...(held.length === 0 ? {} : { held }),
     plan: plan === null ? null : { ...plan, warnings },
   };

@@ -18,7 +18,9 @@ import { Goals } from '../../plan/goals.ts';
 import { hasRefusedIt } from '../../plan/goals.ts';
 import type { Goal } from '../../plan/goals.ts';
 import { orderOf } from '../../plan/replacement.ts';
+import { reportedInstances } from '../../plan/reported.ts';
 import { revisionOf } from '../../plan/revisions.ts';
+import { isServing } from '../../plan/slot-states.ts';
 import { turnsTopic } from '../../plan/rolling.ts';
 import { formerName, laterName, versionNews } from '../../plan/version-words.ts';
 import { isoOf } from '../time-words.ts';
@@ -104,6 +106,21 @@ export function deadEndOf(node: NodeApi, fact: InstanceFact): string | null {
   return goal?.other === null && hasRefusedIt(fact, goal) ? fact.refused.reason : null;
 }
 
+/** Is all that does not serve of a service on this host of another version than the wanted one, and has yet to get its turn? */
+export function failsAsBefore(node: NodeApi, service: string, hostName: string): boolean {
+  const inputs = node.committedPlan()?.inputs;
+  const host = node.hosts().find(({ name }) => name === hostName);
+  if (inputs === undefined || host === undefined) return false;
+  const own = reportedInstances(node.fact('docker', host.node)?.value).filter(
+    (one) => one.service === service,
+  );
+  const isAsBefore = ({ serviceId, revision, isDue }: InstanceFact): boolean =>
+    revision !== undefined &&
+    isDue !== true &&
+    revision === goalsOf(inputs).of(serviceId)?.other?.revision;
+  return own.some(isAsBefore) && own.every((one) => isAsBefore(one) || isServing(one));
+}
+
 function answerOf(
   goal: Goal,
   service: Service,
@@ -140,7 +157,8 @@ function answerOf(
     isOver: change?.isDone === true,
     isWatched: giver !== null,
     onFailure: service.update?.onFailure,
-    untouched: [...new Set(untouched)],
+    // Without turns every host tries the new version at once, beside its old instances.
+    untouched: change?.isNow === true ? [] : [...new Set(untouched)],
     noWayBack: [...new Set(seen.flatMap((one) => (one.hasRefusedWanted ? one.slot.host : [])))],
     refusal: change?.refusal ?? null,
     whyNobody: () => whyNobody(goal, slots, around),

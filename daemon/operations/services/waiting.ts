@@ -18,6 +18,7 @@ import { lastLines } from '../logs/last-lines.ts';
 import type { OperationContext } from '../operation.ts';
 import { extraInstances, serviceStandings } from './service-rows.ts';
 import type { ChangeAnswer } from './change-answers.ts';
+import { failsAsBefore } from './change-progress.ts';
 import type { ServiceStanding } from './service-standing.ts';
 import { UntoldEnds } from './untold-ends.ts';
 import { isRemarkable, isServiceRight } from './work-state.ts';
@@ -127,9 +128,9 @@ class Waiting {
     const certain = new Set(
       seen.onPlan.filter((host) => this.#isOfNow(host, nowMs)).map(({ name }) => name),
     );
-    const settled = seen.own.filter(
-      (one) => (one.judged.host === null || certain.has(one.judged.host)) && !isOnTrial(one),
-    );
+    const settled = seen.own
+      .filter(({ judged }) => judged.host === null || certain.has(judged.host))
+      .filter((one) => !isOnTrial(one) && !isBeingCorrected(this.#node, one));
     const found = this.#failures.look(settled, nowMs);
     return found.length > 0 || (seen.missing.length === 0 && seen.isSteady) ? found : null;
   }
@@ -300,6 +301,13 @@ function isOnTrial({ judged, change }: ServiceStanding): boolean {
     ({ state, host }) => state === 'replacing' && host === judged.host,
   );
   return isTried === true && (judged.state === 'unhealthy' || judged.isTrying === true);
+}
+
+/** The failure is that of the version before, which the change is about to replace. */
+function isBeingCorrected(node: NodeApi, standing: ServiceStanding): boolean {
+  const { row, judged } = standing;
+  if (judged.host === null || !isChanging(standing) || isHeld(standing)) return false;
+  return failsAsBefore(node, row.name, judged.host);
 }
 
 /** The change says why it failed and what follows; an instance on its way back says only how it has ended. */

@@ -19,6 +19,7 @@ import type {
 import { watchedServices } from '../../../daemon/operations/services/service-troubles.ts';
 import { updateOperations } from '../../../daemon/operations/services/update.ts';
 import { revisionOf } from '../../../daemon/plan/revisions.ts';
+import { eventually } from '../../await.ts';
 import { Trouble } from '../live/troubled.ts';
 import { runOperation } from './fake-node.ts';
 
@@ -177,6 +178,42 @@ describe('a change under way', () => {
     await wait();
   });
 
+  test('is waited for while an instance of the version before keeps ending, but not one of its own', async () => {
+    const serviceId = world.node.envView().services.get('site')!.id;
+    const lastEnd = { atMs: 1, exitCode: 1, text: 'exit code 1', runsMs: [5, 5, 5, 5] };
+    const reason = 'CRASH_LOOP: exit code 1; the engine starts it again';
+    const waitWith = (image: string): Promise<unknown> => {
+      const ending = { serviceId, state: 'exited', restarts: 4, reason, lastEnd } as const;
+      runs('demo/site:2', 'demo/site:2', { ...ending, revision: revision(image) });
+      turns(null);
+      for (const { name } of world.node.hostList) world.node.setHostFact(name, {});
+      return run('desired/apply', { text: text('demo/site:2'), wait: true, timeoutMs: 8_000 });
+    };
+    await expect(waitWith('demo/site:2')).rejects.toMatchObject({ code: 'SERVICE_FAILED' });
+    await expect(waitWith('demo/site:1')).rejects.toMatchObject({ code: 'TIMED_OUT' });
+  }, 60_000);
+
+  test('whose service is stopped while somebody waits for it says so', async () => {
+    for (const { name } of world.node.hostList) world.node.setHostFact(name, {});
+    const said: string[] = [];
+    const given = { text: text('demo/site:2'), wait: true, watchMs: 0, timeoutMs: 30_000 };
+    const around = {
+      node: world.node,
+      leases: world.leases,
+      onProgress: (line: string) => said.push(line),
+    };
+    const waiting = runOperation(operations, 'desired/apply', given, around);
+    await eventually(() => said.some((line) => line.startsWith('waiting for')), {
+      withinMs: 10_000,
+    });
+    await run('service/stop', { service: 'site' });
+    for (const { name } of world.node.hostList) {
+      world.node.setFact('docker', name, { v: 1, instances: [] });
+      world.node.setHostFact(name, {});
+    }
+    expect(await waiting).toMatchObject({ stopped: ['site'] });
+  });
+
   test('is over when all of it is there, where no host could write that into the plan', async () => {
     runs('demo/site:2', 'demo/site:2', 'demo/site:2');
     world.node.setFact('turns', 'h1', null);
@@ -268,6 +305,14 @@ describe('a version that does not serve', () => {
     const waiting = run('desired/apply', { text: text('demo/site:2'), wait: true });
     await expect(waiting).rejects.toMatchObject({ code: 'SERVICE_FAILED' });
     await expect(waiting).rejects.toThrow('site is back on :1');
+  });
+
+  test('that every host has tried at once is not said to have spared any', async () => {
+    await run('desired/apply', { text: text('demo/site:2') });
+    runs(refused(), 'demo/site:1', 'demo/site:1');
+    record({ isBack: true, isNow: true });
+    remember();
+    expect((await progress())?.cause).toMatch(/did not serve on h\d \(500 for \/\)$/);
   });
 
   test('fails a waiting apply at once, though every instance has run for long', async () => {
