@@ -200,6 +200,8 @@ describe('replacement', { timeout: 600_000 }, () => {
       } as const;
       await keep(site('1', { health }));
       await serves('1');
+      // The container of the test before may still end its connections.
+      await eventually(async () => (await names()).length === 1, { withinMs });
       const { containerId } = await plugin.fact('web-0');
       await ask();
       const healthTimeoutMs = revision === 'mute' ? 3_000 : 30_000;
