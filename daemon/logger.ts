@@ -1,10 +1,12 @@
 /**
- * Log lines as JSON by pino. Written synchronously: the last line before a crash or `process.exit` is the one that
- * matters, and an asynchronous destination may not be open yet. Values whose key looks like a secret are never
- * written; long ones are cut.
+ * Log lines as JSON by pino, or as text for the systemd journal. Written synchronously: the last line before a crash or
+ * `process.exit` is the one that matters, and an asynchronous destination may not be open yet. Values whose key looks like a
+ * secret are never written; long ones are cut.
  */
 import { pino } from 'pino';
 import type { DestinationStream, LevelWithSilent } from 'pino';
+import { formatJournalLine } from './journal.ts';
+import type { LogLevel } from './journal.ts';
 import type { Log } from './ports.ts';
 
 const secretKey =
@@ -20,9 +22,12 @@ export interface LoggerOptions {
   readonly destination?: DestinationStream;
   /** Put on every line, e.g. { host: 'h1' }. */
   readonly base?: Record<string, unknown>;
+  /** Default 'json'. */
+  readonly format?: 'json' | 'journal';
 }
 
 export function createLog(options: LoggerOptions = {}): Log {
+  const destination = options.destination ?? pino.destination({ dest: 2, sync: true });
   const logger = pino(
     {
       level: options.level ?? 'info',
@@ -31,13 +36,16 @@ export function createLog(options: LoggerOptions = {}): Log {
       formatters: { level: (label) => ({ level: label }) },
       timestamp: pino.stdTimeFunctions.isoTime,
     },
-    options.destination ?? pino.destination({ dest: 2, sync: true }),
+    destination,
   );
   const at =
-    (level: 'debug' | 'info' | 'warn' | 'error') =>
+    (level: LogLevel) =>
     (event: string, values?: Record<string, unknown>): void => {
       if (!logger.isLevelEnabled(level)) return;
-      logger[level](values === undefined ? {} : (clean(values, 0) as object), event);
+      const cleaned = values === undefined ? {} : (clean(values, 0) as object);
+      if (options.format === 'journal')
+        destination.write(formatJournalLine(level, event, { ...options.base, ...cleaned }));
+      else logger[level](cleaned, event);
     };
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') };
 }

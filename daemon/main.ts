@@ -8,6 +8,7 @@ import { makeClient } from './cli/client.ts';
 import { systemClock } from './clock.ts';
 import { Daemon } from './daemon.ts';
 import { asClusterError, ClusterError, errorTable, reasonOf } from './errors.ts';
+import { formatJournalLine, isJournalStream } from './journal.ts';
 import { leasePortDefault } from './lease/guard-start.ts';
 import { createLog } from './logger.ts';
 import type { LoginLinkAnswer } from './operations/operators/operator-answers.ts';
@@ -42,7 +43,8 @@ async function main(argv: readonly string[]): Promise<void> {
   }
   const isRoot = process.getuid?.() === 0;
   const paths = resolvePaths(process.env, { state: values.state ?? null, isRoot, home: homedir() });
-  const log = createLog({ level: logLevel(values['log-level']) });
+  const format = isJournalStream(2) ? 'journal' : 'json';
+  const log = createLog({ level: logLevel(values['log-level']), format });
   surviveStrayErrors(log);
   const daemon = new Daemon({
     paths,
@@ -210,8 +212,9 @@ try {
   await main(process.argv.slice(2));
 } catch (error) {
   const fault = asClusterError(error);
-  process.stderr.write(`error ${fault.code}: ${fault.message}\n`);
-  if (fault.code === 'INTERNAL' && error instanceof Error)
-    process.stderr.write(`${error.stack ?? ''}\n`);
+  const message = `error ${fault.code}: ${fault.message}`;
+  const stack = fault.code === 'INTERNAL' && error instanceof Error ? error.stack : undefined;
+  if (isJournalStream(2)) process.stderr.write(formatJournalLine('error', message, { stack }));
+  else process.stderr.write(stack === undefined ? `${message}\n` : `${message}\n${stack}\n`);
   process.exit(errorTable[fault.code].exit);
 }

@@ -1,4 +1,8 @@
-import { expect, test } from 'vitest';
+import { spawnSync } from 'node:child_process';
+import { closeSync, fstatSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
 import { createLog, taggedLog } from '../../daemon/logger.ts';
 
 function capture(): { lines: Record<string, unknown>[]; write(text: string): void } {
@@ -40,3 +44,36 @@ test('long values are cut, errors keep code and cause, bytes are counted', () =>
   });
   expect(JSON.stringify(line).length).toBeLessThan(9_000);
 });
+
+test('the journal gets one line per event, with its priority first and no secrets', () => {
+  const lines: string[] = [];
+  const destination = { write: (line: string) => void lines.push(line) };
+  const log = createLog({ destination, format: 'journal' });
+  log.debug('below.the-level');
+  log.info('daemon.ready', { apiPort: 8443, roles: ['web', 'db'], absent: undefined });
+  log.warn('docker.pull-failed', { image: 'redis:7', reason: 'no such host\n<0>retry' });
+  log.error('trust.login', { login: { operator: 'ada', token: 'p1' }, note: '' });
+  expect(lines).toEqual([
+    '<6>daemon.ready apiPort=8443 roles=["web","db"]\n',
+    '<4>docker.pull-failed image=redis:7 reason="no such host\\n<0>retry"\n',
+    '<3>trust.login login.operator=ada login.token=(hidden) note=""\n',
+  ]);
+});
+
+test('the daemon writes priorities only if JOURNAL_STREAM names its own standard error', () => {
+  const directory = mkdtempSync(join(tmpdir(), 'trellis-journal-'));
+  const path = join(directory, 'stderr');
+  const fd = openSync(path, 'a');
+  onTestFinished(() => {
+    closeSync(fd);
+    rmSync(directory, { recursive: true });
+  });
+  const { dev, ino } = fstatSync(fd, { bigint: true });
+  const main = join(import.meta.dirname, '../../daemon/main.ts');
+  for (const stream of [`${dev}:${ino}`, `${dev}:${ino + 1n}`])
+    spawnSync(process.execPath, [main, '--log-level', 'loud'], {
+      env: { ...process.env, JOURNAL_STREAM: stream },
+      stdio: ['ignore', 'ignore', fd],
+    });
+  expect(readFileSync(path, 'utf8')).toMatch(/^<3>error USAGE: .*loud.*\nerror USAGE: .*loud.*\n$/);
+}, 60_000);
