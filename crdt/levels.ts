@@ -18,7 +18,7 @@ import { segmentsOf } from './document/pointer.ts';
 export const firstLevel: number = 1;
 
 /** Level of this release. Raised once for a release, with the first field that it adds. */
-export const knownLevel: number = 6;
+export const knownLevel: number = 7;
 
 /** From here on every host can ask whoever joins to prove that it has the code. */
 export const provenInvitesLevel = 3;
