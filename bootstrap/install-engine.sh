@@ -204,10 +204,23 @@ missing_packages() {
   done
 }
 
-# Without them the host works, with less: what cannot be installed is named, and `trellis doctor` goes on naming it.
 ensure_programs() {
   [ "$no_engine" = 0 ] || return 0
   manager=$(package_manager)
+  program_packages=
+  ensure_host_programs
+  ensure_btrfs
+}
+
+# Installed separately, because some distributions have no such package.
+ensure_btrfs() {
+  ! have btrfs || return 0
+  if [ "$manager" = apt-get ] && install_programs btrfs-progs; then return 0; fi
+  say 'btrfs-progs is not installed, so storage on this host is replicated with rsync, which is slower'
+}
+
+# Without them the host works, with less: what cannot be installed is named, and `trellis doctor` goes on naming it.
+ensure_host_programs() {
   missing=$(missing_packages "$manager")
   [ -n "$missing" ] || return 0
   # shellcheck disable=SC2086
@@ -217,15 +230,16 @@ ensure_programs() {
 
 install_programs() {
   say "installing what services need beside the engine: $*"
-  program_packages=$(added_by "$@" 2>/dev/null)
-  if [ -z "$program_packages" ]; then
+  added_packages=$(added_by "$@" 2>/dev/null)
+  if [ -z "$added_packages" ]; then
     apt_quiet update >/dev/null 2>&1 || true
-    program_packages=$(added_by "$@" 2>/dev/null)
+    added_packages=$(added_by "$@" 2>/dev/null)
   fi
-  [ -n "$program_packages" ] || return 1
-  on_failure undo_programs
+  [ -n "$added_packages" ] || return 1
+  [ -n "$program_packages" ] || on_failure undo_programs
+  program_packages=$program_packages$added_packages
   apt_quiet install -y --no-install-recommends "$@" >"$work/apt.log" 2>&1 || return 1
-  printf '%s\n' "$program_packages" >>"$prefix/program-packages"
+  printf '%s\n' "$added_packages" >>"$prefix/program-packages"
 }
 
 undo_programs() {

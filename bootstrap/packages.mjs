@@ -25,6 +25,7 @@ export const testPackages = [
   { name: 'conntrack', has: () => onPath('conntrack') },
   { name: 'curl', has: () => onPath('curl') },
   { name: 'rsync', has: () => onPath('rsync') },
+  { name: 'btrfs-progs', has: () => onPath('btrfs') },
   // The examples of the API.
   { name: 'jq', has: () => onPath('jq') },
   // The line for machines without curl.
@@ -43,6 +44,8 @@ export const testPackages = [
 export const fullPackages = [
   // A real database for tests of storage, which run it in containers of their own.
   { name: 'postgresql', has: () => hasPostgres('/usr/lib/postgresql') },
+  // Builds the root file system of hosts with systemd, and of emulated guests.
+  { name: 'mmdebstrap', has: () => onPath('mmdebstrap') },
   // The web page is used as people use it.
   { name: 'chromium', has: () => onPath('chromium') },
   // The lease protocol's models are searched by a program that Spin writes in C.
@@ -54,15 +57,21 @@ export const fullPackages = [
 /** Besides both: what the emulated guest of some end-to-end tests is made and run with. */
 export const guestPackages = [
   { name: 'qemu-system-x86', has: () => onPath('qemu-system-x86_64') },
-  { name: 'mmdebstrap', has: () => onPath('mmdebstrap') },
   { name: 'e2fsprogs', has: () => onPath('mke2fs') },
 ];
 
 /** An engine, and what services need beside it; the installers for other hosts install the same. */
 export const enginePackages = testPackages.filter(({ name }) =>
-  ['docker.io', 'docker-cli', 'iptables', 'iproute2', 'nftables', 'conntrack', 'rsync'].includes(
-    name,
-  ),
+  [
+    'docker.io',
+    'docker-cli',
+    'iptables',
+    'iproute2',
+    'nftables',
+    'conntrack',
+    'rsync',
+    'btrfs-progs',
+  ].includes(name),
 );
 
 /** Names of the packages of `list` that are not there. */

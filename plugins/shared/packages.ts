@@ -32,6 +32,7 @@ export function packageManager(dirs: readonly string[] = systemDirs): string | n
 
 export function packageOf(program: string, manager: string | null): string {
   if (program === 'nft') return 'nftables';
+  if (program === 'btrfs') return 'btrfs-progs';
   if (program === 'dockerd') return engines[manager ?? ''] ?? 'docker';
   if (program === 'ip' || program === 'bridge')
     return manager === 'dnf' || manager === 'yum' ? 'iproute' : 'iproute2';

@@ -19,7 +19,15 @@ const makeMsMax = 15 * 60_000;
 /** Packages of a bare machine; busybox is for images that are made on the spot. */
 const present = ['ca-certificates', 'curl', 'iproute2', 'procps', 'busybox-static'];
 /** Packages that the installer brings (`bootstrap/install-engine.sh`), and the one that a balancer installs. */
-const toInstall = ['docker.io', 'iptables', 'nftables', 'conntrack', 'rsync', 'haproxy'];
+const toInstall = [
+  'docker.io',
+  'iptables',
+  'nftables',
+  'conntrack',
+  'rsync',
+  'btrfs-progs',
+  'haproxy',
+];
 
 /** Path of the root. Needs root, mmdebstrap and, the first time, a Debian mirror. */
 export async function bareRoot(suite: Suite): Promise<string> {

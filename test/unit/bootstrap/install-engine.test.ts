@@ -90,6 +90,19 @@ describe('packages that services need beside the engine', () => {
     );
   });
 
+  test('include btrfs-progs, whose absence from a distribution holds up no other package', async () => {
+    const script = `
+      no_engine=0
+      package_manager() { echo apt-get; }
+      install_programs() { echo "install $*"; [ "$1" != btrfs-progs ]; }
+      ensure_programs 2>&1`;
+    expect((await withTools([], script)).split('\n')).toEqual([
+      'install iptables iproute2 nftables conntrack rsync',
+      'install btrfs-progs',
+      expect.stringContaining('replicated with rsync'),
+    ]);
+  });
+
   test('stay when the installation is taken back and had only upgraded them', async () => {
     const simulated = [
       'Inst iptables [1.8.9-2] (1.8.9-3 Debian:12.1/stable [amd64])',
