@@ -112,6 +112,11 @@ export class LocalHost {
     return [this.#supervisor, this.#init].filter((id) => id !== null);
   }
 
+  /** The host's cgroups, as paths below each controller's root. */
+  get cgroups(): readonly string[] {
+    return [this.#surroundings.cgroup];
+  }
+
   /** Takes over a host that another run booted. */
   adopt(initPid: number): void {
     this.#init = processId(initPid);
@@ -132,11 +137,27 @@ export class LocalHost {
     this.#init = processId(outer);
     this.#surroundings.onProcesses();
     await this.#surroundings.lanSwitch.plug(this.index, outer);
+    await this.finishBoot(isFresh);
+    for (const command of this.bootCommands) await this.mustExec(command);
+  }
+
+  /** The command that starts the host's first process, which prints `ready PID`. */
+  protected initCommand(): string[] {
+    const unshare = ['unshare', '-m', '-u', '-i', '-n', '-p', '-f', '--kill-child'];
+    return [...unshare, 'sh', join(import.meta.dirname, 'host-init.sh')];
+  }
+
+  /** Options of nsenter for the namespaces that `initCommand` creates. */
+  protected namespaceFlags(): string[] {
+    return ['-m', '-u', '-i', '-n', '-p'];
+  }
+
+  /** Configures the host after its network cable is plugged in. */
+  protected async finishBoot(isFresh: boolean): Promise<void> {
     // New namespaces inherit this from the machine; on a real host it is off at boot, and the engine looks at it.
     const forwarding = 'echo 0 > /proc/sys/net/ipv4/ip_forward';
     const firstBoot = isFresh ? this.#firstBootScript() : '';
     await this.mustExec([firstBoot, forwarding, this.#networkScript()].join('\n'));
-    for (const command of this.bootCommands) await this.mustExec(command);
   }
 
   /** Everything of the host is dead when this resolves; unsynced writes of its programs are not lost (same kernel). */
@@ -144,7 +165,7 @@ export class LocalHost {
     const dead = this.processes;
     if (this.#init === null) return;
     killProcess(this.#init);
-    const cgroups = () => [this.#surroundings.cgroup, ...gatesOf(this.dir)];
+    const cgroups = () => [...this.cgroups, ...gatesOf(this.dir)];
     const isDead = () => {
       // A frozen process dies only when it is thawed, and a guard that is still dying may freeze it again, or another one.
       for (const cgroup of cgroups()) thawCgroup(cgroup);
@@ -311,11 +332,7 @@ export class LocalHost {
     return [
       '-t',
       String(this.#on().pid),
-      '-m',
-      '-u',
-      '-i',
-      '-n',
-      '-p',
+      ...this.namespaceFlags(),
       '-r',
       '-w',
       '--',
@@ -328,21 +345,9 @@ export class LocalHost {
 
   /** Process number of the host's first process, as the machine sees it. */
   async #startInit(): Promise<number> {
-    const unshare = [
-      'unshare',
-      '-m',
-      '-u',
-      '-i',
-      '-n',
-      '-p',
-      '-f',
-      '--kill-child',
-      'sh',
-      join(import.meta.dirname, 'host-init.sh'),
-    ];
     const command = this.#surroundings.diesWithParent
-      ? ['setpriv', '--pdeathsig', 'KILL', ...unshare]
-      : unshare;
+      ? ['setpriv', '--pdeathsig', 'KILL', ...this.initCommand()]
+      : this.initCommand();
     const log = openSync(join(this.dir, 'logs', 'init.log'), 'a');
     const child = spawn(command[0] as string, command.slice(1), {
       stdio: ['ignore', 'pipe', log],

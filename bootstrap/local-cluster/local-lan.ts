@@ -30,6 +30,8 @@ export interface LanOptions {
   readonly hasSharedDisk?: boolean;
   /** See LocalHostOptions. */
   readonly lower?: string;
+  /** A subclass for hosts that boot in another way. */
+  readonly hostClass?: typeof LocalHost;
 }
 
 export const hostsMax = 100;
@@ -139,10 +141,10 @@ export class LocalLan {
 
   #addHost(
     index: number,
-    options: { diesWithParent: boolean; hasTrellis: boolean; lower?: string },
+    options: Pick<LanOptions, 'diesWithParent' | 'hasTrellis' | 'lower' | 'hostClass'>,
   ): LocalHost {
     const name = `h${index + 1}`;
-    const host = new LocalHost(
+    const host = new (options.hostClass ?? LocalHost)(
       {
         index,
         name,
@@ -195,7 +197,7 @@ export class LocalLan {
       processes: [this.#switchProcess, ...this.hosts.flatMap((host) => host.processes)].filter(
         (id) => id !== null,
       ),
-      cgroups: this.hosts.map((host) => cgroupName(this.dir, host.name)),
+      cgroups: this.hosts.flatMap((host) => host.cgroups),
       hosts: this.hosts.map(({ index, name, ip, initPid }) => ({ index, name, ip, initPid })),
       switchPid: this.#switchProcess?.pid ?? null,
     };

@@ -22,6 +22,8 @@ export interface TestbedOptions {
   readonly hasSharedDisk?: boolean;
   /** Root of another system, such as that of `bareRoot`; default: the machine's. */
   readonly lower?: string;
+  /** A subclass for hosts that boot in another way, such as `SystemdHost`. */
+  readonly hostClass?: typeof LocalHost;
 }
 
 const open = new Set<LocalLan>();
@@ -42,6 +44,7 @@ export class Testbed {
       hasTrellis: options.hasTrellis ?? true,
       hasSharedDisk: options.hasSharedDisk ?? false,
       ...(options.lower === undefined ? {} : { lower: options.lower }),
+      ...(options.hostClass === undefined ? {} : { hostClass: options.hostClass }),
       diesWithParent: true,
     });
     open.add(lan);

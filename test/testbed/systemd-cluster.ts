@@ -1,0 +1,141 @@
+/**
+ * A cluster of Debian hosts with systemd, installed as users do it: the first host with `install.sh` from a bundle, the others
+ * with the command that `trellis invite` prints. Everything of `TestCluster` works, except starting and signaling daemons: use
+ * `systemctl` for that.
+ *
+ *   const cluster = await SystemdCluster.install({ hosts: 3 });
+ *   try {
+ *     await makeImage(cluster.host(0), 'demo/app:1');          // or: await cluster.loadImage(0, '/path/rootfs.tar', 'demo/db:1')
+ *     cluster.host(0).writeFile('/root/app/compose.yaml', text);
+ *     await cluster.json(0, ['apply', '-f', '/root/app/compose.yaml', '--wait']);
+ *     await cluster.host(1).mustExec('systemctl restart trellis');
+ *     await cluster.onLan(['curl', `http://${cluster.host(2).ip}:8080/`]);
+ *     await cluster.reboot(0, 1, 2);                           // orderly, all at once
+ *     await cluster.host(0).powerOff();                        // orderly; or powerCut()
+ *     await cluster.powerOn(0);
+ *   } finally {
+ *     await cluster.destroy();
+ *   }
+ *
+ * A power cut kills all processes of a host but keeps the machine's page cache. `/srv` of a host is the plain directory
+ * `<host.dir>/srv`. Hosts can attach loop devices and mount btrfs.
+ */
+import { copyFileSync } from 'node:fs';
+import { buildBundle } from '../../bootstrap/build.ts';
+import { runCommand } from '../../bootstrap/local-cluster/run-command.ts';
+import type { CommandOptions, CommandResult } from '../../bootstrap/local-cluster/run-command.ts';
+import { eventually } from '../await.ts';
+import { TestCluster } from './cluster.ts';
+import { SystemdHost } from './systemd-host.ts';
+import { systemdRoot } from './systemd-root.ts';
+import { Testbed } from './testbed.ts';
+
+export interface SystemdOptions {
+  readonly hosts: number;
+  /** Path of a bundle archive. Default: one is built from this checkout. */
+  readonly bundle?: string;
+}
+
+const slow = { timeoutMs: 5 * 60_000 };
+
+export class SystemdCluster extends TestCluster {
+  #bundle: Promise<string> | undefined;
+
+  /** Booted hosts with a running Docker engine, without Trellis. */
+  static async boot(hosts: number): Promise<SystemdCluster> {
+    const lower = await systemdRoot();
+    const options = { hosts, lower, hostClass: SystemdHost, engines: false, hasTrellis: false };
+    return new SystemdCluster(await Testbed.create(options));
+  }
+
+  /** Resolves when all hosts are ready and logged in. */
+  static async install(options: SystemdOptions): Promise<SystemdCluster> {
+    const cluster = await SystemdCluster.boot(options.hosts);
+    try {
+      await cluster.runInstaller(0, ['--name', 'testbed'], options.bundle);
+      await cluster.#joinOthers();
+      return cluster;
+    } catch (error) {
+      await cluster.destroy();
+      throw error;
+    }
+  }
+
+  host(index: number): SystemdHost {
+    return this.bed.host(index) as SystemdHost;
+  }
+
+  /** Unpacks a bundle, by default this checkout's, into /root/trellis and runs its `install.sh`. */
+  async runInstaller(index: number, args: readonly string[], bundle?: string): Promise<void> {
+    const host = this.host(index);
+    copyFileSync(bundle ?? (await this.#checkoutBundle()), `${host.rootPath}/root/trellis.tar.gz`);
+    await host.mustExec('cd /root && rm -rf trellis && tar -xzf trellis.tar.gz', slow);
+    await host.mustExec(['sh', '/root/trellis/share/install.sh', ...args], slow);
+  }
+
+  /** Imports a tar archive of a root file system on the machine as an image. `changes`: Dockerfile lines, such as `CMD […]`. */
+  async loadImage(
+    index: number,
+    archive: string,
+    reference: string,
+    changes: readonly string[] = [],
+  ): Promise<void> {
+    const host = this.host(index);
+    copyFileSync(archive, `${host.rootPath}/root/image.tar`);
+    const flags = changes.flatMap((change) => ['--change', change]);
+    await host.mustExec(['docker', 'import', ...flags, '/root/image.tar', reference], slow);
+    await host.mustExec(['rm', '/root/image.tar']);
+  }
+
+  /** The command line that runs a program of the machine on the LAN, outside all hosts. */
+  lanCommand(command: readonly string[]): [string, ...string[]] {
+    return ['nsenter', '-t', String(this.bed.switch.pid), '-n', '--', ...command];
+  }
+
+  /** Runs a program of the machine on the LAN. */
+  onLan(command: readonly string[], options?: CommandOptions): Promise<CommandResult> {
+    const [program, ...args] = this.lanCommand(command);
+    return runCommand(program, args, options);
+  }
+
+  /** Reboots these hosts in an orderly way, all at once. Resolves when each is logged in again. */
+  async reboot(...indexes: readonly number[]): Promise<void> {
+    await Promise.all(indexes.map((index) => this.host(index).reboot()));
+    await Promise.all(indexes.map((index) => this.#loginAfterBoot(index)));
+  }
+
+  /** Boots a host that is off. Resolves when it is logged in again. */
+  override async powerOn(index: number): Promise<void> {
+    await this.host(index).boot();
+    await this.#loginAfterBoot(index);
+  }
+
+  #checkoutBundle(): Promise<string> {
+    this.#bundle ??= buildBundle(`${this.bed.dir}/bundle`).then(({ file }) => file);
+    return this.#bundle;
+  }
+
+  async #loginAfterBoot(index: number): Promise<void> {
+    await eventually(() => this.ask(index, 'cluster/info'), {
+      withinMs: 120_000,
+      everyMs: 250,
+      what: `the daemon of ${this.host(index).name} responds`,
+    });
+    await this.login(index);
+  }
+
+  async #joinOthers(): Promise<void> {
+    const keys = this.host(0).readFile('/var/lib/trellis/first-keys.txt');
+    const passphrase = /shown only now:\s+(\S+)/.exec(keys)?.[1];
+    if (passphrase === undefined) throw new Error('the installer saved no passphrase');
+    this.passphrase = passphrase;
+    const others = this.bed.hosts.slice(1);
+    if (others.length > 0) {
+      const invite = ['invite', '--uses', String(others.length)];
+      const { command } = await this.json<{ command: string }>(0, invite);
+      await Promise.all(others.map((host) => host.mustExec(command, slow)));
+    }
+    await this.waitReady(this.bed.hosts.length);
+    await Promise.all(others.map(({ index }) => this.login(index)));
+  }
+}

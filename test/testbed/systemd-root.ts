@@ -1,0 +1,47 @@
+/**
+ * The root file system of hosts with systemd: Debian 12 with Docker and every package that Trellis would install, because testbed
+ * hosts reach no package source. It is built once with mmdebstrap and cached between runs.
+ */
+import { createHash } from 'node:crypto';
+import { mkdirSync } from 'node:fs';
+import path from 'node:path';
+import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
+
+const rootsDir = '/var/tmp/trellis-roots';
+
+const packages = [
+  ['systemd', 'systemd-sysv', 'systemd-resolved', 'dbus', 'kmod', 'procps', 'libstdc++6'],
+  ['docker.io', 'iptables', 'iproute2', 'nftables', 'conntrack', 'rsync', 'btrfs-progs'],
+  ['haproxy', 'ufw', 'busybox-static', 'ca-certificates', 'curl', 'openssl'],
+].flat();
+
+/** Units that would change the shared kernel, or that need a console or a package source. */
+const maskedUnits = [
+  ['systemd-sysctl.service', 'systemd-modules-load.service', 'systemd-pstore.service'],
+  ['systemd-binfmt.service', 'proc-sys-fs-binfmt_misc.automount', 'proc-sys-fs-binfmt_misc.mount'],
+  ['sys-kernel-config.mount', 'sys-kernel-debug.mount', 'sys-kernel-tracing.mount'],
+  ['sys-fs-fuse-connections.mount', 'dev-hugepages.mount', 'systemd-journald-audit.socket'],
+  ['console-getty.service', 'fstrim.timer', 'apt-daily.timer', 'apt-daily-upgrade.timer'],
+].flat();
+
+const build = `
+root=$1
+[ ! -d "$root" ] || exit 0
+rm -rf --one-file-system "$root.draft"
+mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io --include=${packages.join(',')} bookworm "$root.draft"
+chroot "$root.draft" systemctl --quiet enable systemd-networkd.service
+chroot "$root.draft" systemctl --quiet disable haproxy.service
+chroot "$root.draft" systemctl --quiet mask ${maskedUnits.join(' ')}
+ln -sf ../run/systemd/resolve/stub-resolv.conf "$root.draft/etc/resolv.conf"
+mv "$root.draft" "$root"`;
+
+/** Returns the path of the root. The first call needs mmdebstrap and a Debian mirror, and takes about a minute. */
+export async function systemdRoot(): Promise<string> {
+  const recipe = createHash('sha256').update(build).digest('hex').slice(0, 8);
+  const root = path.join(rootsDir, `systemd-${recipe}`);
+  mkdirSync(rootsDir, { recursive: true });
+  await mustRun('flock', [`${root}.lock`, 'sh', '-ec', build, 'sh', root], {
+    timeoutMs: 15 * 60_000,
+  });
+  return root;
+}
