@@ -3,6 +3,8 @@
  * service that has nothing there may have several instances, which spread over the hosts of the role; of one that has, further ones are
  * services of their own beside it.
  */
+import type { ContainerSettings } from '../containers/container-settings.ts';
+import { networkVolumesOf } from '../containers/network-volume.ts';
 import { fieldsOf } from '../file/file-tree.ts';
 import type { FileNode } from '../file/file-tree.ts';
 import { isOfOneHost } from './host-paths.ts';
@@ -44,7 +46,10 @@ export function copiesOf(service: ServiceReading, fields: DesiredFields): readon
     warnOfOrder(service, fields);
     return [[name, follower]];
   }
-  const tie = spread === false ? 'says that it does not spread' : tieOf(service, fields);
+  const tie =
+    spread === false
+      ? 'says that it does not spread'
+      : (tieOf(service, fields) ?? (spread === true ? null : sharedWriteOf(fields)));
   if (tie === null) {
     const { imageVolumes: _data, ...free } = withoutWriting(service, whole);
     const spreading = isGlobal ? { perHost: 1 } : { perRole: count, ...mostPerHost(service) };
@@ -173,11 +178,13 @@ function tieOf(service: ServiceReading, fields: DesiredFields): string | null {
   const {
     mounts,
     hostPaths = {},
+    pathScopes = {},
     devices = [],
     internal,
   } = fields as {
     readonly mounts?: object;
     readonly hostPaths?: Readonly<Record<string, string>>;
+    readonly pathScopes?: Readonly<Record<string, string>>;
     readonly devices?: readonly string[];
     readonly internal?: boolean;
   };
@@ -187,11 +194,27 @@ function tieOf(service: ServiceReading, fields: DesiredFields): string | null {
   if (typeof beside === 'string') return `runs inside ${beside.replace('with:', '')}`;
   if (service.project.inhabited.has(service.name)) return 'has other services inside it';
   const places = [...Object.values(hostPaths), ...devices].map((text) => text.split(':')[0] ?? '');
-  const own = places.find(isOfOneHost);
+  const own = places.find((path) => isOfOneHost(path) && pathScopes[path] === undefined);
   if (own !== undefined) return `uses ${own}, which belongs to one host`;
   return internal === true
     ? 'is in networks that are `internal`, which one host alone can keep'
     : null;
+}
+
+/** Two hosts write to shared storage at once only if the file asks for it. Completes 'it …'; null: it writes to none. */
+function sharedWriteOf(fields: DesiredFields): string | null {
+  const { hostPaths = {}, pathScopes = {} } = fields as ContainerSettings;
+  const paths = Object.values(hostPaths).flatMap((text) => {
+    const [path = '', options = ''] = text.split(':');
+    return pathScopes[path] === 'shared' && !options.split(',').includes('ro') ? [path] : [];
+  });
+  const devices = networkVolumesOf(fields as ContainerSettings).flatMap(({ device, isReadOnly }) =>
+    isReadOnly ? [] : [device],
+  );
+  const [written] = [...paths, ...devices];
+  return written === undefined
+    ? null
+    : `writes to ${written}; \`${ours}: { spread: true }\` lets several hosts do that at once`;
 }
 
 /** There is none of it, and what it would need is free for others. */

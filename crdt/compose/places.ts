@@ -25,6 +25,8 @@ const origins: Readonly<Record<string, readonly string[]>> = {
   keeps: ['volumes'],
   mounts: ['volumes'],
   networkMode: ['network_mode'],
+  networkVolumes: ['volumes'],
+  pathScopes: ['volumes'],
   pidMode: ['pid'],
   pidsMax: ['pids_limit', 'deploy'],
   placement: ['deploy'],

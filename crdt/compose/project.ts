@@ -6,7 +6,9 @@ import { fieldNames } from './fields.ts';
 import { checkOf } from './health.ts';
 import { sharedFields, sharedService } from './modes.ts';
 import { entryOf, itemsOf, textIn, textOf } from './nodes.ts';
+import { ours } from './one-file.ts';
 import type { Loading } from './one-file.ts';
+import { readPathScopes } from './path-scopes.ts';
 import type { Project } from './reading.ts';
 import { readDeclaredFiles } from './top-files.ts';
 import { readNetworks } from './top-networks.ts';
@@ -60,7 +62,8 @@ export function projectOf(
     checkedImages: new Set(),
     inhabited: new Set(shared),
     links: linksIn(active, containers),
-    volumes: readVolumes(top.get('volumes'), to),
+    volumes: readVolumes(top.get('volumes'), { ...to, files }),
+    pathScopes: readPathScopes(top.get(ours), errors),
     networks: readNetworks(name, top.get('networks'), to),
     secrets: readDeclaredFiles('secrets', top.get('secrets'), to),
     configs: readDeclaredFiles('configs', top.get('configs'), to),

@@ -225,7 +225,7 @@ function isActive(service: FileNode, asked: readonly string[]): boolean {
 /** `x-trellis: { copies: 0 }`: the data is on one host alone. */
 function copiesIn(entry: MapEntry | undefined, errors: FileErrors): boolean {
   if (entry === undefined) return true;
-  fieldsOf(entry.value, ours, errors, { known: ['copies'] });
+  fieldsOf(entry.value, ours, errors, { known: ['copies', 'paths'] });
   const copies = textIn(entry.value, 'copies');
   if (copies !== undefined && copies !== '0')
     errors.add(

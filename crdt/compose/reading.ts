@@ -4,6 +4,7 @@ import { join } from '../file/file-tree.ts';
 import type { FileErrors, FileNode, MapEntry, Place } from '../file/file-tree.ts';
 import type { ImageLook, SaidBuild } from './image-build.ts';
 import { textOf } from './nodes.ts';
+import type { PathScopes } from './path-scopes.ts';
 import type { ProjectFiles } from './project-files.ts';
 import type { DeclaredFile } from './top-files.ts';
 import type { DeclaredNetwork } from './top-networks.ts';
@@ -53,6 +54,7 @@ export interface Project {
   /** Further names that others give a service by `links`. */
   readonly links: ReadonlyMap<string, readonly string[]>;
   readonly volumes: ReadonlyMap<string, DeclaredVolume>;
+  readonly pathScopes: PathScopes;
   readonly networks: ReadonlyMap<string, DeclaredNetwork>;
   readonly secrets: ReadonlyMap<string, DeclaredFile>;
   readonly configs: ReadonlyMap<string, DeclaredFile>;

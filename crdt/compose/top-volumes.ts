@@ -1,7 +1,11 @@
-/** `volumes` at the top: parts of the project's storage, or other names for directories of a host and for memory. */
+/** `volumes` at the top: parts of the project's storage, NFS and CIFS shares, or other names for host directories and memory. */
+import { networkVolumeTypes } from '../containers/network-volume.ts';
 import { join } from '../file/file-tree.ts';
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
+import { readNetworkShare } from './network-volumes.ts';
+import type { NetworkShare } from './network-volumes.ts';
 import { textIn, textOf } from './nodes.ts';
+import type { ProjectFiles } from './project-files.ts';
 import { warnAt } from './warnings.ts';
 import type { ComposeWarning } from './warnings.ts';
 import { declared, isNothing } from './top.ts';
@@ -13,6 +17,8 @@ export interface DeclaredVolume {
   readonly directory: string | null;
   /** Options of a file system in memory; null: it is none. */
   readonly memory: string | null;
+  /** Null: it is not an NFS or CIFS volume. */
+  readonly share: NetworkShare | null;
 }
 
 const known = ['driver', 'driver_opts', 'external', 'labels', 'name'] as const;
@@ -20,7 +26,11 @@ const known = ['driver', 'driver_opts', 'external', 'labels', 'name'] as const;
 /** Volumes of others, by `external`, are a project's own here: whoever applies is told of the files that Docker has in them. */
 export function readVolumes(
   entry: MapEntry | undefined,
-  to: { readonly errors: FileErrors; readonly warnings: ComposeWarning[] },
+  to: {
+    readonly errors: FileErrors;
+    readonly warnings: ComposeWarning[];
+    readonly files: ProjectFiles;
+  },
 ): ReadonlyMap<string, DeclaredVolume> {
   const { errors, warnings } = to;
   return declared('volumes', entry, { errors, known }, (fields, own, path) => {
@@ -51,22 +61,32 @@ export function readVolumes(
 function placeIn(
   entry: MapEntry | undefined,
   path: string,
-  { errors, warnings }: Parameters<typeof readVolumes>[1],
-): Pick<DeclaredVolume, 'directory' | 'memory'> {
-  const nowhere = { directory: null, memory: null };
+  { errors, warnings, files }: Parameters<typeof readVolumes>[1],
+): Pick<DeclaredVolume, 'directory' | 'memory' | 'share'> {
+  const nowhere = { directory: null, memory: null, share: null };
   if (entry === undefined || isNothing(entry.value)) return nowhere;
   const of = (key: string): string => textIn(entry.value, key) ?? '';
   const options = of('o').split(',');
   const where = join(path, 'driver_opts');
   if (options.some((option) => ['bind', 'rbind'].includes(option)))
     return { ...nowhere, directory: of('device') };
+  if (networkVolumeTypes.includes(of('type'))) {
+    const share = readNetworkShare(
+      { type: of('type'), device: of('device'), options: of('o') },
+      files,
+    );
+    if (!('problem' in share)) return { ...nowhere, share };
+    errors.add(entry.at, where, `${where}.${share.problem}`);
+    return nowhere;
+  }
   if (of('type') === 'tmpfs') {
     warnAt(warnings, entry.at, where, `${where}: each service has memory of its own there`);
     return { ...nowhere, memory: of('o') };
   }
-  const todo = /^(nfs|cifs|smb)/.test(of('type'))
-    ? `mount ${of('device').replace(/^:/, '') || 'it'} on the hosts, for instance in /etc/fstab, and mount that directory here: \`/mnt/files:/data\``
-    : 'remove it';
+  const todo =
+    of('type') === ''
+      ? 'remove it'
+      : 'use type nfs or cifs, or mount it on the hosts in /etc/fstab and bind-mount that directory: `/mnt/files:/data`';
   const feature = of('type') === '' ? where : `${where} (${of('type')})`;
   errors.notSupported(entry.at, where, feature, todo);
   return nowhere;

@@ -1,14 +1,17 @@
 /**
  * `volumes` and `tmpfs`. All data of a project lies in its one storage: named volumes, directories beside the Compose file that
  * containers may write to, and volumes without a name. Files, and directories that are only read, travel with the service; a file that
- * may be written goes into the storage from there. Other paths of a host are mounted from there.
+ * may be written goes into the storage from there. Other paths of a host, and NFS and CIFS shares, are mounted from there.
  */
 import { fieldsOf, join } from '../file/file-tree.ts';
 import type { FileNode } from '../file/file-tree.ts';
 import { hash32 } from '../hash32.ts';
 import { formatStoragePart } from '../containers/mount-text.ts';
 import type { StoragePart } from '../containers/mount-text.ts';
+import { formatNetworkVolume } from '../containers/network-volume.ts';
 import { isOfOneHost, notHere } from './host-paths.ts';
+import { scopeOf } from './path-scopes.ts';
+import type { PathScope } from './path-scopes.ts';
 import { plainPath } from './paths.ts';
 import { textOf } from './nodes.ts';
 import { given } from './reading.ts';
@@ -34,11 +37,12 @@ interface Mount {
   readonly isMade: boolean;
 }
 
-/** Where a mount leads: into the storage, to what travels, to the host, or into memory. */
+/** Where a mount leads: into the storage, to what travels, to the host, to a file server, or into memory. */
 type Placed =
   | StoragePart
   | { readonly carried: string; readonly kept?: string }
-  | { readonly outside: string }
+  | { readonly outside: string; readonly scope?: readonly [path: string, PathScope] }
+  | { readonly networkVolume: string }
   | { readonly memory: string };
 
 /** Settings of the host that mean the same everywhere: what is there now travels, like any other file. */
@@ -51,6 +55,8 @@ export function volumesOf(service: ServiceReading): DesiredFields {
   const carries: Record<string, string> = {};
   const keeps: Record<string, string> = {};
   const hostPaths: Record<string, string> = {};
+  const pathScopes: Record<string, string> = {};
+  const networkVolumes: Record<string, string> = {};
   if (service.flag('use_api_socket') === true) hostPaths[engineSocket] = engineSocket;
   for (const mount of mountsOf(service, tmpfs)) {
     const target = mount.target.replace(/(?<=.)\/+$/, '');
@@ -58,7 +64,9 @@ export function volumesOf(service: ServiceReading): DesiredFields {
       service.error(mount.at, 'volumes', `${JSON.stringify(target)} is not an absolute path`);
       continue;
     }
-    if ([mounts, carries, hostPaths].some((taken) => Object.hasOwn(taken, target))) {
+    if (
+      [mounts, carries, hostPaths, networkVolumes].some((taken) => Object.hasOwn(taken, target))
+    ) {
       service.error(mount.at, 'volumes', `${target} is mounted twice`);
       continue;
     }
@@ -67,7 +75,10 @@ export function volumesOf(service: ServiceReading): DesiredFields {
     if ('carried' in placed) {
       carries[target] = placed.carried;
       if (placed.kept !== undefined) keeps[target] = placed.kept;
-    } else if ('outside' in placed) hostPaths[target] = placed.outside;
+    } else if ('outside' in placed) {
+      hostPaths[target] = placed.outside;
+      if (placed.scope !== undefined) pathScopes[placed.scope[0]] = placed.scope[1];
+    } else if ('networkVolume' in placed) networkVolumes[target] = placed.networkVolume;
     else if ('memory' in placed) tmpfs.push([target, placed.memory].filter(Boolean).join(':'));
     else mounts[target] = formatStoragePart(placed);
   }
@@ -78,6 +89,8 @@ export function volumesOf(service: ServiceReading): DesiredFields {
     ...given('carries', unlessEmpty(carries)),
     ...given('keeps', unlessEmpty(keeps)),
     ...given('hostPaths', unlessEmpty(hostPaths)),
+    ...given('pathScopes', unlessEmpty(pathScopes)),
+    ...given('networkVolumes', unlessEmpty(networkVolumes)),
     ...given('tmpfs', tmpfs.length === 0 ? undefined : tmpfs),
   };
 }
@@ -211,8 +224,15 @@ function place(service: ServiceReading, mount: Mount): Placed | null {
     );
     return null;
   }
-  const { directory, memory } = declared;
+  const { directory, memory, share } = declared;
   if (memory !== null) return { memory };
+  if (share !== null) {
+    const device =
+      subpath === '' ? share.device : share.device.replace(/\/*$/, () => `/${subpath}`);
+    return {
+      networkVolume: formatNetworkVolume({ ...share, device, isReadOnly, isNoCopy: !isFilled }),
+    };
+  }
   if (directory !== null)
     return ofHost(service, { ...mount, source: [directory, subpath].filter(Boolean).join('/') });
   const inside = subpath === '' ? '' : `/${partPath(subpath)}`;
@@ -227,7 +247,7 @@ export function volumePart(name: string): string {
 /** A path of the host, which may lie beside the Compose file. Null: reported. */
 function ofHost(service: ServiceReading, mount: Mount): Placed | null {
   const { files } = service.project;
-  const { at, target, isReadOnly, propagation, isMade } = mount;
+  const { at, target, isMade } = mount;
   const home = service.variables['HOME'];
   if (mount.source.startsWith('~') && home === undefined) {
     service.error(at, 'volumes', `${mount.source}: HOME is not set; write the whole path`);
@@ -244,15 +264,29 @@ function ofHost(service: ServiceReading, mount: Mount): Placed | null {
   }
   const isCarried = sharedFiles.includes(source) && kind === 'file';
   if (isOwn || isCarried) return beside(service, { ...mount, source, kind });
-  if (kind === 'missing') {
+  return bindMount(service, { ...mount, source }, kind === 'missing');
+}
+
+/** A path outside the project's directory. It pins the project to this host, unless every host has it or the file declares it. */
+function bindMount(service: ServiceReading, mount: Mount, isMissing: boolean): Placed | null {
+  const { at, source, target, isReadOnly, propagation, isMade } = mount;
+  const options = [isReadOnly ? 'ro' : '', propagation].filter(Boolean).join(',');
+  const outside = [source, options].filter(Boolean).join(':');
+  const scope = scopeOf(service.project.pathScopes, source);
+  if (scope === 'local' && (!isMade || looksLikeFile(source, target))) {
+    const words = `${source} is declared local, so each host would create a directory there; declare it shared, and it is never created`;
+    return service.error(at, 'volumes', words) ?? null;
+  }
+  if (scope === 'shared' && isMissing) service.warn(at, 'volumes', `${source} ${notHere}`);
+  if (scope !== undefined) return { outside, scope: [source, scope] };
+  if (isMissing) {
     const isDevice = source.startsWith('/dev/');
     if (isMade && !isDevice && isOfOneHost(source) && !looksLikeFile(source, target))
       service.project.missing.add(source);
     else service.warn(at, 'volumes', `${source} ${notHere}`);
   }
   if (isOfOneHost(source)) service.project.bound.add(source);
-  const options = [isReadOnly ? 'ro' : '', propagation].filter(Boolean).join(',');
-  return { outside: [source, options].filter(Boolean).join(':') };
+  return { outside };
 }
 
 function beside(

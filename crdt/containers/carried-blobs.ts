@@ -1,12 +1,18 @@
-/** Blobs that services need besides images: files that travel with them, and what parts of their storage begin with. */
+/** Blobs that services need besides images: files that travel with them, initial contents of storage, and secret mount options. */
 import type { ContainerSettings } from './container-settings.ts';
 import type { Hash } from '../ids.ts';
 import { parseStoragePart } from './mount-text.ts';
+import { networkVolumesOf, secretOf } from './network-volume.ts';
 
-export function carriedBlobs({ carries, mounts }: ContainerSettings): readonly Hash[] {
+export function carriedBlobs(settings: ContainerSettings): readonly Hash[] {
+  const { carries, mounts } = settings;
   const begun = Object.values(mounts ?? {}).flatMap((text) => {
     const begin = parseStoragePart(text)?.begin;
     return typeof begin === 'object' ? [begin.blob] : [];
   });
-  return [...Object.values(carries ?? {}), ...begun] as Hash[];
+  return [...Object.values(carries ?? {}), ...begun, ...secretMountBlobs(settings)] as Hash[];
+}
+
+export function secretMountBlobs(settings: ContainerSettings | undefined): readonly string[] {
+  return networkVolumesOf(settings).flatMap(({ options }) => secretOf(options) ?? []);
 }

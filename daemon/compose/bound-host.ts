@@ -67,7 +67,7 @@ export function hostOf(ground: Ground, bound: Bound): BoundHost | null {
   const isThere = applied.storage?.[name] !== undefined;
   if (found !== undefined && isThere && said !== null && host !== pinned)
     refuseMove(found, { name, used, home: ground.project?.runsOn ?? pinned });
-  const words = parts.every((part) => /^\/(?!dev\/)/.test(part)) ? 'mounts' : 'uses';
+  const words = parts.every(isDirectory) ? 'mounts' : 'uses';
   const why = stranded === null ? '' : `: ${stranded.name} has no ${lackedBy(stranded)}`;
   const isKnown = pinned === host && others.length === 0;
   const stays = isKnown ? [] : [`${name} stays on ${host}, whose ${used} it ${words}${why}`];
@@ -89,6 +89,21 @@ export function hostOf(ground: Ground, bound: Bound): BoundHost | null {
     ],
     toMake,
   };
+}
+
+/** Says how to declare the bind mounts among `parts` so that they no longer pin the project. */
+export function unpinNotes({ name, parts }: Pick<Bound, 'name' | 'parts'>): readonly string[] {
+  const paths = parts.filter(isDirectory);
+  // A device pins the project whatever is declared.
+  if (paths.length === 0 || paths.length < parts.length) return [];
+  const declared = paths.map((path) => `${path}: shared`).join(', ');
+  return [
+    `to let ${name} fail over, add \`x-trellis: { paths: { ${declared} } }\` at the top of the file: \`shared\` if all hosts see the same files there, \`local\` if each host keeps its own`,
+  ];
+}
+
+function isDirectory(part: string): boolean {
+  return /^\/(?!dev\/)/.test(part);
 }
 
 /** The host to which it is bound, where that lacks what it uses, and where it runs has all of it. Null: it is where it belongs. */

@@ -14,7 +14,7 @@ import { ClusterError } from '../errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';
 import { besideNotes, besideOf, hasBeside, partBeside, storageParts } from './beside-notes.ts';
-import { hostOf, onHost, partsInDoubt } from './bound-host.ts';
+import { hostOf, onHost, partsInDoubt, unpinNotes } from './bound-host.ts';
 import { fileError, noDotEnv, refuseWarnings, unsetLines, warningNotes } from './file-words.ts';
 import { firstHost, whyItStays } from './first-host.ts';
 import { withoutNewLimits } from './older-hosts.ts';
@@ -120,12 +120,21 @@ export async function readProject(
       ...known.notes,
       ...(stay === null ? [] : [stay]),
       ...notes,
-      ...(bound?.notes ?? []),
+      ...(bound?.notes ?? []).concat(isUnpinShown(bringer, ground, stay) ? unpinNotes(uses) : []),
       ...begun.notes,
       ...besideNotes({ name, files }, desired, applied),
     ],
     inFile: (error) => errorInFile(error, file.fileName, made),
   };
+}
+
+/** In every plan and at the first apply, unless the project could not move anyway. */
+function isUnpinShown(
+  { isApplied }: Bringer,
+  { project }: ProjectGround,
+  stay: string | null,
+): boolean {
+  return project === null ? stay === null : project.mayMove && !isApplied;
 }
 
 /** With what hosts say of the directories and devices that the project uses, where that matters. */

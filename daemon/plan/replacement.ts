@@ -71,6 +71,7 @@ function aloneFor(service: Service, inputs: PlanInputs): string | null {
     return 'it writes to a volume of its image';
   const written = Object.values(service.hostPaths ?? {}).find(isWritten);
   if (written !== undefined) return `it writes to ${written.split(':')[0]} of its host`;
+  if (service.networkVolumes !== undefined) return 'it mounts a network volume';
   if (service.networkMode === 'host') return 'it is in the network of its host';
   if (Object.keys(service.addresses ?? {}).length > 0) return 'it has a fixed address';
   const [other] = joinedServices(service);

@@ -2,6 +2,7 @@
 import type { EnvView } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
 import { parseStoragePart } from '../../crdt/containers/mount-text.ts';
+import { networkVolumesOf, shareName } from '../../crdt/containers/network-volume.ts';
 
 export function writtenPaths(view: EnvView, name: string): ReadonlyMap<string, string> {
   const service: Service | undefined = view.services.get(name);
@@ -16,6 +17,12 @@ export function writtenPaths(view: EnvView, name: string): ReadonlyMap<string, s
       return [[target, part.part === '' ? path : `${path}/${part.part}`] as const];
     }),
   );
+}
+
+/** The directories of `writtenPaths`, and the NFS and CIFS shares that the service may write to. */
+export function writtenData(view: EnvView, name: string): readonly string[] {
+  const shares = networkVolumesOf(view.services.get(name)).filter(({ isReadOnly }) => !isReadOnly);
+  return [...writtenPaths(view, name).values(), ...shares.map(shareName)];
 }
 
 /** A directory of a storage on this host that somebody writes to. */

@@ -3,9 +3,10 @@
  * the plugin's own directory. What is unpacked is never changed, so that every container of it sees the same.
  */
 import { execFile } from 'node:child_process';
-import { mkdir, mkdtemp, readdir, rename, rm, stat } from 'node:fs/promises';
+import { lstat, mkdir, mkdtemp, readFile, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { secretMountBlobs } from '../../crdt/containers/carried-blobs.ts';
 import type { Hash } from '../../crdt/ids.ts';
 import type { DesiredInstance, DesiredMount, PluginContext } from '../api.ts';
 
@@ -53,10 +54,20 @@ export class CarriedFiles {
     return join(this.#dir, hash, 'content');
   }
 
+  /** Content of a packed text. Rejects anything but a regular file: a link could lead to a file of the host. */
+  async textOf(hash: string): Promise<string> {
+    const path = await this.contentOf(hash);
+    if (!(await lstat(path)).isFile()) throw new Error(`packed file ${hash} is not a regular file`);
+    return await readFile(path, 'utf8');
+  }
+
   /** Removes what no instance carries any more, and no container. `paths`: of this host that containers see. */
   async keepOnly(instances: readonly DesiredInstance[], paths: readonly string[]): Promise<void> {
     const wanted = new Set(
-      instances.flatMap(({ settings }) => Object.values(settings?.carries ?? {})),
+      instances.flatMap(({ settings }) => [
+        ...Object.values(settings?.carries ?? {}),
+        ...secretMountBlobs(settings),
+      ]),
     );
     const found = await readdir(this.#dir).catch((error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT') return [];

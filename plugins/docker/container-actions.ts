@@ -211,6 +211,7 @@ export class ContainerActions {
       shared: this.#surroundings.networks.of(instance),
       joined,
       hostsFile,
+      networkVolumes: await this.#surroundings.networkVolumes.mounts(instance),
       ...(place === instance.instance ? {} : { key: place }),
       imageId,
       cgroupParent:

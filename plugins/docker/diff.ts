@@ -8,11 +8,13 @@
  * containers of one instance the one that serves is kept, and none that runs is removed for there being another; one that runs is
  * replaced only when it may be.
  */
+import { networkVolumesOf } from '../../crdt/containers/network-volume.ts';
 import { hasOwnAddress, joinedServices } from '../../crdt/containers/shared-namespaces.ts';
 import { pathsOverlap } from '../../crdt/storage-path.ts';
 import type { DesiredInstance } from '../api.ts';
 import { hostMounts } from './host-parts.ts';
 import { type Self, containerNameOf, isOurs, isOwnName, label } from './labels.ts';
+import { shareMark } from './network-volumes.ts';
 import { roleOf } from './places.ts';
 import { bindFault } from './published.ts';
 
@@ -244,8 +246,11 @@ function unnamedAmong(
 /** Two databases on one directory destroy it. */
 export function writesToSame(
   { mounts = [], settings }: Pick<DesiredInstance, 'mounts' | 'settings'>,
-  { writes }: Pick<Observed, 'writes'>,
+  { writes, volumes }: Pick<Observed, 'writes' | 'volumes'>,
 ): boolean {
+  const shares = networkVolumesOf(settings).filter(({ isReadOnly }) => !isReadOnly);
+  if (shares.some((share) => volumes.some(({ name }) => name.includes(shareMark(share)))))
+    return true;
   return [...mounts, ...hostMounts(settings)].some(
     ({ source, isReadOnly }) =>
       !isReadOnly && writes.some((directory) => pathsOverlap(source, directory)),

@@ -92,7 +92,12 @@ export function imageUnavailable(
 export function reasonOf(error: unknown): string {
   const engineError = error as EngineError | null;
   const text = engineError?.json?.message ?? plainReasonOf(error);
-  return text.trim().replaceAll(/\s+/g, ' ').slice(0, reasonCharsMax);
+  return withoutMountOptions(text).trim().replaceAll(/\s+/g, ' ').slice(0, reasonCharsMax);
+}
+
+/** When a mount fails, Docker quotes its options between `data:` and the kernel's error. They may contain a password. */
+export function withoutMountOptions(text: string): string {
+  return text.replace(/, data: .*(?=: [^:]*$)/s, '');
 }
 
 /** Engines explain themselves at length, and what counts often comes last. */

@@ -1,9 +1,10 @@
 /**
  * Parts of the host that a container is given: paths, devices, graphics processors. What is missing is said before anything starts,
- * and nothing is ever made in its place.
+ * and nothing is made in its place, except directories that are declared local to each host.
  */
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import type { DeviceRequest, HostConfig } from 'dockerode';
 import type { ContainerSettings } from '../../crdt/containers/container-settings.ts';
 import { isOfSystem } from '../../crdt/containers/host-power.ts';
@@ -15,10 +16,15 @@ import { reasonOf } from './errors.ts';
 export interface HostMount extends DesiredMount {
   /** The engine's word, such as 'rslave'. Absent: its own choice. */
   readonly propagation?: string;
+  /** The engine creates the directory if it is missing. Never among the system's own paths. */
+  readonly isCreated?: true;
 }
 
 /** '/mnt/photos:ro,rslave' is a path and its options. */
-export function hostMounts({ hostPaths = {} }: ContainerSettings = {}): HostMount[] {
+export function hostMounts({
+  hostPaths = {},
+  pathScopes = {},
+}: ContainerSettings = {}): HostMount[] {
   return Object.entries(hostPaths)
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
     .map(([target, text]) => {
@@ -26,7 +32,14 @@ export function hostMounts({ hostPaths = {} }: ContainerSettings = {}): HostMoun
       const options = words.split(',');
       const propagation = options.find((word) => /^r?(private|shared|slave)$/.test(word));
       const isReadOnly = options.includes('ro');
-      return { source, target, isReadOnly, ...(propagation === undefined ? {} : { propagation }) };
+      const isCreated = pathScopes[source] === 'local' && !isOfSystem(source);
+      return {
+        source,
+        target,
+        isReadOnly,
+        ...(propagation === undefined ? {} : { propagation }),
+        ...(isCreated ? { isCreated } : {}),
+      };
     });
 }
 
@@ -91,12 +104,18 @@ export function missingDevice(
 export async function detourIn(mounts: readonly DesiredMount[]): Promise<string | null> {
   for (const { source } of mounts) {
     if (isOfSystem(source)) continue;
-    // One that is missing is for the engine to tell of.
-    const real = await realpath(source).catch(() => source);
+    const real = await resolveLinks(source);
     if (real !== source && isOfSystem(real))
       return `does not mount ${source}: it leads to ${real}, which belongs to the system`;
   }
   return null;
+}
+
+/** Also for a path that does not exist yet: it would be created wherever its parent leads. */
+async function resolveLinks(path: string): Promise<string> {
+  return await realpath(path).catch(async () =>
+    dirname(path) === path ? path : join(await resolveLinks(dirname(path)), basename(path)),
+  );
 }
 
 /** Engines and their runtimes say it in words of their own; null: the text says nothing of a missing part. */

@@ -20,6 +20,8 @@ export const label = {
   run: 'trellis.run',
   /** On volumes: where they are inside. */
   path: 'trellis.path',
+  /** On NFS and CIFS volumes, in place of `host`: the ID of the host. */
+  networkVolume: 'trellis.network-volume',
   /** Under which its address and hosts file are kept, see `places.ts`. Absent: under its instance. */
   place: 'trellis.place',
   /** Which revision of its service it is. */

@@ -193,6 +193,7 @@ export class Lifecycle {
     await this.#assertPorts(instance);
     const missing = missingDevice(instance.settings);
     if (missing !== null) throw lacking(`${this.hostName} ${missing}`);
+    await this.#surroundings.fillNetworkVolumes(instance);
     try {
       await this.#engine.call(
         `start ${instance.containerName}`,
@@ -201,7 +202,10 @@ export class Lifecycle {
       );
     } catch (error) {
       if (isUnchanged(error)) return;
-      throw await this.#explainStart(instance, error);
+      throw (
+        this.#surroundings.networkVolumes.explain(instance, error) ??
+        (await this.#explainStart(instance, error))
+      );
     }
   }
 

@@ -346,6 +346,7 @@ async function collectGarbage(
   const removed = images.pulls.isBusy ? [] : await images.local.collect({ isWanted, imageIds });
   await parts.surroundings.networks.keepOnly(desired());
   await parts.surroundings.carried.keepOnly(desired(), paths);
+  await parts.surroundings.networkVolumes.keepOnly(desired());
   if (removed.length > 0) parts.context.log.info('docker.images-removed', { removed });
   const isHere = (instance: string): boolean =>
     desired().some((one) => one.instance === instance) ||
@@ -366,6 +367,7 @@ async function purge(
   await parts.containers.purge(signal);
   await removeLeftHelpers(engine, self, { isLeaving: true });
   await parts.surroundings.networks.keepOnly([]);
+  await parts.surroundings.networkVolumes.keepOnly([]);
   await parts.network.remove();
   await parts.images.local.purge();
   await parts.lastEnds.leave();

@@ -3,6 +3,7 @@ import type { ContainerInfo, ContainerInspectInfo } from 'dockerode';
 import type { InstanceEnd, InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import { exactMoment } from '../shared/moments.ts';
 import { endOf } from './ends.ts';
+import { withoutMountOptions } from './errors.ts';
 
 export interface FoundRun {
   /** Exact moments. */
@@ -160,13 +161,13 @@ function stateOf({ State: state, HostConfig, Created }: ContainerInspectInfo): S
     exitCode: isStarted ? state.ExitCode : null,
     isOutOfMemory: state.OOMKilled,
     memoryBytes: HostConfig.Memory || undefined,
-    said: state.Error,
+    said: withoutMountOptions(state.Error),
   });
   const isLooping = state.Restarting;
   const word = isStarted && !isLooping ? 'exited' : 'failed';
   // The engine could not start it, for a reason that lies outside of it.
   if (state.Error !== '' && ended.why === undefined)
-    return { ...without(word, `ENGINE_REFUSED: ${state.Error}`), isLooping };
+    return { ...without(word, `ENGINE_REFUSED: ${withoutMountOptions(state.Error)}`), isLooping };
   return { ...without(word), ended, isLooping };
 }
 

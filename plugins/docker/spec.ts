@@ -14,6 +14,7 @@ import { bindOf, published } from './published.ts';
 export interface Place extends NetworkPlace {
   readonly view: Pick<DesiredView, 'clusterId' | 'hostId' | 'env' | 'advertise'>;
   readonly hostsFile: string;
+  readonly networkVolumes?: readonly MountSettings[];
   /** Where its address and hosts file are kept, if that is not under the instance itself. */
   readonly key?: string;
   readonly imageId: string;
@@ -71,8 +72,8 @@ export function createOptions(instance: DesiredInstance, place: Place): Containe
       ...network,
       RestartPolicy: { Name: instance.restart },
       // As a mount and not a bind: a missing file is an error then, and not a directory that the engine makes up.
-      Mounts: mountsOf(instance, place.hostsFile),
-      ...partsOf(instance),
+      Mounts: [...mountsOf(instance, place.hostsFile), ...(place.networkVolumes ?? [])],
+      ...bindsOf(instance),
       ...(place.cgroupParent === null ? {} : { CgroupParent: place.cgroupParent }),
       ...limits(instance),
     },
@@ -93,7 +94,7 @@ function mountsOf(
       ? []
       : [{ source: exclusive.leaseDir, target: leaseTarget, isReadOnly: true }]),
     ...mounts.filter((mount) => exclusive === undefined || mount.part === undefined),
-    ...ofHost,
+    ...ofHost.filter(({ isCreated }) => isCreated !== true),
   ];
   return all.map(({ source, target, isReadOnly, propagation }) => ({
     Type: 'bind',
@@ -109,15 +110,19 @@ function mountsOf(
 /**
  * Parts of storage that are made right before the start of what is exclusive. As binds and not as mounts, because its container is
  * made beforehand on hosts that have nothing under the storage's path yet. For others the engine must not make what is missing:
- * it starts them at boot, when the storage's disk may not be there.
+ * it starts them at boot, when the storage's disk may not be there. Directories that are local to each host are binds too, so that the
+ * engine creates them.
  */
-function partsOf({ exclusive, mounts = [] }: DesiredInstance): { Binds?: string[] } {
+function bindsOf({ exclusive, mounts = [], settings }: DesiredInstance): { Binds?: string[] } {
   const parts = exclusive === undefined ? [] : mounts.filter(({ part }) => part !== undefined);
-  if (parts.length === 0) return {};
+  const local = hostMounts(settings).filter(({ isCreated }) => isCreated === true);
+  const binds: HostMount[] = [...parts, ...local];
+  if (binds.length === 0) return {};
   return {
-    Binds: parts.map(
-      ({ source, target, isReadOnly }) => `${source}:${target}${isReadOnly ? ':ro' : ''}`,
-    ),
+    Binds: binds.map(({ source, target, isReadOnly, propagation }) => {
+      const options = [isReadOnly ? 'ro' : '', propagation].filter(Boolean).join(',');
+      return [source, target, options].filter(Boolean).join(':');
+    }),
   };
 }
 

@@ -10,6 +10,7 @@ import { GivenFiles } from './given-files.ts';
 import { detourIn, hostMounts, lacking } from './host-parts.ts';
 import type { HostsFiles } from './hosts-files.ts';
 import type { Images } from './images.ts';
+import { NetworkVolumes } from './network-volumes.ts';
 import type { SelinuxLabels } from './selinux-labels.ts';
 import { SharedNetworks } from './shared-networks.ts';
 import { StorageParts } from './storage-parts.ts';
@@ -20,6 +21,7 @@ export class Surroundings {
   readonly networks: SharedNetworks;
   readonly carried: CarriedFiles;
   readonly given: GivenFiles;
+  readonly networkVolumes: NetworkVolumes;
   readonly #images: Pick<Images, 'pulls'>;
   readonly #volumes: Volumes;
   readonly #parts: StorageParts;
@@ -45,12 +47,14 @@ export class Surroundings {
     this.networks = new SharedNetworks(parts);
     this.carried = new CarriedFiles(parts.context);
     this.given = new GivenFiles(parts.context);
+    this.networkVolumes = new NetworkVolumes({ ...parts, carried: this.carried });
     this.#parts = new StorageParts({ ...parts, carried: this.carried });
   }
 
   /** Before anything of what is wanted is made or started. */
   follow(desired: DesiredView): void {
     this.networks.follow(desired);
+    this.networkVolumes.hostName = desired.hostName;
     this.#parts.follow(desired.storage ?? []);
   }
 
@@ -93,6 +97,11 @@ export class Surroundings {
       ...(exclusive === undefined ? [] : [exclusive.leaseDir]),
       ...mounts.map(({ source }) => source),
     ]);
+  }
+
+  /** Only for a container that starts now: it writes to shares that other hosts may be using until then. */
+  async fillNetworkVolumes(instance: DesiredInstance): Promise<void> {
+    await this.networkVolumes.fill(instance, () => this.#images.pulls.resolve(instance));
   }
 
   /** Returns all that is mounted, but for paths that the service names itself. */

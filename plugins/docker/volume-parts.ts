@@ -13,7 +13,7 @@ export function volumeParts(
   const { imageVolumes, mounts = [], settings } = instance;
   const taken = [
     ...mounts.map(({ target }) => target),
-    ...Object.keys(settings?.carries ?? {}),
+    ...Object.keys({ ...settings?.carries, ...settings?.hostPaths, ...settings?.networkVolumes }),
     ...(settings?.tmpfs?.map((text) => text.split(':')[0] ?? '') ?? []),
   ];
   return freePaths(declared, taken).flatMap((target): DesiredMount[] => {

@@ -1,6 +1,9 @@
 /** Volumes and networks of a service in the words of a Compose file, and what has to be declared for them at the top. */
 import type { Service } from '../../objects.ts';
 import { parseStoragePart } from '../../containers/mount-text.ts';
+import { networkVolumesOf } from '../../containers/network-volume.ts';
+import type { NetworkVolume } from '../../containers/network-volume.ts';
+import { hash32 } from '../../hash32.ts';
 import { defaultNetwork } from '../top-networks.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -11,7 +14,7 @@ export interface Surroundings {
   /** Name in the file of a service of the cluster. */
   readonly keyOf: (name: string) => string;
   /** Declarations at the top, by name. */
-  readonly volumes: Map<string, null>;
+  readonly volumes: Map<string, Fields | null>;
   readonly networks: Map<string, Fields>;
 }
 
@@ -23,7 +26,21 @@ export function volumesIn(service: Service, around: Surroundings): readonly unkn
       const [source = '', options] = text.split(':');
       return [source, target, ...(options === undefined ? [] : [options])].join(':');
     }),
+    ...networkVolumesOf(service).map((volume) => networkMountIn(volume, around)),
   ];
+}
+
+/** The cluster does not store the name that the volume had in its file. */
+function networkMountIn(
+  { target, type, device, options, isReadOnly, isNoCopy }: NetworkVolume & { target: string },
+  { volumes }: Surroundings,
+): string {
+  const name = `${type}-${hash32(`${device} ${options}`).toString(16)}`;
+  const escaped = (text: string): string => text.replaceAll('$', () => '$$');
+  const o = options === '' ? {} : { o: escaped(options) };
+  volumes.set(name, { driver_opts: { type, device: escaped(device), ...o } });
+  const flags = [isReadOnly ? 'ro' : '', isNoCopy ? 'nocopy' : ''].filter(Boolean).join(',');
+  return [name, target, flags].filter(Boolean).join(':');
 }
 
 /** Null: a part of the storage that no Compose file would name. */

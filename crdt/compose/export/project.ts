@@ -36,9 +36,14 @@ export function composeText(exported: Exported): string {
   const others = [...around.networks].filter(([key]) => key !== 'default');
   const declared = new Map([...others, ...networks]);
   const isCopied = storage === undefined || storage.driver === 'sync' || !storage.isExclusive;
+  const scopes = services.flatMap(({ pathScopes = {} }) => Object.entries(pathScopes));
+  const own = plain({
+    copies: isCopied ? undefined : 0,
+    paths: scopes.length === 0 ? undefined : Object.fromEntries(scopes),
+  });
   const file = plain({
     name: project,
-    [ours]: isCopied ? undefined : { copies: 0 },
+    [ours]: Object.keys(own).length === 0 ? undefined : own,
     services: Object.fromEntries(written),
     networks: declared.size === 0 ? undefined : Object.fromEntries(declared),
     volumes: around.volumes.size === 0 ? undefined : Object.fromEntries(around.volumes),

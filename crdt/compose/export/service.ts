@@ -227,10 +227,13 @@ function copiesIn(service: Service, { project }: Surroundings, copies: number): 
           }),
     update_config: updateIn(service),
   });
+  const hasSharedStorage =
+    service.networkVolumes !== undefined ||
+    Object.values(service.pathScopes ?? {}).includes('shared');
   const own = plain({
     carries,
     keeps,
-    spread: isSpread && perRole?.min === 1 ? true : undefined,
+    spread: isSpread && (perRole?.min === 1 || hasSharedStorage) ? true : undefined,
   });
   return {
     scale: copies > 1 ? copies : undefined,

@@ -1,4 +1,5 @@
 /** Settings that reach beyond the container: directories and devices of the host, and rights over it. */
+import { parseNetworkVolume } from '../network-volume.ts';
 import { isMountPoint, like } from './setting.ts';
 import type { Setting } from './setting.ts';
 
@@ -13,6 +14,29 @@ export const hostSettings = {
     isText: like(/^\/[^\0\n:]*(:(ro|r?(private|shared|slave))(,(ro|r?(private|shared|slave)))?)?$/),
     words: "a map of places inside to paths of the host, such as { /photos: '/mnt/photos:ro' }",
     level: 4,
+  },
+  pathScopes: {
+    title: 'shared and local host paths',
+    about:
+      'Paths of `hostPaths` that are not tied to one host. `shared`: all hosts see the same files there. `local`: each host has its own directory, which is created if it is missing.',
+    example: '{ /mnt/photos: shared }',
+    as: 'pairs',
+    isKey: isMountPoint,
+    isText: like(/^(shared|local)$/),
+    words: 'a map of host paths to shared or local, such as { /mnt/photos: shared }',
+    level: 7,
+  },
+  networkVolumes: {
+    title: 'network volumes',
+    about:
+      'NFS and CIFS volumes that Docker mounts: paths inside the container, each with device, type and options as in /etc/fstab. `x-readonly` mounts one read-only, and with `x-nocopy` an empty one does not get the files of the image. A password can only be given in a Compose file.',
+    example: "{ /media: ':/export/media nfs addr=10.0.0.3,nfsvers=4' }",
+    as: 'pairs',
+    isKey: isMountPoint,
+    isText: (text) => parseNetworkVolume(text) !== null,
+    words:
+      "a map of container paths to DEVICE TYPE OPTIONS without a password, such as { /media: ':/export/media nfs addr=10.0.0.3' }",
+    level: 7,
   },
   privileged: {
     title: 'whether it has all rights over its host',

@@ -6,7 +6,7 @@ import type { ChangeSummary } from '../../../crdt/file/apply-result.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { pathsOverlap } from '../../../crdt/storage-path.ts';
 import { ClusterError } from '../../errors.ts';
-import { writtenPaths } from '../../plan/written-paths.ts';
+import { writtenData, writtenPaths } from '../../plan/written-paths.ts';
 import type { ApartServices, ApplyNotes, UnusedFiles } from './apply-answers.ts';
 import { foreignFields, namesOf } from './file-changes.ts';
 
@@ -67,10 +67,10 @@ export function refuseSharedFiles(
   );
   if (absent.length === 0) return;
   for (const name of services) {
-    const had = new Set(writtenPaths(before, name).values());
-    const fresh = [...writtenPaths(after, name).values()].filter((path) => !had.has(path));
+    const had = new Set(writtenData(before, name));
+    const fresh = writtenData(after, name).filter((path) => !had.has(path));
     for (const other of fresh.length === 0 ? [] : absent) {
-      const path = [...writtenPaths(after, other).values()].find((one) =>
+      const path = writtenData(after, other).find((one) =>
         fresh.some((own) => pathsOverlap(own, one)),
       );
       if (path === undefined) continue;

@@ -12,10 +12,10 @@ import { nodeOf } from '../member-access.ts';
 import { lackingParts, partsMax } from '../hosts/host-parts.ts';
 import type { OperationContext } from '../operation.ts';
 
-/** Paths on the host, each once. */
+/** Paths on the host, each once, without those that each host creates for itself. */
 export function partsOf(services: readonly Service[]): readonly string[] {
-  const texts = services.flatMap(({ hostPaths = {}, devices = [] }) => [
-    ...Object.values(hostPaths),
+  const texts = services.flatMap(({ hostPaths = {}, pathScopes = {}, devices = [] }) => [
+    ...Object.values(hostPaths).filter((text) => pathScopes[text.split(':')[0] ?? ''] !== 'local'),
     ...devices,
   ]);
   const paths = texts.map((text) => text.split(':')[0] ?? '');

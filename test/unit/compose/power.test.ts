@@ -123,8 +123,8 @@ describe('paths of the host', () => {
     expect(of('{ type: none, o: bind, device: ./here }').services['my-shop1-a']).toMatchObject({
       mounts: { '/v': 'files/here' },
     });
-    expect(of('{ type: nfs, o: "addr=10.0.0.1", device: ":/files" }').errors[0]).toMatch(
-      /^3: volumes\.v\.driver_opts \(nfs\) is not supported yet; mount \/files on the hosts/,
+    expect(of('{ type: ext4, device: /dev/sdb1 }').errors[0]).toMatch(
+      /^3: volumes\.v\.driver_opts \(ext4\) is not supported yet; use type nfs or cifs, or mount it on the hosts/,
     );
     expect(of('{ type: tmpfs, device: tmpfs, o: size=1m }').services['my-shop1-a']).toMatchObject({
       tmpfs: ['/v:size=1m'],

@@ -135,6 +135,8 @@ function rig(
       complete: (one: DesiredInstance) => Promise.resolve(one),
       prepare: () => Promise.resolve(),
       filled: () => Promise.resolve(),
+      fillNetworkVolumes: () => Promise.resolve(),
+      networkVolumes: { mounts: () => Promise.resolve([]), explain: () => null },
       given: new GivenFiles({ stateDir: '/nowhere' } as PluginContext),
       networks: { join: () => Promise.resolve(), of: () => [] },
     },

@@ -1,0 +1,35 @@
+/** `x-trellis: { paths }` at the top of a file: bind mounts that do not pin the project to one host. */
+import { join } from '../file/file-tree.ts';
+import type { FileErrors, MapEntry } from '../file/file-tree.ts';
+import { entryOf, textOf } from './nodes.ts';
+import { ours } from './one-file.ts';
+import { plainPath } from './paths.ts';
+
+/** `shared`: all hosts see the same files. `local`: each host has its own. */
+export type PathScope = 'shared' | 'local';
+export type PathScopes = ReadonlyMap<string, PathScope>;
+
+export function readPathScopes(top: MapEntry | undefined, errors: FileErrors): PathScopes {
+  const scopes = new Map<string, PathScope>();
+  const entry = entryOf(top?.value, 'paths');
+  if (entry === undefined) return scopes;
+  const path = join(ours, 'paths');
+  const rule = `${path} must map absolute paths of the host to shared or local, such as { /mnt/backups: shared }`;
+  if (entry.value.kind !== 'map') errors.add(entry.at, path, rule);
+  else
+    for (const { key, at, value } of entry.value.entries) {
+      const scope = textOf(value);
+      if (key.startsWith('/') && (scope === 'shared' || scope === 'local'))
+        scopes.set(plainPath(key), scope);
+      else errors.add(at, path, rule);
+    }
+  return scopes;
+}
+
+/** A declaration also covers the paths below it; the longest one wins. */
+export function scopeOf(scopes: PathScopes, path: string): PathScope | undefined {
+  const covering = [...scopes.keys()].filter(
+    (declared) => declared === '/' || `${path}/`.startsWith(`${declared}/`),
+  );
+  return scopes.get(covering.toSorted((a, b) => b.length - a.length)[0] ?? '');
+}

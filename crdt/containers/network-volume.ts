@@ -1,0 +1,96 @@
+/**
+ * An NFS or CIFS volume as one text in the style of /etc/fstab: `:/export/pg nfs addr=10.0.0.3,rw`. As in fstab, options that
+ * start with `x-` are not passed to the kernel:
+ * - `x-readonly`: the container mounts the volume read-only;
+ * - `x-nocopy`: an empty volume does not get the image's files;
+ * - `x-secret=HASH`: the mount options contain a password, and are stored in this packed file instead of the desired state.
+ */
+
+export const networkVolumeTypes: readonly string[] = ['nfs', 'nfs4', 'cifs', 'smb3'];
+
+export interface NetworkVolume {
+  readonly type: string;
+  /** `:/export/pg` or `//nas/share`. */
+  readonly device: string;
+  /** Comma-separated mount options, without `x-readonly` and `x-nocopy`. */
+  readonly options: string;
+  readonly isReadOnly: boolean;
+  readonly isNoCopy: boolean;
+}
+
+const line = new RegExp(`^(.+) (${networkVolumeTypes.join('|')})(?: (.+))?$`);
+const flags = { readOnly: 'x-readonly', noCopy: 'x-nocopy' } as const;
+
+export function formatNetworkVolume(volume: NetworkVolume): string {
+  const { type, device, options, isReadOnly, isNoCopy } = volume;
+  const all = [options, isReadOnly ? flags.readOnly : '', isNoCopy ? flags.noCopy : ''];
+  return [device, type, all.filter(Boolean).join(',')].filter(Boolean).join(' ');
+}
+
+/** Returns null if the text is not a valid volume, or contains a password. */
+export function parseNetworkVolume(text: string): NetworkVolume | null {
+  const [, device, type, all = ''] = line.exec(text) ?? [];
+  if (device === undefined || type === undefined) return null;
+  const words = all.split(',');
+  const options = words.filter((one) => one !== flags.readOnly && one !== flags.noCopy).join(',');
+  const volume = {
+    type,
+    device,
+    options,
+    isReadOnly: words.includes(flags.readOnly),
+    isNoCopy: words.includes(flags.noCopy),
+  };
+  return networkVolumeProblem(volume) === null && !hasPassword(options) ? volume : null;
+}
+
+/** The volumes of a service, by their paths in the container. */
+export function networkVolumesOf({
+  networkVolumes = {},
+}: {
+  readonly networkVolumes?: Readonly<Record<string, string>>;
+} = {}): (NetworkVolume & { readonly target: string })[] {
+  return Object.entries(networkVolumes).flatMap(([target, text]) => {
+    const volume = parseNetworkVolume(text);
+    return volume === null ? [] : [{ ...volume, target }];
+  });
+}
+
+/** Server and path: `10.0.0.3:/export/pg` or `//nas/share`. */
+export function shareName({ device, options }: Pick<NetworkVolume, 'device' | 'options'>): string {
+  const server = device.startsWith(':') ? /(?:^|,)addr=([^,]+)/.exec(options)?.[1] : '';
+  return `${server ?? ''}${device}`;
+}
+
+/** Returns null for a valid volume. Never quotes an option's value, which may be a password. */
+export function networkVolumeProblem({
+  type,
+  device,
+  options,
+}: Pick<NetworkVolume, 'type' | 'device' | 'options'>): string | null {
+  const isNfs = type.startsWith('nfs');
+  if (!(isNfs ? /^[^/\s]*:[^\0\n]+$/ : /^\/\/[^/\s]+\/[^\0\n]+$/).test(device))
+    return `device must look like ${isNfs ? ':/export/data' : '//server/share'}`;
+  if (/[\0\n]/.test(options)) return 'o must be one line';
+  const words = options.split(',');
+  // With these the kernel ignores the type, and Docker would mount any directory of the host.
+  const local = words.find((word) => ['bind', 'rbind', 'remount'].includes(word));
+  if (local !== undefined) return `o cannot contain ${local} for type ${type}`;
+  if (words.some((word) => /^cred(entials)?=/.test(word)))
+    return 'o cannot name a credentials file, which Docker does not read; use username= and password=';
+  const isSecretValid = !words.some((word) => word.startsWith('x-secret')) || secretOf(options);
+  return isSecretValid ? null : 'o must contain nothing but x-secret=HASH, or no x-secret';
+}
+
+/** Also `user=NAME%PASSWORD`, the form of mount.cifs. */
+export function hasPassword(options: string): boolean {
+  return /(^|,)\s*(pass(word)?2?=|user(name)?=[^,]*%)/i.test(options);
+}
+
+export function secretOptions(hash: string): string {
+  return `x-secret=${hash}`;
+}
+
+/** The hash of the packed file with the real options; null if the options are not secret. */
+export function secretOf(options: string): string | null {
+  return /^x-secret=([0-9a-f]{64})$/.exec(options)?.[1] ?? null;
+}

@@ -1,0 +1,213 @@
+/**
+ * NFS and CIFS volumes. Docker's local volume driver mounts one while a container that uses it runs.
+ *
+ * Docker normally fills an empty volume from the image when it creates the container. A standby creates its containers ahead of
+ * time, and would write to the share while another host holds the lease. So containers are created with NoCopy, and a helper
+ * container triggers the copy right before the start.
+ */
+import { createHash } from 'node:crypto';
+import type { MountSettings } from 'dockerode';
+import {
+  type NetworkVolume,
+  networkVolumeProblem,
+  networkVolumesOf,
+  secretOf,
+  shareName,
+} from '../../crdt/containers/network-volume.ts';
+import { PluginError } from '../api.ts';
+import type { DesiredInstance, PluginContext } from '../api.ts';
+import type { CarriedFiles } from './carried-files.ts';
+import type { Engine } from './engine.ts';
+import { isMissing, isUnreachable, reasonOf } from './errors.ts';
+import { helperName } from './helpers.ts';
+import { type Self, label } from './labels.ts';
+
+const fillTimeoutMs = 30_000;
+
+type Mounted = NetworkVolume & { readonly target: string };
+
+export class NetworkVolumes {
+  /** For messages. */
+  hostName = 'this host';
+  readonly #engine: Engine;
+  readonly #self: Self;
+  readonly #carried: Pick<CarriedFiles, 'textOf'>;
+  /** Helper containers by volume. With one name for all attempts, mounts of a server that is down do not pile up. */
+  readonly #helpers = new Map<string, string>();
+  /** Containers that share a volume start together, and fill it one after the other. */
+  readonly #filling = new Map<string, Promise<void>>();
+  /** False once Docker is known to have no volume to remove. */
+  #mayHaveVolumes = true;
+
+  constructor(parts: { engine: Engine; context: PluginContext; carried: CarriedFiles }) {
+    this.#engine = parts.engine;
+    this.#self = parts.context.self;
+    this.#carried = parts.carried;
+  }
+
+  /** The mounts to create the instance's container with. */
+  async mounts({ settings }: DesiredInstance): Promise<MountSettings[]> {
+    return await Promise.all(networkVolumesOf(settings).map((one) => this.#mountOf(one, true)));
+  }
+
+  /** Copies the image's files into the instance's empty volumes. Call only on the host that is about to start it. */
+  async fill({ settings }: DesiredInstance, imageId: () => Promise<string>): Promise<void> {
+    for (const volume of networkVolumesOf(settings).filter(({ isNoCopy }) => !isNoCopy)) {
+      const name = this.#nameOf(volume);
+      const image = await imageId();
+      while (this.#filling.has(name)) await this.#filling.get(name);
+      const filled = this.#fillOne(volume, image).finally(() => this.#filling.delete(name));
+      this.#filling.set(name, filled);
+      await filled;
+    }
+  }
+
+  /** Returns a clear error if a container did not start because of a mount, else null. */
+  explain({ settings }: DesiredInstance, error: unknown): PluginError | null {
+    const volumes = networkVolumesOf(settings);
+    const reason = reasonOf(error);
+    const named = volumes.find((volume) => reason.includes(this.#nameOf(volume)));
+    if (named !== undefined) return this.#mountError([named], error);
+    return volumes.length > 0 && this.#isTimeout(error) ? this.#mountError(volumes, error) : null;
+  }
+
+  /** Removes Docker's record of volumes that no instance and no container uses. The files on the server stay. */
+  async keepOnly(instances: readonly DesiredInstance[]): Promise<void> {
+    if (!this.#mayHaveVolumes) return;
+    const wanted = instances.flatMap(({ settings }) => networkVolumesOf(settings));
+    const names = new Set(wanted.map((volume) => this.#nameOf(volume)));
+    const own = { label: [`${label.networkVolume}=${this.#self.hostId}`] };
+    // Docker may touch a mounted volume when it lists it, and that blocks while the server is down.
+    for (const name of await this.#list({ ...own, dangling: ['true'] }))
+      if (!names.has(name))
+        await this.#remove(`volume ${name}`, () => this.#engine.docker.getVolume(name).remove());
+    if (names.size === 0) this.#mayHaveVolumes = (await this.#list(own)).length > 0;
+  }
+
+  async #list(filters: Readonly<Record<string, readonly string[]>>): Promise<string[]> {
+    const { Volumes: volumes } = await this.#engine.call(
+      'list volumes',
+      (signal) =>
+        this.#engine.docker.listVolumes({
+          filters: JSON.stringify(filters),
+          abortSignal: signal,
+        } as object),
+      { mayBlock: true },
+    );
+    return (volumes ?? []).map(({ Name }) => Name);
+  }
+
+  async #fillOne(volume: Mounted, imageId: string): Promise<void> {
+    const { docker } = this.#engine;
+    const key = this.#nameOf(volume);
+    const name = this.#helpers.get(key) ?? helperName(this.#self, 'begin');
+    const removeHelper = (): Promise<void> =>
+      this.#remove(name, () => docker.getContainer(name).remove({ force: true, v: true }));
+    const Mounts = [await this.#mountOf(volume, false)];
+    try {
+      if (this.#helpers.has(key)) await removeHelper();
+      this.#helpers.set(key, name);
+      await this.#engine.call(
+        `mount ${volume.device}`,
+        (signal) =>
+          docker.createContainer({
+            name,
+            Image: imageId,
+            Entrypoint: ['/'],
+            NetworkDisabled: true,
+            HostConfig: { NetworkMode: 'none', Mounts },
+            abortSignal: signal,
+          }),
+        { timeoutMs: fillTimeoutMs, mayBlock: true },
+      );
+    } catch (error) {
+      if (isUnreachable(error) && !this.#isTimeout(error)) throw error;
+      throw this.#mountError([volume], error);
+    }
+    await removeHelper();
+    this.#helpers.delete(key);
+  }
+
+  async #remove(what: string, remove: () => Promise<unknown>): Promise<void> {
+    try {
+      await this.#engine.call(`remove ${what}`, remove, { mayBlock: true });
+    } catch (error) {
+      if (!isMissing(error)) throw error;
+    }
+  }
+
+  async #mountOf(volume: Mounted, isNoCopy: boolean): Promise<MountSettings> {
+    const { type, device, target, isReadOnly } = volume;
+    const options = await this.#optionsOf(volume);
+    this.#mayHaveVolumes = true;
+    return {
+      Type: 'volume',
+      Source: this.#nameOf(volume),
+      Target: target,
+      ReadOnly: isReadOnly,
+      VolumeOptions: {
+        NoCopy: isNoCopy,
+        Labels: { [label.cluster]: this.#self.clusterId, [label.networkVolume]: this.#self.hostId },
+        DriverConfig: {
+          Name: 'local',
+          Options: { type, device, ...(options === '' ? {} : { o: options }) },
+        },
+      },
+    };
+  }
+
+  /** Secret options are validated here, because the desired state holds only their hash. */
+  async #optionsOf(volume: NetworkVolume): Promise<string> {
+    const secret = secretOf(volume.options);
+    if (secret === null) return volume.options;
+    const options = await this.#carried.textOf(secret);
+    const problem = networkVolumeProblem({ ...volume, options });
+    if (problem === null) return options;
+    const reason = `${this.hostName} cannot mount ${describe(volume)}: ${problem}`;
+    throw new PluginError('CONFLICT', { reason, todo: 'correct `driver_opts`' }, reason);
+  }
+
+  /** Docker cannot change a volume's options, so other options make another volume. */
+  #nameOf(volume: NetworkVolume): string {
+    const { clusterId, hostId } = this.#self;
+    const options = shortHash(`${volume.type} ${volume.options}`);
+    return `trellis-${clusterId.slice(0, 8)}-${hostId.slice(0, 4)}${shareMark(volume)}${options}`;
+  }
+
+  /** The engine answers other calls, or still holds the helper's name from an attempt that timed out. */
+  #isTimeout(error: unknown): boolean {
+    if (isUnreachable(error)) return this.#engine.state === 'ok';
+    return /container name .* is already in use/.test(reasonOf(error));
+  }
+
+  /** Without `cause`: Docker's own message quotes the mount options. */
+  #mountError(volumes: readonly NetworkVolume[], error: unknown): PluginError {
+    const why = this.#isTimeout(error) ? 'timed out' : (reasonOf(error).split(': ').at(-1) ?? '');
+    const todo = advice.find(([pattern]) => pattern.test(why))?.[1] ?? 'check `driver_opts`';
+    const shares = volumes.map(describe).join(' or ');
+    const reason = `${this.hostName} cannot mount ${shares}: ${why}`;
+    return new PluginError('CONFLICT', { reason, todo }, `${reason}; ${todo}`);
+  }
+}
+
+const advice: readonly (readonly [RegExp, string])[] = [
+  [/no such device/, "install the kernel's nfs or cifs module on this host"],
+  [/permission denied/, 'check the user name and password, and that the server allows this host'],
+  [/not permitted/, 'let root change owners on the share, or mount the volume with `nocopy`'],
+  [/no such file/, 'check that the server exports this path'],
+  [/timed out|refused|unreachable|no route|is down|in progress/, 'check that the server is up'],
+  [/invalid argument|no such host/, "check the mount options, and give the server's `addr=`"],
+];
+
+function describe(volume: NetworkVolume): string {
+  return `${volume.type} volume ${shareName(volume)}`;
+}
+
+/** The part of a volume's name that is the same for all mounts of one share, whatever their options. */
+export function shareMark({ device }: Pick<NetworkVolume, 'device'>): string {
+  return `-share-${shortHash(device)}-`;
+}
+
+function shortHash(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, 12);
+}
