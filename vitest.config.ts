@@ -19,7 +19,13 @@ const single = { ...native, testTimeout: 90_000, hookTimeout: 90_000 };
 const tabs = { ...single, maxConcurrency: 2 };
 
 // One world at a time: hosts share the machine's kernel.
-const hosts = { ...native, fileParallelism: false, testTimeout: 120_000, hookTimeout: 180_000 };
+const hosts = {
+  ...native,
+  fileParallelism: false,
+  testTimeout: 120_000,
+  hookTimeout: 180_000,
+  setupFiles: ['test/testbed/use-build.ts'],
+};
 
 const e2e = [
   {

@@ -7,6 +7,14 @@ set -e
 # /proc is still the machine's: this is our process number as seen from outside.
 read -r outer_pid _ < /proc/self/stat
 root=$HOST_DIR/root
+# A new host must not inherit the state or the storage of a Trellis that runs on the machine. Whiteouts hide both, however large.
+if [ -z "$(ls -A "$HOST_DIR/upper")" ]; then
+  for hidden in srv/trellis var/lib/trellis; do
+    [ -e "${HOST_LOWER-}/$hidden" ] || continue
+    (umask 022 && mkdir -p "$HOST_DIR/upper/${hidden%/*}")
+    mknod "$HOST_DIR/upper/$hidden" c 0 0
+  done
+fi
 mount -t overlay overlay -o "lowerdir=${HOST_LOWER:-/},upperdir=$HOST_DIR/upper,workdir=$HOST_DIR/work" "$root"
 cd "$root"
 mount -t proc proc proc

@@ -374,7 +374,9 @@ export class LocalHost {
 
   /** A machine that never saw Trellis, whatever this one has; no resolver, because there is no outside. */
   #firstBootScript(): string {
-    const shim = `#!/bin/sh\\nexec "${process.execPath}" "${repoDir}/bootstrap/trellis.mjs" "$@"\\n`;
+    // Tests set this to a build of the work tree, which starts faster than the sources.
+    const command = process.env['TRELLIS_LOCAL_COMMAND'] || `${repoDir}/bootstrap/trellis.mjs`;
+    const shim = `#!/bin/sh\\nexec "${process.execPath}" "${command}" "$@"\\n`;
     const engine = JSON.stringify({
       'cgroup-parent': `/${this.#surroundings.cgroup}`,
       'storage-driver': 'overlay2',

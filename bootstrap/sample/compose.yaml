@@ -3,6 +3,7 @@ services:
   site:
     image: demo/site:1
     command: httpd -f -vv -p 80 -h /www
+    init: true # as process 1, httpd would ignore SIGTERM and be killed after 10 s
     ports: ['8080:80']
     environment: { GREETING: Hello }
     volumes: ['./site:/www:ro']
@@ -11,6 +12,7 @@ services:
   store:
     image: demo/site:1
     command: httpd -f -p 5432 -h /www
+    init: true
     volumes: ['./store:/www:ro', 'visitors:/data']
     restart: unless-stopped
 volumes:

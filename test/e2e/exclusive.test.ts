@@ -259,7 +259,7 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
     expect((await leaving.exec(gates)).stdout).toBe('');
     expect(leaving.exists('/run/trellis/guard')).toBe(false);
     expect(leaving.exists('/var/lib/trellis/lease')).toBe(false);
-    const guards = `ps -eo args | grep '[g]uard/main.ts'`;
+    const guards = `ps -eo args | grep '[g]uard.mjs'`;
     await eventually(async () => (await leaving.exec(guards)).stdout === '', {
       withinMs: 10_000,
       what: 'its guard has ended',
@@ -282,7 +282,7 @@ describe('a guard', { timeout: 120_000 }, () => {
     const pair = await TestCluster.create({ hosts: 2, engines: false });
     try {
       const guards = async (index: number): Promise<string> =>
-        (await pair.bed.host(index).exec(`ps -eo args | grep '[g]uard/main.ts'`)).stdout;
+        (await pair.bed.host(index).exec(`ps -eo args | grep '[g]uard.mjs'`)).stdout;
       await pair.signalDaemon(0, 'TERM');
       expect(await guards(0)).not.toBe('');
       await pair.startDaemon(0);

@@ -52,6 +52,29 @@ describe('testbed', { timeout: 60_000 }, () => {
     expect((await bed.host(0).exec('cat', { input: 'hello' })).stdout).toBe('hello');
   });
 
+  it('hides the state and the storage of a Trellis on the machine from its hosts', async () => {
+    // The first host stands in for a machine on which the README's tour was run.
+    const machine = bed.host(0);
+    const files = ['/srv/trellis/sample/count', '/var/lib/trellis/host.id', '/srv/other/file'];
+    for (const file of files) machine.writeFile(file, 'of the machine');
+    const script = `
+      import { Testbed } from '${import.meta.dirname}/../testbed/testbed.ts';
+      const inner = await Testbed.create({ hosts: 1, engines: false });
+      const host = inner.host(0);
+      const seen = () => ${JSON.stringify(files)}.filter((file) => host.exists(file));
+      const atFirst = seen();
+      host.writeFile('/srv/trellis/own', 'of the host');
+      await host.powerCut();
+      await host.boot();
+      console.log(JSON.stringify([atFirst, seen(), host.readFile('/srv/trellis/own')]));
+      await inner.destroy();`;
+    const printed = await machine.mustExec(['node', '--input-type=module', '-e', script], {
+      env: { TRELLIS_LOCAL_DIR: '/tmp/hosts' },
+    });
+    expect(JSON.parse(printed)).toEqual([['/srv/other/file'], ['/srv/other/file'], 'of the host']);
+    for (const file of files) expect(machine.readFile(file)).toBe('of the machine');
+  });
+
   it('cuts, heals, cuts one way, partitions, loses and slows', async () => {
     await timed('cut', () => bed.switch.cut(1));
     expect(await ping(0, 1)).toBe(false);

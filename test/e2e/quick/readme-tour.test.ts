@@ -60,6 +60,8 @@ test(
     expect(secret).toMatch(/^trellis-recovery-1:local:\S+\nPassphrase of operator admin: \S+\n$/);
     for (const word of secret.split(/\s/).filter(isSecret))
       expect(daemon.log()).not.toContain(word);
+    const tracked = `${repoDir}/bootstrap/sample/compose.yaml`;
+    const original = bed.host(0).readFile(tracked);
     const printed: string[] = [];
     const stores = new Set<string>();
     for (const line of tourLines()) {
@@ -69,6 +71,10 @@ test(
       if (line.includes(' apply ')) stores.add(await startedAt('store'));
     }
     expect(printed).toHaveLength(tourLines().length);
+    expect(bed.host(0).readFile(tracked), 'the tour edits only its copy').toBe(original);
+    // 137 would mean that the replaced container ignored SIGTERM until it was killed.
+    const exits = `docker events --since 10m --until "$(date +%s.%N)" --filter event=die --format '{{.Actor.Attributes.exitCode}}'`;
+    expect(await bed.host(0).mustExec(exits)).toBe('143\n');
     expect(printed).toContain('Hello from Trellis, visitor 1\n');
     expect(printed).toContain('Welcome from Trellis, visitor 2\n');
     expect([...stores]).toEqual([expect.stringContaining('sample-store')]);

@@ -1,0 +1,72 @@
+/**
+ * The work tree, built as the npm package is. A daemon starts from it with 0.5 s of CPU time, against 3 s from the sources on a new host.
+ * Builds are kept in dist/testbed under a hash of the sources, so test files and later runs share one.
+ */
+import { createHash } from 'node:crypto';
+import { existsSync, globSync, readFileSync, statSync } from 'node:fs';
+import { chmod, copyFile, mkdir, mkdtemp, readdir, rename, rm, utimes, writeFile } from 'node:fs/promises';
+import path from 'node:path';
+import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
+import { root } from '../../bootstrap/setup.mjs';
+import { version } from '../../daemon/version.ts';
+
+const buildsDir = path.join(root, 'dist/testbed');
+/** Longer than any test file runs. */
+const keepUnusedMs = 60 * 60_000;
+
+/** Returns the path of the build's command, which is run with Node. */
+export async function workTreeCommand(): Promise<string> {
+  const dir = path.join(buildsDir, sourcesHash());
+  const command = path.join(dir, 'trellis.mjs');
+  if (!existsSync(dir)) {
+    await build(dir);
+    // Fills the compile cache: hosts can read it, but what they write stays on their own disk.
+    for (const program of [[], ['daemon'], ['guard']])
+      await mustRun(process.execPath, [command, ...program, '--help']);
+  }
+  await utimes(dir, new Date(), new Date());
+  return command;
+}
+
+function sourcesHash(): string {
+  const hash = createHash('sha256').update(readFileSync(import.meta.filename));
+  const patterns = ['{bootstrap,crdt,daemon,plugins}/**/*.*', 'package-lock.json'];
+  for (const file of globSync(patterns, { cwd: root }).toSorted()) {
+    const at = path.join(root, file);
+    if (statSync(at).isFile()) hash.update(`${file}\0`).update(readFileSync(at));
+  }
+  return hash.digest('hex').slice(0, 16);
+}
+
+async function build(dir: string): Promise<void> {
+  const { layOutPrograms } = await import('../../bootstrap/build.ts');
+  await mkdir(buildsDir, { recursive: true });
+  await removeUnused();
+  const draft = await mkdtemp(`${dir}.`);
+  try {
+    await layOutPrograms(path.join(draft, 'dist/package'), version);
+    await mkdir(path.join(draft, 'bootstrap'));
+    const launcher = 'bootstrap/trellis.mjs';
+    await copyFile(path.join(root, launcher), path.join(draft, launcher));
+    const cache = JSON.stringify(path.join(dir, 'cache'));
+    await writeFile(
+      path.join(draft, 'trellis.mjs'),
+      `process.env.NODE_COMPILE_CACHE ??= ${cache};\nawait import('./${launcher}');\n`,
+    );
+    await chmod(draft, 0o755);
+    await rename(draft, dir).catch((error: unknown) => {
+      // Another test file has finished the same build first.
+      if (!existsSync(dir)) throw error;
+    });
+  } finally {
+    await rm(draft, { recursive: true, force: true });
+  }
+}
+
+async function removeUnused(): Promise<void> {
+  for (const name of await readdir(buildsDir)) {
+    const dir = path.join(buildsDir, name);
+    const usedMs = statSync(dir, { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
+    if (Date.now() - usedMs > keepUnusedMs) await rm(dir, { recursive: true, force: true });
+  }
+}
