@@ -18,7 +18,7 @@ const single = { ...native, testTimeout: 90_000, hookTimeout: 90_000 };
 // Tabs of a browser compute all the time: with more of them than processors, each only takes longer.
 const tabs = { ...single, maxConcurrency: 2 };
 
-// One world at a time: hosts share the machine's kernel.
+// One file at a time in each vitest process; test/run/main.ts starts a process per file.
 const hosts = {
   ...native,
   fileParallelism: false,
@@ -51,8 +51,8 @@ const e2e = [
 
 export default defineConfig({
   test: {
-    // Tests of engines and leases mostly wait: one more than there are processors keeps a small machine busy.
-    maxWorkers: 3,
+    // Per vitest process; test/run/schedule.ts runs several of those side by side.
+    maxWorkers: 2,
     projects: [
       {
         test: {

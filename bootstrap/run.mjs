@@ -43,7 +43,7 @@ async function start(runtime, args) {
   return run(runtime, options, { env: toolEnv(runtime, cache) });
 }
 
-/** `npm test`: what is essential, in ten minutes. */
+/** `npm test`: what is essential, in five minutes. */
 async function test(runtime, args) {
   return tests(runtime, ['quick', ...args]);
 }

@@ -8,7 +8,10 @@ import { inspect } from 'node:util';
 export interface Within {
   /** Deadline in milliseconds; generous is fine, since success returns at once. */
   readonly withinMs: number;
-  /** Milliseconds between looks. */
+  /**
+   * Milliseconds between looks; default 20. Unless a test asks for less than 100, a slow check is repeated less often: a command in a
+   * tight loop would take a whole CPU core from the tests that run beside it.
+   */
   readonly everyMs?: number;
   /** For the message, e.g. 'h2 sees the edit'. */
   readonly what?: string;
@@ -22,7 +25,7 @@ export interface Within {
  */
 export async function eventually<T>(
   check: () => T | Promise<T>,
-  { withinMs, everyMs = 20, what }: Within,
+  { withinMs, everyMs, what }: Within,
 ): Promise<NonNullable<Exclude<T, false>>> {
   const stopwatch = new Stopwatch();
   try {
@@ -65,7 +68,7 @@ async function lookUntil<T>(
     elapsedMs,
   }: {
     readonly withinMs: number;
-    readonly everyMs: number;
+    readonly everyMs: number | undefined;
     readonly what: string | undefined;
     readonly elapsedMs: () => number;
   },
@@ -77,6 +80,7 @@ async function lookUntil<T>(
   for (;;) {
     const leftMs = withinMs - elapsedMs();
     if (leftMs <= 0) break;
+    const beganMs = performance.now();
     const result = await lookOnce(check, leftMs);
     if (result.kind === 'value' && isDone(result.value)) {
       return result.value as NonNullable<Exclude<T, false>>;
@@ -88,7 +92,8 @@ async function lookUntil<T>(
     }
     if (result.kind === 'hung')
       look.pending = `a look did not return; before that: ${look.pending}`;
-    await pause(Math.min(everyMs, Math.max(0, withinMs - elapsedMs())));
+    const pauseMs = pauseAfter(performance.now() - beganMs, everyMs);
+    await pause(Math.min(pauseMs, Math.max(0, withinMs - elapsedMs())));
   }
   throw new Error(
     `${what ?? 'condition'} not met within ${withinMs} ms; still pending: ${look.pending}`,
@@ -96,6 +101,12 @@ async function lookUntil<T>(
       cause: look.cause,
     },
   );
+}
+
+function pauseAfter(lookMs: number, everyMs: number | undefined): number {
+  // Benchmarks, which run without vitest, measure with their own interval.
+  const isExact = process.env['VITEST'] === undefined || (everyMs ?? 100) < 100;
+  return Math.max(everyMs ?? 20, isExact ? 0 : Math.min(3 * lookMs, 1_000));
 }
 
 /** Lets time pass while something is being measured over it: a rate, an idle cost. Never for waiting until something is so. */

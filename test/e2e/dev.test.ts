@@ -13,9 +13,11 @@ const place = mkdtempSync(join(tmpdir(), 'trellis-dev-test-'));
 const trellis = resolve(import.meta.dirname, '../../bootstrap/trellis.mjs');
 
 function run(args: readonly string[], env: Record<string, string> = {}) {
-  const settings = Object.entries({ TRELLIS_LOCAL_DIR: place, TRELLIS_LOCAL_COMMAND: '', ...env }).map(
-    ([name, value]) => `${name}=${value}`,
-  );
+  const settings = Object.entries({
+    TRELLIS_LOCAL_DIR: place,
+    TRELLIS_LOCAL_COMMAND: '',
+    ...env,
+  }).map(([name, value]) => `${name}=${value}`);
   return runCommand('env', [...settings, process.execPath, trellis, ...args], {
     timeoutMs: 170_000,
   });

@@ -1,6 +1,6 @@
 /** A new user with nothing but the address that the first host printed: a service, a second host, and the line that says what is wrong. */
 import type { Browser, Page } from 'playwright-core';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { browserOn, openPage } from '../testbed/browser.ts';
 import type { WatchedPage } from '../testbed/browser.ts';
@@ -17,7 +17,7 @@ const startMs = performance.now();
 
 beforeAll(async () => {
   // As after `npm start` in a clone: the daemon builds the web UI and the bundle for the second host from the sources.
-  vi.stubEnv('TRELLIS_LOCAL_COMMAND', '');
+  process.env['TRELLIS_LOCAL_COMMAND'] = '';
   cluster = new TestCluster(await Testbed.create({ hosts: 1 }));
   await cluster.found();
   await webImage(cluster.bed.host(0), 'demo/site:1', 'site');

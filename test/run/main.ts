@@ -2,25 +2,37 @@
  * `npm test`, `npm run test:full` and `npm run e2e`. The last line is always 'N passed, N failed'. bootstrap/run.mjs starts
  * this once Node and the dependencies are there.
  */
+import { globSync } from 'node:fs';
+import path from 'node:path';
 import {
   fullPackages,
   guestPackages,
   needPackages,
   testPackages,
 } from '../../bootstrap/packages.mjs';
-import { fail, say } from '../../bootstrap/setup.mjs';
+import { fail, root, say } from '../../bootstrap/setup.mjs';
+import { cleanUpAbandoned } from '../testbed/cleanup.ts';
 import { areas } from './areas.ts';
 import { changedSince, readSources } from './changes.ts';
-import { limitRuns, planRuns, type Mode, type Run } from './plan.ts';
+import { jobsOf, selectTests, typedJob, type Job, type Mode } from './plan.ts';
+import { machineLimits, runAll } from './schedule.ts';
 import { testsSince } from './since.ts';
 import { runVitest, type Result } from './vitest.ts';
 
+/** How many of the slowest files are listed. */
+const slowestCount = 15;
+
 const [mode = 'quick', ...typed] = process.argv.slice(2);
 const { revision, isFull, args } = parse(typed);
-const runs = choose();
-needPackages(packagesOf(runs), 'the tests');
-const results: Result[] = [];
-for (const run of runs) results.push(await runOne(run));
+const jobs = choose();
+needPackages(packagesOf(jobs), 'the tests');
+const isRoot = process.getuid?.() === 0;
+const interrupt = new AbortController();
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => interrupt.abort());
+const startMs = performance.now();
+const results = await runAll(jobs, runOne, machineLimits);
+// The shared cluster, and the hosts of an interrupted job, leave files and cgroups.
+if (isRoot && jobs.some(isE2e)) await cleanUpAbandoned();
 process.exitCode = summarise(results);
 
 function parse(words: readonly string[]): {
@@ -41,23 +53,26 @@ function parse(words: readonly string[]): {
   };
 }
 
-function choose(): Run[] {
-  const planned = planRuns(mode as Mode, isFull, args);
-  if (revision === null) return planned;
+function choose(): Job[] {
+  const all = globSync('test/**/*.test.ts', { cwd: root }).toSorted();
+  if (args.length > 0)
+    return args.every((word) => all.includes(word)) ? jobsOf(args) : [typedJob(mode as Mode, args)];
+  if (revision === null) return jobsOf(selectTests(mode as Mode, isFull, all));
   const changed = changedSince(revision);
-  const limited = limitRuns(planned, testsSince(changed, readSources(), areas));
-  const files = limited.flatMap((run) => run.args);
+  const files = selectTests(mode as Mode, isFull, testsSince(changed, readSources(), areas));
   say(`${changed.length} files changed since ${revision}; they concern ${files.length} test files`);
-  return limited;
+  return jobsOf(files);
 }
 
-function packagesOf(planned: readonly Run[]): typeof testPackages {
+function isE2e({ projects }: Job): boolean {
+  return projects.some((project) => project.startsWith('e2e'));
+}
+
+function packagesOf(planned: readonly Job[]): typeof testPackages {
   const more = planned.filter(({ projects }) =>
     projects.some((project) => ['e2e', 'model', 'page'].includes(project)),
   );
-  const isGuest = ({ projects, args: files }: Run): boolean =>
-    projects.includes('e2e') &&
-    (files.length === 0 || files.some((file) => file.includes('guest')));
+  const isGuest = (job: Job): boolean => isE2e(job) && job.name.includes('guest');
   return [
     ...testPackages,
     ...(more.length > 0 ? fullPackages : []),
@@ -65,22 +80,41 @@ function packagesOf(planned: readonly Run[]): typeof testPackages {
   ];
 }
 
-async function runOne(run: Run): Promise<Result> {
-  if (run.what === 'e2e' && process.getuid?.() !== 0) {
-    say('the end-to-end tests make network namespaces and engines and need root; run this as root');
-    return { what: run.what, passed: 0, failed: 1, failures: [] };
-  }
-  return runVitest(run, isFull ? { TRELLIS_TESTS: 'full' } : {});
+async function runOne(job: Job): Promise<Result> {
+  const notRun = (why: string): Result => ({
+    passed: 0,
+    failed: 1,
+    failures: [`${job.name} was not run: ${why}`],
+    durations: [],
+  });
+  if (interrupt.signal.aborted) return notRun('the run was interrupted');
+  if (isE2e(job) && !isRoot) return notRun('it makes network namespaces and engines; run as root');
+  const isLive = jobs.length === 1;
+  if (!isLive) say(`${elapsed()}: starting ${job.name} (${jobs.indexOf(job) + 1}/${jobs.length})`);
+  // Tests start hundreds of Node processes that load the same sources.
+  const cache = { NODE_COMPILE_CACHE: path.join(root, 'dist/compile-cache') };
+  const env = isFull ? { ...cache, TRELLIS_TESTS: 'full' } : cache;
+  return runVitest(job, { env, isLive, signal: interrupt.signal });
 }
 
-/** The last line of every test run. Nothing run is a failure. */
+function elapsed(): string {
+  const seconds = Math.round((performance.now() - startMs) / 1_000);
+  return `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
+}
+
+/** The last lines of every test run. Nothing run is a failure. */
 function summarise(all: readonly Result[]): number {
   const passed = all.reduce((sum, result) => sum + result.passed, 0);
   const failed = all.reduce((sum, result) => sum + result.failed, 0);
-  if (all.length > 1)
-    for (const result of all)
-      console.log(`${result.what}: ${result.passed} passed, ${result.failed} failed`);
-  for (const failure of all.flatMap((result) => result.failures)) console.log(`  ${failure}`);
+  const durations = all.flatMap((result) => result.durations).toSorted((a, b) => b.ms - a.ms);
+  if (durations.length > 1) {
+    console.log(`${durations.length} files took ${elapsed()}. The slowest:`);
+    for (const { file, ms } of durations.slice(0, slowestCount))
+      console.log(`${(ms / 1_000).toFixed(0).padStart(6)} s  ${file}`);
+  }
+  const failures = all.flatMap((result) => result.failures);
+  if (failures.length > 0) console.log('Failures:');
+  for (const failure of failures) console.log(`  ${failure}`);
   if (passed + failed === 0) say('no test was run');
   console.log(`${passed} passed, ${failed} failed`);
   return failed > 0 || passed === 0 ? 1 : 0;

@@ -1,46 +1,53 @@
-/** The parts of a test run: projects of vitest.config.ts, one run of vitest after the other. */
+/** Which test files a run has, and how they are grouped into jobs. A job is one vitest process. */
+import { fullOnly, secondsOf } from './durations.ts';
 
 /** `quick` is `npm test`, `full` is `npm run test:full`, `e2e` is `npm run e2e`. */
 export type Mode = 'quick' | 'full' | 'e2e';
 
-export interface Run {
-  readonly what: 'fast' | 'e2e';
+export interface Job {
+  readonly name: string;
+  /** Projects of vitest.config.ts. */
   readonly projects: readonly string[];
-  /** Files and options for vitest; none: all files of these projects. */
+  /** Files and options for vitest. */
   readonly args: readonly string[];
 }
 
-const quickDir = 'test/e2e/quick/';
+const quickDir = 'test/e2e/quick';
+/** The only quick journey that does not use the shared cluster. */
+const tour = `${quickDir}/readme-tour.test.ts`;
 
-const projectOf = (file: string): string => {
-  if (file.startsWith(quickDir)) return 'e2e-quick';
-  if (file.startsWith('test/e2e/')) return 'e2e';
-  if (file.startsWith('test/conformance/')) return 'conformance';
-  if (file.startsWith('test/page/')) return 'page';
-  return file.startsWith('test/model/') ? 'model' : 'unit';
-};
-
-/** `args` as typed: files that somebody names are run, wherever they belong. */
-export function planRuns(mode: Mode, isFull: boolean, args: readonly string[]): Run[] {
-  const isNamed = args.length > 0;
-  const namesE2e = args.some((argument) => argument.includes('e2e'));
-  const more = ['model', 'page'].filter(
-    (project) => isFull || args.some((argument) => argument.includes(`test/${project}`)),
-  );
-  const fast: Run[] = [{ what: 'fast', projects: ['unit', 'conformance', ...more], args }];
-  const rest = isFull || isNamed ? ['e2e'] : [];
-  const e2e: Run[] = [{ what: 'e2e', projects: ['e2e-quick', ...rest], args }];
-  if (mode === 'e2e' || namesE2e) return e2e;
-  return isNamed ? fast : [...fast, ...e2e];
+function projectOf(file: string): string {
+  if (file.startsWith(`${quickDir}/`)) return 'e2e-quick';
+  const [, layer = ''] = file.split('/');
+  return ['e2e', 'conformance', 'page', 'model'].includes(layer) ? layer : 'unit';
 }
 
-/** The same runs with no more than `files`; a run that would have none is left out. */
-export function limitRuns(runs: readonly Run[], files: readonly string[]): Run[] {
-  return runs.flatMap((run) => {
-    const args = files.filter((file) => run.projects.includes(projectOf(file)));
-    const projects = run.projects.filter((project) =>
-      args.some((file) => projectOf(file) === project),
-    );
-    return args.length === 0 ? [] : [{ ...run, projects, args }];
-  });
+/** The files among `tests` that belong to this kind of run. */
+export function selectTests(mode: Mode, isFull: boolean, tests: readonly string[]): string[] {
+  const isQuick = (file: string): boolean =>
+    ['unit', 'conformance', 'e2e-quick'].includes(projectOf(file)) && !fullOnly.includes(file);
+  return tests.filter(
+    (file) => (isFull || isQuick(file)) && (mode !== 'e2e' || file.startsWith('test/e2e/')),
+  );
+}
+
+/** A job for each end-to-end file that makes its own hosts, and one for each other layer. The longest job comes first. */
+export function jobsOf(files: readonly string[]): Job[] {
+  const nameOf = (file: string): string => {
+    if (projectOf(file) === 'e2e' || file === tour) return file;
+    return projectOf(file) === 'e2e-quick' ? quickDir : file.split('/', 2).join('/');
+  };
+  return [...Map.groupBy(files, nameOf)]
+    .map(([name, args]) => ({ name, projects: [...new Set(args.map(projectOf))], args }))
+    .toSorted((a, b) => secondsOf(b.name) - secondsOf(a.name));
+}
+
+/** Passes filters and options to one vitest process as they were typed, whichever kind of run their files belong to. */
+export function typedJob(mode: Mode, args: readonly string[]): Job {
+  const names = (word: string): boolean => args.some((argument) => argument.includes(word));
+  const projects =
+    mode === 'e2e' || names('e2e')
+      ? ['e2e-quick', 'e2e']
+      : ['unit', 'conformance', ...['model', 'page'].filter((layer) => names(`test/${layer}`))];
+  return { name: args.join(' '), projects, args };
 }

@@ -1,23 +1,34 @@
-/** One run of vitest, counted from its report, so that a crash of the runner counts as a failure. */
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+/** Runs one job. Tests are counted from vitest's report, so that a crash of the runner counts as a failure. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { run } from '../../bootstrap/child.mjs';
 import { root, toolEnv } from '../../bootstrap/setup.mjs';
-import type { Run } from './plan.ts';
+import { killLeftovers } from './leftovers.ts';
+import type { Job } from './plan.ts';
 
 export interface Result {
-  readonly what: string;
   readonly passed: number;
   readonly failed: number;
   /** A line for each of the first ones. */
   readonly failures: readonly string[];
+  readonly durations: readonly { readonly file: string; readonly ms: number }[];
+}
+
+export interface JobOptions {
+  readonly env: object;
+  /** False: the output is printed when the job has ended, so that it is not mixed with that of others. */
+  readonly isLive: boolean;
+  readonly signal: AbortSignal;
 }
 
 interface FileReport {
   readonly name: string;
   readonly status: string;
   readonly message?: string;
+  readonly startTime: number;
+  readonly endTime: number;
   readonly assertionResults: readonly {
     readonly status: string;
     readonly fullName: string;
@@ -25,51 +36,85 @@ interface FileReport {
   }[];
 }
 
-/** Failures of one run that its summary lists; all of them are in what was printed before. */
+/** Failures of one job that the summary lists; all of them are in what was printed before. */
 const failuresMax = 20;
 
-export async function runVitest({ what, projects, args }: Run, env: object): Promise<Result> {
+export async function runVitest(job: Job, options: JobOptions): Promise<Result> {
   const dir = mkdtempSync(path.join(os.tmpdir(), 'trellis-test-'));
-  const report = path.join(dir, 'report.json');
-  const options = [
-    ...projects.flatMap((project) => ['--project', project]),
-    '--reporter=default',
-    '--reporter=json',
-    `--outputFile.json=${report}`,
-  ];
   try {
-    const program = path.join(root, 'node_modules', '.bin', 'vitest');
-    const status = await run(process.execPath, [program, 'run', ...options, ...args], {
-      env: toolEnv(process.execPath, env),
-    });
-    return { what, ...countTests(report, status) };
+    const startMs = performance.now();
+    const status = await spawnVitest(job, dir, options);
+    const result = readReport(job, path.join(dir, 'report.json'), status);
+    const ms = performance.now() - startMs;
+    const left = await killLeftovers(dir);
+    return {
+      passed: result.passed,
+      failed: result.failed + left.length,
+      failures: [...result.failures, ...left.map((one) => `${job.name} left running: ${one}`)],
+      // The report leaves out hooks, in which end-to-end tests set up their hosts.
+      durations: job.name.endsWith('.test.ts') ? [{ file: job.name, ms }] : result.durations,
+    };
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }
 }
 
-function countTests(report: string, status: number): Omit<Result, 'what'> {
-  if (!existsSync(report)) return { passed: 0, failed: 1, failures: [] };
+/** Returns the exit status; null after a signal. */
+async function spawnVitest(job: Job, dir: string, options: JobOptions): Promise<number | null> {
+  const args = [
+    path.join(root, 'node_modules', '.bin', 'vitest'),
+    'run',
+    ...job.projects.flatMap((project) => ['--project', project]),
+    '--reporter=default',
+    '--reporter=json',
+    `--outputFile.json=${path.join(dir, 'report.json')}`,
+    ...job.args,
+  ];
+  const env = toolEnv(process.execPath, options.env);
+  env.PATH += `${path.delimiter}${dir}`;
+  const logFile = path.join(dir, 'output.log');
+  const log = openSync(logFile, 'w');
+  const child = spawn(process.execPath, args, {
+    env,
+    stdio: options.isLive ? 'inherit' : ['ignore', log, log],
+  });
+  closeSync(log);
+  const stop = (): void => void child.kill('SIGTERM');
+  options.signal.addEventListener('abort', stop);
+  const [status] = (await once(child, 'exit')) as [number | null];
+  options.signal.removeEventListener('abort', stop);
+  process.stdout.write(readFileSync(logFile));
+  return status;
+}
+
+function readReport(job: Job, report: string, status: number | null): Result {
+  const crash = `${job.name}: vitest ended with ${status ?? 'a signal'}`;
+  if (!existsSync(report)) return { passed: 0, failed: 1, failures: [crash], durations: [] };
   const { numPassedTests, numFailedTests, testResults } = JSON.parse(
     readFileSync(report, 'utf8'),
   ) as { numPassedTests: number; numFailedTests: number; testResults: FileReport[] };
-  const failed = numFailedTests + testResults.filter(isUnloaded).length;
+  const failed = numFailedTests + testResults.filter(hasFailedOutsideTests).length;
+  const isCrashed = failed === 0 && status !== 0;
   return {
     passed: numPassedTests,
-    failed: failed === 0 && status !== 0 ? 1 : failed,
-    failures: testResults.flatMap(failuresOf).slice(0, failuresMax),
+    failed: isCrashed ? 1 : failed,
+    failures: isCrashed ? [crash] : testResults.flatMap(failuresOf).slice(0, failuresMax),
+    durations: testResults.map(({ name, startTime, endTime }) => ({
+      file: path.relative(root, name),
+      ms: endTime - startTime,
+    })),
   };
 }
 
-/** A file that could not be loaded has no tests of its own. */
-function isUnloaded(file: FileReport): boolean {
-  return file.status === 'failed' && file.assertionResults.length === 0;
+/** The file could not be loaded, or one of its hooks failed. */
+function hasFailedOutsideTests(file: FileReport): boolean {
+  return file.status === 'failed' && file.assertionResults.every((one) => one.status !== 'failed');
 }
 
-/** A line per failed test, or for the file that could not be loaded: where, which, and how its message begins. */
+/** A line per failed test, or for the file: where, which, and how its message begins. */
 function failuresOf(file: FileReport): string[] {
   const name = path.relative(root, file.name);
-  if (isUnloaded(file)) return [`${name}: ${begin(file.message)}`];
+  if (hasFailedOutsideTests(file)) return [`${name}: ${begin(file.message)}`];
   return file.assertionResults
     .filter((result) => result.status === 'failed')
     .map((result) => `${name} > ${result.fullName}: ${begin(result.failureMessages[0])}`);

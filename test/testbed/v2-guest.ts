@@ -94,7 +94,7 @@ function boot(system: GuestSystem, code: string, limitMs: number): Promise<strin
     '-no-reboot',
   ];
   return new Promise((resolve, reject) => {
-    const child = spawn('nice', ['-n', '10', 'qemu-system-x86_64', ...options], {
+    const child = spawn('qemu-system-x86_64', options, {
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     let serial = '';

@@ -11,6 +11,7 @@ import { plan } from '../../../daemon/plan/plan.ts';
 import { renderView } from '../../../daemon/plan/render.ts';
 import { MemoryDocument } from './arbitraries.ts';
 import { hostId, hostOf, inputsOf, sha256 } from './plan-arbitraries.ts';
+import { extent } from '../../run/extent.ts';
 
 const object = '0000000000000001' as ObjectId;
 const good = { '/kind': 'service', '/name': 'site', '/role': 'web', '/image': 'x' };
@@ -60,6 +61,6 @@ test('any document gives a plan that hosts accept, and each host knows what to r
         sha256,
       });
     }),
-    { numRuns: 400 },
+    { numRuns: extent({ quick: 100, full: 400 }) },
   );
 });

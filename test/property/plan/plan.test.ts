@@ -4,6 +4,7 @@ import type { PlanInputs } from '../../../crdt/plan.ts';
 import { leaseSubjects } from '../../../daemon/plan/leases.ts';
 import { inputHash, plan } from '../../../daemon/plan/plan.ts';
 import { breaches, cluster, keyOf, placesOf, sha256 } from './plan-arbitraries.ts';
+import { extent } from '../../run/extent.ts';
 
 const shuffled = (inputs: PlanInputs): fc.Arbitrary<PlanInputs> =>
   fc
@@ -47,7 +48,7 @@ test('planning again changes nothing', () => {
       const second = plan({ ...inputs, previous: first.placements }, sha256);
       expect(second.placements).toEqual(first.placements);
     }),
-    { numRuns: 400 },
+    { numRuns: extent({ quick: 100, full: 400 }) },
   );
 });
 
@@ -56,13 +57,13 @@ test('placed services keep to roles, selectors, limits, room and ports', () => {
     fc.property(cluster, (inputs) => {
       expect(breaches(inputs, plan(inputs, sha256))).toEqual([]);
     }),
-    { numRuns: 400 },
+    { numRuns: extent({ quick: 100, full: 400 }) },
   );
   fc.assert(
     fc.property(grown, (inputs) => {
       expect(breaches(inputs, plan(inputs, sha256))).toEqual([]);
     }),
-    { numRuns: 400 },
+    { numRuns: extent({ quick: 100, full: 400 }) },
   );
 });
 
@@ -135,6 +136,6 @@ test('a service that may not be moved leaves only a drained host, or one that ma
         if (service.relocatable !== 'yes') expect(host.isDrained).toBe(true);
       }
     }),
-    { numRuns: 400 },
+    { numRuns: extent({ quick: 100, full: 400 }) },
   );
 });

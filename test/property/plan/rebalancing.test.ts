@@ -5,6 +5,7 @@ import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
 import { plan } from '../../../daemon/plan/plan.ts';
 import { rebalanced, spreadOut } from '../../../daemon/plan/rebalancing.ts';
 import { breaches, hostId, hostOf, inputsOf, serviceOf, sha256 } from './plan-arbitraries.ts';
+import { extent } from '../../run/extent.ts';
 
 const ready = { isSteady: () => true, isSettled: () => true, isWanted: () => true };
 const compute = (inputs: PlanInputs) => plan(inputs, sha256);
@@ -74,7 +75,7 @@ test('each plan is more even than the one before, until nothing moves any more',
         inputs = { ...inputs, previous: next.plan.placements };
       }
     }),
-    { numRuns: 1_000 },
+    { numRuns: extent({ quick: 100, full: 1_000 }) },
   );
   expect(moved).toBeGreaterThan(0);
 });

@@ -1,6 +1,7 @@
 /** A bounded share of what `npm run sim -- --target lease` does: first every seed that ever failed, then fresh ones. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
+import { extent } from '../../run/extent.ts';
 import { mutants } from './mutants.ts';
 import { applyMutant } from './mutate.ts';
 import { runLeaseSeed } from './run-lease-seed.ts';
@@ -11,8 +12,7 @@ const known = readFileSync(new URL('seeds.txt', import.meta.url), 'utf8')
   .map((line) => Number(line.split(' ')[0]));
 
 /** Events of fresh seeds in one run of the tests. */
-const stepsMax = 2_000_000;
-const msMax = 25_000;
+const stepsMax = extent({ quick: 300_000, full: 2_000_000 });
 
 describe('leases in a swarm of faulty worlds', () => {
   test('seeds that once failed', { timeout: 300_000 }, () => {
@@ -26,10 +26,9 @@ describe('leases in a swarm of faulty worlds', () => {
     'no lease ever has two holders, and each has one again when the faults stop',
     { timeout: 300_000 },
     () => {
-      const startedMs = performance.now();
       let steps = 0;
       let seeds = 0;
-      while (steps < stepsMax && (performance.now() - startedMs < msMax || seeds < 60)) {
+      while (steps < stepsMax) {
         const outcome = runLeaseSeed(++seeds);
         steps += outcome.steps;
         expect(

@@ -3,7 +3,8 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { areas } from '../../run/areas.ts';
-import { limitRuns, planRuns } from '../../run/plan.ts';
+import { fullOnly } from '../../run/durations.ts';
+import { jobsOf, selectTests, typedJob, type Mode } from '../../run/plan.ts';
 import { testsSince } from '../../run/since.ts';
 import { filesOf, root } from '../house/repository.ts';
 
@@ -88,38 +89,42 @@ test('a file of the daemon leads to its own tests, not to all', () => {
 });
 
 describe('a run', () => {
-  const projects = (...planned: Parameters<typeof planRuns>) =>
-    planRuns(...planned).flatMap((run) => run.projects);
+  const tests = filesOf('test/**/*.test.ts');
+  const projects = (mode: Mode, isFull: boolean): string[] =>
+    [
+      ...new Set(jobsOf(selectTests(mode, isFull, tests)).flatMap((job) => job.projects)),
+    ].toSorted();
 
   test('has the quick journeys, and with --full all', () => {
-    expect(projects('quick', false, [])).toEqual(['unit', 'conformance', 'e2e-quick']);
-    expect(projects('full', true, [])).toEqual([
-      'unit',
-      'conformance',
-      'model',
-      'page',
-      'e2e-quick',
-      'e2e',
-    ]);
-    expect(projects('e2e', false, [])).toEqual(['e2e-quick']);
-    expect(projects('e2e', true, [])).toEqual(['e2e-quick', 'e2e']);
+    expect(projects('quick', false)).toEqual(['conformance', 'e2e-quick', 'unit']);
+    expect(projects('e2e', false)).toEqual(['e2e-quick']);
+    expect(projects('e2e', true)).toEqual(['e2e', 'e2e-quick']);
+  });
+
+  test('that is full has every file exactly once', () => {
+    const jobs = jobsOf(selectTests('full', true, tests));
+    expect(jobs.flatMap((job) => job.args).toSorted()).toEqual(tests);
+  });
+
+  test('that is quick leaves out the slow files', () => {
+    expect(selectTests('quick', false, [...fullOnly, 'test/e2e/names.test.ts'])).toEqual([]);
   });
 
   test('has the file that was named, wherever it belongs', () => {
-    expect(projects('quick', false, ['test/unit/names.test.ts'])).toEqual(['unit', 'conformance']);
-    expect(projects('quick', false, ['test/e2e/names.test.ts'])).toEqual(['e2e-quick', 'e2e']);
-    expect(projects('e2e', false, ['names'])).toEqual(['e2e-quick', 'e2e']);
-    expect(projects('quick', false, ['test/page/views.test.ts'])).toContain('page');
+    const named = (mode: Mode, word: string) => typedJob(mode, [word]).projects;
+    expect(named('quick', 'test/unit/names')).toEqual(['unit', 'conformance']);
+    expect(named('quick', 'test/e2e/names')).toEqual(['e2e-quick', 'e2e']);
+    expect(named('e2e', 'names')).toEqual(['e2e-quick', 'e2e']);
+    expect(named('quick', 'test/page/views')).toContain('page');
   });
 
-  test('since a revision has only what changes concern, and nothing that a quick run leaves out', () => {
-    const concerned = ['test/e2e/names.test.ts', 'test/unit/dial.test.ts'];
-    expect(limitRuns(planRuns('quick', false, []), concerned)).toEqual([
-      { what: 'fast', projects: ['unit'], args: ['test/unit/dial.test.ts'] },
-    ]);
-    expect(limitRuns(planRuns('full', true, []), concerned)).toEqual([
-      { what: 'fast', projects: ['unit'], args: ['test/unit/dial.test.ts'] },
-      { what: 'e2e', projects: ['e2e'], args: ['test/e2e/names.test.ts'] },
+  test('keeps the files of the shared cluster in one job, and starts the longest job first', () => {
+    const files = ['fence', 'quick/everyday', 'quick/partition', 'machines.guest'];
+    const jobs = jobsOf(files.map((name) => `test/e2e/${name}.test.ts`));
+    expect(jobs.map(({ name, args }) => [name, args.length])).toEqual([
+      ['test/e2e/machines.guest.test.ts', 1],
+      ['test/e2e/quick', 2],
+      ['test/e2e/fence.test.ts', 1],
     ]);
   });
 });

@@ -1,0 +1,109 @@
+/** Durations of tests. Every run ends with a list of its slowest files: update this file from it. */
+
+/** Files that `npm test` leaves to `npm run test:full`, besides the layers that it never runs. */
+export const fullOnly: readonly string[] = [
+  'test/conformance/docker/before.test.ts',
+  'test/conformance/docker/clean-up.test.ts',
+  'test/conformance/docker/host-parts.test.ts',
+  'test/conformance/docker/images.test.ts',
+  'test/conformance/docker/output.test.ts',
+  'test/conformance/docker/replacement.test.ts',
+  'test/conformance/docker/surroundings.test.ts',
+  'test/conformance/firewall/closed.test.ts',
+  'test/conformance/storage/hazards.test.ts',
+  'test/conformance/storage/lost.test.ts',
+  'test/property/dry-run.test.ts',
+  'test/property/plan/room.test.ts',
+  'test/sim/failover.test.ts',
+  'test/sim/membership.test.ts',
+  'test/unit/bootstrap/bundle.test.ts',
+  'test/unit/bootstrap/programs.test.ts',
+  'test/unit/bootstrap/run.test.ts',
+  'test/unit/house/load.test.ts',
+  'test/unit/lease/chain-orders.test.ts',
+  'test/unit/schedule/times.test.ts',
+];
+
+/** Rough duration of jobs in the full run. It only decides the order: a long job that started last would run alone at the end. */
+const seconds: Readonly<Record<string, number>> = {
+  'test/conformance': 500,
+  'test/e2e/quick': 450,
+  'test/unit': 400,
+  'test/page': 400,
+  'test/property': 300,
+  'test/sim': 300,
+  'test/model': 60,
+};
+
+/** End-to-end files, by their names in test/e2e. */
+const e2eSeconds: Readonly<Record<string, number>> = {
+  'machines.guest': 900,
+  jobs: 380,
+  'exclusive-processes': 300,
+  database: 400,
+  durability: 300,
+  change: 300,
+  'compose-projects': 300,
+  files: 270,
+  'never-two': 240,
+  sites: 240,
+  voters: 240,
+  releases: 240,
+  compose: 220,
+  'change-as-written': 200,
+  guards: 200,
+  'change-failures': 180,
+  images: 180,
+  certificates: 180,
+  'bare-debian.guest': 170,
+  'gate-v2.guest': 170,
+  'change-bad-image': 150,
+  'guard-keepers': 150,
+  ports: 150,
+  firewall: 140,
+  'exclusive-changes': 140,
+  'lost-holders': 130,
+  'lease-commands': 120,
+  'exclusive-partitions': 120,
+  drain: 110,
+  names: 110,
+  singletons: 100,
+  'exclusive-two-hosts': 90,
+  'three-hosts': 90,
+  partition: 90,
+  planned: 80,
+  exclusive: 80,
+  install: 80,
+  failures: 70,
+  'many-daemons': 70,
+  'storage-stays': 70,
+  'page-failures': 70,
+  reboot: 70,
+  upgrade: 70,
+  commands: 60,
+  hostile: 60,
+  'page-first-minutes': 60,
+  volumes: 60,
+  addresses: 50,
+  dev: 50,
+  'exclusive-becoming': 50,
+  'exclusive-pause': 50,
+  fence: 50,
+  'quick/readme-tour': 50,
+  'names-engine': 40,
+  removed: 40,
+  testbed: 40,
+  contained: 30,
+  disputed: 30,
+  growth: 30,
+  'stolen-keys': 30,
+  'guard-acquire': 10,
+};
+
+/** A file that is not listed yet starts early. */
+const unknownSeconds = 350;
+
+export function secondsOf(job: string): number {
+  const name = job.replace(/^test\/e2e\/(.*)\.test\.ts$/, '$1');
+  return seconds[job] ?? e2eSeconds[name] ?? unknownSeconds;
+}

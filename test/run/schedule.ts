@@ -1,0 +1,60 @@
+/**
+ * Runs jobs side by side. End-to-end tests mostly wait, but some compute for minutes, so no fixed number suits them: a few jobs always
+ * run, and more are started only while CPU time is left over.
+ */
+import os from 'node:os';
+import { measureFor } from '../await.ts';
+
+export interface Limits {
+  /** This many jobs run whatever the load is. */
+  readonly min: number;
+  readonly max: number;
+  /** Watches the machine for a while, and says whether it has CPU time for another job. */
+  readonly hasCapacity: () => Promise<boolean>;
+}
+
+/** Long enough to include the start-up of the job that was added last. */
+const sampleMs = 4_000;
+/** The rest is kept for bursts, so that tests with deadlines are not starved. */
+const busyShareMax = 0.7;
+
+export const machineLimits: Limits = {
+  min: 3,
+  max: Math.min(12, 2 + 2 * os.availableParallelism()),
+  async hasCapacity() {
+    const before = cpuTimes();
+    await measureFor(sampleMs);
+    const after = cpuTimes();
+    return 1 - (after.idle - before.idle) / (after.total - before.total) < busyShareMax;
+  },
+};
+
+function cpuTimes(): { idle: number; total: number } {
+  const all = os.cpus().map(({ times }) => times);
+  return {
+    idle: all.reduce((sum, { idle }) => sum + idle, 0),
+    total: all.flatMap(Object.values<number>).reduce((sum, ms) => sum + ms, 0),
+  };
+}
+
+/** Starts the jobs in the given order, and returns their results in that order. */
+export async function runAll<Job, Result>(
+  jobs: readonly Job[],
+  run: (job: Job) => Promise<Result>,
+  { min, max, hasCapacity }: Limits,
+): Promise<Result[]> {
+  const results: Promise<Result>[] = [];
+  const running = new Set<Promise<boolean>>();
+  for (const job of jobs) {
+    while (running.size >= min)
+      if (await Promise.race([...running, ...(running.size < max ? [hasCapacity()] : [])])) break;
+    const result = run(job);
+    const ended = result.then(() => {
+      running.delete(ended);
+      return false;
+    });
+    running.add(ended);
+    results.push(result);
+  }
+  return Promise.all(results);
+}

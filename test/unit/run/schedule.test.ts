@@ -1,0 +1,47 @@
+import { spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { expect, onTestFinished, test } from 'vitest';
+import { eventually } from '../../await.ts';
+import { killLeftovers } from '../../run/leftovers.ts';
+import { runAll } from '../../run/schedule.ts';
+
+test('jobs start in order: the minimum at any load, and up to the maximum while CPU time is left', async () => {
+  const ends: (() => void)[] = [];
+  let isIdle = false;
+  let samples = 0;
+  const hasCapacity = (): Promise<boolean> => {
+    samples += 1;
+    return new Promise((resolve) => setImmediate(resolve, isIdle));
+  };
+  const run = (job: string): Promise<string> =>
+    new Promise((resolve) => ends.push(() => resolve(job)));
+  const jobs = ['a', 'b', 'c', 'd', 'e', 'f'];
+  const all = runAll(jobs, run, { min: 2, max: 4, hasCapacity });
+  const started = (count: number) => eventually(() => ends.length === count, { withinMs: 10_000 });
+
+  await eventually(() => samples > 10, { withinMs: 10_000 });
+  expect(ends).toHaveLength(2);
+  ends[1]?.();
+  await started(3);
+  isIdle = true;
+  await started(5);
+  ends[0]?.();
+  await started(6);
+  for (const end of ends) end();
+  expect(await all).toEqual(jobs);
+});
+
+test('a detached process that a job has left is named and killed, and no other', async () => {
+  const mark = `/nowhere/${randomUUID()}`;
+  const env = { PATH: `${process.env['PATH']}:${mark}` };
+  const left = spawn('sleep', ['601'], { env, detached: true, stdio: 'ignore' });
+  const other = spawn('sleep', ['602'], { stdio: 'ignore' });
+  onTestFinished(() => {
+    for (const child of [left, other]) child.kill();
+  });
+  const ended = once(left, 'exit');
+  expect(await killLeftovers(mark, 0)).toEqual(['sleep 601']);
+  expect(await ended).toEqual([null, 'SIGKILL']);
+  expect(other.signalCode).toBeNull();
+});
