@@ -4,6 +4,7 @@ import { joinedServices } from '../../crdt/containers/shared-namespaces.ts';
 import type { DesiredInstance, DesiredView, PortForwarding } from '../api.ts';
 import type { Action, Observed } from './diff.ts';
 import type { Before } from './before.ts';
+import type { Drift } from './drift.ts';
 import type { Engine } from './engine.ts';
 import { isTaskLeft } from './errors.ts';
 import type { Exclusive } from './exclusive.ts';
@@ -32,6 +33,7 @@ interface Parts {
   readonly replacement: Replacement;
   readonly inPlace: InPlace;
   readonly before: Before;
+  readonly drift: Drift;
   readonly images: Images;
   readonly hosts: HostsFiles;
   readonly surroundings: Surroundings;
@@ -50,6 +52,7 @@ export class ContainerActions {
   readonly #replacement: Parts['replacement'];
   readonly #inPlace: Parts['inPlace'];
   readonly #before: Parts['before'];
+  readonly #drift: Parts['drift'];
   readonly #images: Parts['images'];
   readonly #hosts: Parts['hosts'];
   readonly #surroundings: Parts['surroundings'];
@@ -67,6 +70,7 @@ export class ContainerActions {
     this.#replacement = parts.replacement;
     this.#inPlace = parts.inPlace;
     this.#before = parts.before;
+    this.#drift = parts.drift;
     this.#images = parts.images;
     this.#hosts = parts.hosts;
     this.#surroundings = parts.surroundings;
@@ -112,6 +116,13 @@ export class ContainerActions {
         );
       case 'start':
         return await this.#start(instance, view, action.container);
+      case 'repair': {
+        const restored = await this.#drift.repair(instance, action.container.id);
+        this.#situations.settle(instance.instance, null);
+        // The container may be due to start.
+        this.#exclusive.lookAgain();
+        return `repaired ${name} (${restored.join(', ')})`;
+      }
       case 'unpause':
         await this.#lifecycle.unpause(action.container.id);
         return `unpaused ${name}`;

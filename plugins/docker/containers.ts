@@ -26,6 +26,7 @@ import {
 import { Arrivals } from './arrivals.ts';
 import { Departures } from './departures.ts';
 import { Drains } from './drains.ts';
+import { Drift } from './drift.ts';
 import { type Engine, orAbort, pause } from './engine.ts';
 import { unreachable } from './errors.ts';
 import { Exclusive } from './exclusive.ts';
@@ -110,6 +111,7 @@ export class Containers {
   readonly #forwarding: () => PortForwarding | null;
   readonly exclusive: Exclusive;
   readonly joined: Joined;
+  readonly drift: Drift;
   readonly places: Places;
   readonly tries: Tries;
   readonly inPlace: InPlace;
@@ -142,6 +144,7 @@ export class Containers {
     this.#gates = parts.gates;
     this.#forwarding = parts.forwarding;
     this.joined = new Joined(parts.context);
+    this.drift = new Drift(parts);
     this.exclusive = new Exclusive({
       ...parts,
       lifecycle: this.#lifecycle,
@@ -175,6 +178,7 @@ export class Containers {
       replacement: this.#replacement,
       inPlace: this.inPlace,
       before: this.#before,
+      drift: this.drift,
       situations,
       lifecycle: this.#lifecycle,
       exclusive: this.exclusive,
@@ -382,6 +386,7 @@ export class Containers {
     for (const obstacle of foreign) this.#faults.reportForeign(obstacle, batch);
     this.#faults.reportStrays(strays, batch);
     batch.failures.push(...unpublishedPorts(wanted, containers));
+    batch.failures.push(...this.drift.failures(view.instances, containers));
     return due;
   }
 
@@ -475,6 +480,8 @@ export class Containers {
   }): Wanted[] {
     const { view, containers } = now;
     const joined = this.joined.look(view, containers);
+    const isBusy = (name: string): boolean => now.busy.has(name) || this.#tasks.isBusy(name);
+    const drifted = this.drift.find(view.instances, containers, isBusy);
     return view.instances.map((instance): Wanted => {
       const shared = joined.get(instance.instance);
       const hasRefused = this.tries.refusalOf(instance.instance) !== null;
@@ -486,6 +493,7 @@ export class Containers {
         ...this.#gateOf(instance, now),
         ...(isRefused ? { isRefused } : {}),
         ...(isBroken ? { isBroken } : {}),
+        ...(drifted.has(instance) ? { hasDrifted: true as const } : {}),
       };
       const bind = this.#bindOf(instance, view);
       if (shared === undefined) return { instance, bind, ...gate };

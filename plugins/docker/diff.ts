@@ -28,6 +28,8 @@ export interface Observed {
   readonly state: string;
   /** The container has the address that its labels speak of: traffic for its instance comes here. */
   readonly isAddressed: boolean;
+  /** Endpoint IDs by network name, '' unless it runs. Absent: the engine has not listed its networks. */
+  readonly endpoints?: Readonly<Record<string, string>>;
   /** The engine's volumes that it has, and where inside. */
   readonly volumes: readonly { readonly name: string; readonly path: string }[];
   /** Directories of the host that it may write to. */
@@ -51,6 +53,8 @@ export interface Wanted {
   readonly isRefused?: true;
   /** The container that it has was such a try: nobody loses anything when that ends. */
   readonly isBroken?: true;
+  /** Its container lacks a network, or has another setting that can be restored in place: see `drift.ts`. */
+  readonly hasDrifted?: true;
 }
 
 /**
@@ -70,6 +74,7 @@ export type Action =
   /** A new one is made beside the container, which ends once that one serves. */
   | { readonly kind: 'replace'; readonly wanted: Wanted; readonly container: Observed }
   | { readonly kind: 'start'; readonly wanted: Wanted; readonly container: Observed }
+  | { readonly kind: 'repair'; readonly wanted: Wanted; readonly container: Observed }
   | { readonly kind: 'unpause'; readonly wanted: Wanted; readonly container: Observed }
   | { readonly kind: 'stop'; readonly wanted: Wanted; readonly container: Observed }
   | {
@@ -348,6 +353,8 @@ function decide(
     return isActive(container) ? { kind: 'stop', wanted, container } : null;
   if (container.state === 'paused') return { kind: 'unpause', wanted, container };
   if (wanted.isCutOff === true && isActive(container)) return { kind: 'stop', wanted, container };
+  if (wanted.hasDrifted === true && container.state !== 'restarting')
+    return { kind: 'repair', wanted, container };
   const mayRun = wanted.gate === undefined || wanted.gate === 'open';
   return isActive(container) || !mayRun ? null : { kind: 'start', wanted, container };
 }

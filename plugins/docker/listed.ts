@@ -19,7 +19,11 @@ export function nameOf({ names, id }: Observed): string {
 export function toObserved(info: ContainerInfo): Observed {
   const address = info.Labels[label.bind]?.split(' ')[0];
   // The list of an engine that is starting may lack them.
-  const networks = Object.values(info.NetworkSettings?.Networks ?? {});
+  const listed = info.NetworkSettings?.Networks;
+  const networks = Object.values(listed ?? {});
+  const endpoints = Object.entries(listed ?? {}).map(
+    ([name, one]) => [name, one.EndpointID] as const,
+  );
   return {
     id: info.Id,
     names: info.Names.map((name) => name.replace(/^\//, '')),
@@ -31,6 +35,7 @@ export function toObserved(info: ContainerInfo): Observed {
     writes: (info.Mounts ?? []).flatMap(({ Type, RW, Source }) =>
       Type === 'bind' && RW ? [Source] : [],
     ),
+    ...(listed === undefined ? {} : { endpoints: Object.fromEntries(endpoints) }),
     isAddressed: address !== undefined && networks.some((one) => one.IPAddress === address),
   };
 }

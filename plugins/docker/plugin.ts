@@ -119,10 +119,12 @@ async function start(
   engine.listen({
     onEvent: (event) => {
       parts.containers.joined.onEvent(event);
+      parts.containers.drift.onEvent(event);
       observer.onEvent(event);
     },
     onRelist: () => {
       parts.network.doubt();
+      parts.containers.drift.forget();
       observer.relist();
       context.requestReconcile('the engine is there');
     },

@@ -109,17 +109,25 @@ export class SharedNetworks {
       await this.#connectAnew({ name, aliases: [] }, found);
   }
 
+  /** Connects a container with exactly this address and these aliases, whether it is connected now or not. */
+  async reconnect(network: SharedNetwork, found: ContainerInspectInfo): Promise<void> {
+    if (network.name.startsWith(this.#prefix)) await this.#ensure(network);
+    await this.#connectAnew(network, found);
+  }
+
   /** An engine takes names only with a new connection. With its address, a container keeps the connections of its programs. */
   async #connectAnew(network: SharedNetwork, found: ContainerInspectInfo | null): Promise<void> {
     if (found === null) return;
     const { name } = network;
     const address = found.NetworkSettings.Networks[name]?.IPAddress;
     if (address !== undefined)
-      await this.#engine.call(`disconnect from network ${name}`, () =>
-        this.#engine.docker.getNetwork(name).disconnect({ Container: found.Id }),
+      await this.#engine.call(
+        `disconnect from network ${name}`,
+        () => this.#engine.docker.getNetwork(name).disconnect({ Container: found.Id }),
+        { mayBlock: true },
       );
     const isKnown = address !== undefined && address !== '';
-    await this.#connect({ ...network, ...(isKnown ? { address } : {}) }, found.Id);
+    await this.#connect({ ...(isKnown ? { address } : {}), ...network }, found.Id);
   }
 
   /** `docker system prune` removes networks that only stopped containers are in, and then those cannot be started. */
@@ -169,9 +177,11 @@ export class SharedNetworks {
 
   async #findOrCreate({ name, range }: SharedNetwork): Promise<void> {
     try {
-      await this.#engine.call(`inspect network ${name}`, () =>
+      const { Id } = await this.#engine.call(`inspect network ${name}`, () =>
         this.#engine.docker.getNetwork(name).inspect(),
       );
+      // The engine may have created it after the request timed out.
+      this.#bridges?.set(name, bridgeOf(Id));
       return;
     } catch (error) {
       if (!isMissing(error)) throw error;
@@ -232,8 +242,10 @@ export class SharedNetworks {
   async #connect(network: SharedNetwork, containerId: string): Promise<void> {
     try {
       const options = { Container: containerId, EndpointConfig: endpointOf(network) };
-      await this.#engine.call(`connect to network ${network.name}`, () =>
-        this.#engine.docker.getNetwork(network.name).connect(options),
+      await this.#engine.call(
+        `connect to network ${network.name}`,
+        () => this.#engine.docker.getNetwork(network.name).connect(options),
+        { mayBlock: true },
       );
     } catch (error) {
       // The container is in that network already.

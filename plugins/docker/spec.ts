@@ -75,7 +75,7 @@ export function createOptions(instance: DesiredInstance, place: Place): Containe
       Mounts: [...mountsOf(instance, place.hostsFile), ...(place.networkVolumes ?? [])],
       ...bindsOf(instance),
       ...(place.cgroupParent === null ? {} : { CgroupParent: place.cgroupParent }),
-      ...limits(instance),
+      ...resourceLimits(instance),
     },
   };
 }
@@ -131,7 +131,7 @@ export function cgroupParentOf(gate: string, driver: string): string {
   return driver === 'systemd' ? `${gate.replaceAll('-', String.raw`\x2d`)}.slice` : `/${gate}`;
 }
 
-function limits({ resources }: DesiredInstance): {
+export function resourceLimits({ resources }: DesiredInstance): {
   Memory?: number;
   MemorySwap?: number;
   NanoCpus?: number;

@@ -161,6 +161,8 @@ function perform(containers: readonly Observed[], action: Action): Observed[] {
       return [...without(action.container.id), { ...action.container, state: 'running' }];
     case 'stop':
       return [...without(action.container.id), { ...action.container, state: 'exited' }];
+    case 'repair':
+      return [...containers];
     case 'remove':
       return without(action.container.id);
   }

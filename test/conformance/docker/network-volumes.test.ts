@@ -1,6 +1,6 @@
 /**
  * NFS and CIFS volumes and local directories on a real engine. No file server listens in the test host's network namespace, so
- * every mount fails; `test/e2e/nfs.guest.test.ts` has one that succeeds.
+ * every mount fails, also on a kernel that has these file systems.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
