@@ -12,7 +12,7 @@ import { firewallName, firewallPlugin } from '../plugins/firewall/plugin.ts';
 import type { RunningFirewall } from '../plugins/firewall/plugin.ts';
 import { inventoryPlugin } from '../plugins/inventory/inventory.ts';
 import type { RunningInventory } from '../plugins/inventory/inventory.ts';
-import { namesPlugin } from '../plugins/names/names.ts';
+import { namesPlugin, namesPluginWith } from '../plugins/names/names.ts';
 import type { RunningNames } from '../plugins/names/names.ts';
 import { storagePlugin } from '../plugins/storage/plugin.ts';
 import type { RunningStorage } from '../plugins/storage/plugin.ts';
@@ -191,7 +191,10 @@ export class Workload {
         plugin: dockerPlugin(() => this.#names?.forwarding ?? null) as DockerPlugin,
         config: undefined,
       },
-      { plugin: namesPlugin, config: { hostsFile } },
+      {
+        plugin: namesPluginWith(() => this.#docker?.sharedBridges() ?? null),
+        config: { hostsFile },
+      },
       {
         plugin: balancerPlugin({
           runDir: join(runDir, 'lb'),

@@ -21,6 +21,7 @@ import {
 } from './restore-script.ts';
 import { lookAtNameServers } from './name-servers.ts';
 import { closedNetworks, reachedHere } from './other-networks.ts';
+import { bridgesWithoutRules } from './project-networks.ts';
 import type { Bridge, OpenPort, RuleInputs } from './rule-inputs.ts';
 import { chainsOf, renderRules } from './rules.ts';
 import type { StateFile } from './state.ts';
@@ -39,6 +40,9 @@ export interface Forwarded {
   readonly open: readonly OpenPort[];
 }
 
+/** Bridges of the networks that this host's services share. Null: not known yet. */
+export type ProjectBridges = () => readonly string[] | null;
+
 const nothing: Forwarded = { changes: [], failures: [], open: [] };
 
 export class Forwarding {
@@ -47,17 +51,20 @@ export class Forwarding {
   readonly #state: StateFile;
   readonly #fixed: FixedPorts;
   readonly #watch: Watch;
+  readonly #projectBridges: ProjectBridges;
 
   constructor(parts: {
     context: PluginContext;
     program: string;
     state: StateFile;
     fixed: FixedPorts;
+    projectBridges: ProjectBridges;
   }) {
     this.#context = parts.context;
     this.#program = parts.program;
     this.#state = parts.state;
     this.#fixed = parts.fixed;
+    this.#projectBridges = parts.projectBridges;
     this.#watch = new Watch({
       program: parts.program,
       chains: chainsOf(parts.context.self.hostId),
@@ -101,6 +108,7 @@ export class Forwarding {
       routes,
       bridges,
       closed: closedNetworks(tables.filter.rules),
+      projectBridges: this.#bridgesWithoutRules(tables),
       taken: new Set([...taken, ...others.map(keyOf)]),
       isLoopbackLed: this.#fixed.isLoopbackLed,
       open: looked.open,
@@ -148,6 +156,11 @@ export class Forwarding {
     await purgeRules(this.#program, chainsOf(this.#context.self.hostId), signal);
   }
 
+  #bridgesWithoutRules({ filter: { rules } }: Tables): string[] {
+    const chain = chainsOf(this.#context.self.hostId).forward;
+    return bridgesWithoutRules(this.#projectBridges(), { rules, chain });
+  }
+
   /** Before the rules themselves: a power cut in between must not bring older ones back. */
   async #keepRestore(inputs: RuleInputs): Promise<void> {
     const keys = new Set(inputs.open.map(({ key }) => key));
@@ -156,7 +169,7 @@ export class Forwarding {
     // The engine starts anew and makes its own rules.
     const bridges = inputs.bridges.map((bridge) => ({ ...bridge, isLetOut: true }));
     const nameServers = { ...inputs.nameServers, former: [] };
-    const atBoot = { ...inputs, routes, open, bridges, nameServers };
+    const atBoot = { ...inputs, routes, open, bridges, nameServers, projectBridges: [] };
     const rules = renderRules(atBoot);
     const script = restoreScript({
       rules,

@@ -21,7 +21,7 @@ import { endConnections } from './connections.ts';
 import { describeNames, type NamesReport } from './describe.ts';
 import { readShared, replaceShared } from './files.ts';
 import { FixedPorts } from './fixed-ports.ts';
-import { Forwarding, localAddresses } from './forwarding.ts';
+import { Forwarding, type ProjectBridges, localAddresses } from './forwarding.ts';
 import {
   addVirtualAddress,
   bridgesOf,
@@ -61,7 +61,7 @@ export interface NamesPlugin extends Plugin<NamesConfig> {
   start(context: PluginContext, config: NamesConfig): Promise<RunningNames>;
 }
 
-export const namesPlugin: NamesPlugin = {
+export const namesPluginWith = (projectBridges: ProjectBridges): NamesPlugin => ({
   name: 'names',
   apiVersion: pluginApiVersion,
   provides: ['names/1'],
@@ -70,9 +70,12 @@ export const namesPlugin: NamesPlugin = {
   async start(context, config) {
     const state = await StateFile.open(context);
     const fixed = await FixedPorts.create(config.iptables);
-    return new Names({ context, config, state, fixed });
+    return new Names({ context, config, state, fixed, projectBridges });
   },
-};
+});
+
+/** For a host without project networks. */
+export const namesPlugin: NamesPlugin = namesPluginWith(() => []);
 
 export function parseNamesConfig(raw: unknown): NamesConfig {
   const { iptables = 'iptables', hostsFile = '/etc/hosts' } = (raw ?? {}) as Partial<NamesConfig>;
@@ -112,6 +115,7 @@ class Names implements RunningNames {
     config: NamesConfig;
     state: StateFile;
     fixed: FixedPorts;
+    projectBridges: ProjectBridges;
   }) {
     this.#context = parts.context;
     this.#config = parts.config;

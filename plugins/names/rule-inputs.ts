@@ -38,6 +38,8 @@ export interface RuleInputs {
   readonly bridges: readonly Bridge[];
   /** Networks of the engine that have no way out. Absent: none. */
   readonly closed?: readonly Pick<Bridge, 'name' | 'subnet'>[];
+  /** Bridges of project networks for which the engine's rules are gone. Absent: none. */
+  readonly projectBridges?: readonly string[];
   /** Numbers that another program listens on here, as 'tcp/20001': left out of what arrives from outside. */
   readonly taken: ReadonlySet<string>;
   /** False where the kernel's settings are read-only: nothing of 127.0.0.1 can be led to a container. */

@@ -14,12 +14,13 @@
  *   by our bridges, because ports that services have on this host are to answer there.
  *
  * What containers send elsewhere leaves with this host's address, and may leave: the engine says so too, until somebody flushes
- * its rules.
+ * its rules. The same goes for traffic within a project's network: see `project-networks.ts`.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import { balance, inboundOf, inboundTargetsOf, probability, targetsOf } from './balance.ts';
 import { fixedRules } from './fixed-rules.ts';
 import { ownAddressRules } from './own-address-rules.ts';
+import { projectNetworkRules } from './project-networks.ts';
 import type { Bridge, RuleInputs } from './rule-inputs.ts';
 import { isIpv4, isSubnet, type UsableRoute } from './usable-routes.ts';
 
@@ -72,6 +73,7 @@ export function renderRules(inputs: RuleInputs): RuleSet {
   const own = ownAddressRules(chains, inputs);
   const nat: string[] = [];
   const forward = [
+    ...(inputs.projectBridges ?? []).flatMap((name) => projectNetworkRules(chains.forward, name)),
     ...(inputs.closed ?? [])
       .filter(isUsable)
       .map(({ name, subnet }) => `-A ${chains.forward} ! -d ${subnet} -i ${name} -j DROP`),
@@ -159,7 +161,7 @@ function nameServerRules(
 function wayOutRules(chain: string, { name, isLetOut }: Bridge): string[] {
   if (isLetOut) return [];
   return [
-    `-A ${chain} -i ${name} ! -o ${name} -j ACCEPT`,
+    `-A ${chain} -i ${name} -j ACCEPT`,
     `-A ${chain} -o ${name} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT`,
   ];
 }
