@@ -1,10 +1,10 @@
 /**
- * From the first release to this one, host by host, and back, with people at work meanwhile on the host that is still old.
+ * From the first release and from the previous one to this one, host by host, and back, with people at work meanwhile on the host that is still old.
  * Nothing that runs is made anew unless somebody asked for it, and nothing that was written is lost.
  */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import path from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { layOut } from '../../bootstrap/build.ts';
 import type { ApplyAnswer } from '../../daemon/operations/desired/desired-answers.ts';
 import { eventually } from '../await.ts';
@@ -13,7 +13,7 @@ import { webImage } from '../testbed/image.ts';
 import { Testbed } from '../testbed/testbed.ts';
 
 const indexes = [0, 1, 2] as const;
-const versions = { old: '0.0.1-first', new: '0.0.2-this' } as const;
+const versions = { old: '0.0.1-old', new: '0.0.2-this' } as const;
 type Release = keyof typeof versions;
 
 const desired = (more = ''): string => `apiVersion: trellis/v1
@@ -37,16 +37,25 @@ const extra = `  more: { role: web, image: demo/site:1, stopGrace: 1s }
 
 let dir: string;
 let cluster: BundledCluster;
+/** Commit of the old release. */
+let oldCommit: string;
 
-const bundle = (release: Release): string => path.join(dir, release);
+const bundle = (release: Release): string =>
+  path.join(dir, release === 'old' ? oldCommit : release);
 
 beforeAll(async () => {
   dir = mkdtempSync('/var/tmp/trellis-releases-');
-  for (const release of ['old', 'new'] as const) mkdirSync(bundle(release));
-  const [first] = releasedCommits();
-  if (first === undefined) throw new Error('test/releases.txt names no commit');
-  await layOutCommit(first, bundle('old'), versions.old);
+  mkdirSync(bundle('new'));
   await layOut(bundle('new'), versions.new);
+}, 600_000);
+
+afterAll(() => rmSync(dir, { recursive: true, force: true }));
+
+async function startCluster(commit: string | undefined): Promise<void> {
+  if (commit === undefined) throw new Error('test/releases.txt names no commit');
+  oldCommit = commit;
+  mkdirSync(bundle('old'));
+  await layOutCommit(commit, bundle('old'), versions.old);
   cluster = new BundledCluster(
     await Testbed.create({ hosts: 3, engines: true, hasTrellis: false }),
   );
@@ -57,12 +66,7 @@ beforeAll(async () => {
   for (const index of [1, 2]) await cluster.login(index);
   await webImage(cluster.bed.host(0), 'demo/site:1', 'as it was');
   await cluster.mustApply(0, desired());
-}, 600_000);
-
-afterAll(async () => {
-  await cluster?.destroy();
-  rmSync(dir, { recursive: true, force: true });
-});
+}
 
 /** Identifiers of the containers that run, by host and name, without those of `except`. */
 async function running(except: readonly string[] = []): Promise<Record<string, string>> {
@@ -101,66 +105,79 @@ async function notes(): Promise<number> {
 }
 
 const note = '/srv/notes/kept';
-let before: Record<string, string>;
+const released = releasedCommits();
 
-test(
-  'hosts are upgraded one by one without recreating a container',
-  { timeout: 600_000 },
-  async () => {
-    await allIsWell();
-    cluster.bed.host(await notes()).writeFile(note, 'written under the first release\n');
-    before = await running();
-    expect(Object.keys(before)).toHaveLength(4);
-    for (const index of [0, 1]) {
-      await change(index, 'new');
+describe.each([
+  ['first', released.at(0)],
+  ['previous', released.at(-1)],
+])('from the %s release', (_, commit) => {
+  let before: Record<string, string>;
+
+  beforeAll(() => startCluster(commit), 600_000);
+  afterAll(() => cluster?.destroy());
+
+  test(
+    'hosts are upgraded one by one without recreating a container',
+    { timeout: 600_000 },
+    async () => {
+      await allIsWell();
+      cluster.bed.host(await notes()).writeFile(note, 'written under the old release\n');
+      before = await running();
+      expect(Object.keys(before)).toHaveLength(4);
+      for (const index of [0, 1]) {
+        await change(index, 'new');
+        await allIsWell();
+        expect(await running()).toEqual(before);
+      }
+    },
+  );
+
+  test(
+    'commands on the host that is still old do what was asked, and nothing else',
+    { timeout: 600_000 },
+    async () => {
+      const old = 2;
+      const same = (await cluster.apply(old, desired())).data as ApplyAnswer;
+      expect([same.hash, same.plan?.steps]).toEqual([null, []]);
+      await cluster.mustApply(old, desired(extra));
+      await cluster.json(old, ['service', 'restart', 'more', '--wait']);
+      await cluster.json(old, ['role', 'add', 'other', '--host', 'h1', '--wait']);
+      await allIsWell();
+      expect(await running(['more'])).toEqual(before);
+      // Instances of the drained host come back; the others are left as they are.
+      const kept = await notes();
+      const name = `h${[0, 1].filter((index) => index !== kept)[0]! + 1}`;
+      await cluster.json(old, ['host', 'drain', name, '--wait']);
+      await cluster.json(old, ['host', 'undrain', name, '--wait']);
+      await allIsWell();
+      const others = (all: Record<string, string>) =>
+        Object.fromEntries(Object.entries(all).filter(([key]) => !key.startsWith(name)));
+      expect(others(await running(['more']))).toEqual(others(before));
+      before = await running();
+    },
+  );
+
+  test(
+    'the last host is upgraded, then all go back: everything runs on, and nothing is lost',
+    { timeout: 900_000 },
+    async () => {
+      await change(2, 'new');
       await allIsWell();
       expect(await running()).toEqual(before);
-    }
-  },
-);
-
-test(
-  'commands on the host that is still old do what was asked, and nothing else',
-  { timeout: 600_000 },
-  async () => {
-    const old = 2;
-    const same = (await cluster.apply(old, desired())).data as ApplyAnswer;
-    expect([same.hash, same.plan?.steps]).toEqual([null, []]);
-    await cluster.mustApply(old, desired(extra));
-    await cluster.json(old, ['service', 'restart', 'more', '--wait']);
-    await cluster.json(old, ['role', 'add', 'other', '--host', 'h1', '--wait']);
-    await allIsWell();
-    expect(await running(['more'])).toEqual(before);
-    // Instances of the drained host come back; the others are left as they are.
-    const kept = await notes();
-    const name = `h${[0, 1].filter((index) => index !== kept)[0]! + 1}`;
-    await cluster.json(old, ['host', 'drain', name, '--wait']);
-    await cluster.json(old, ['host', 'undrain', name, '--wait']);
-    await allIsWell();
-    const others = (all: Record<string, string>) =>
-      Object.fromEntries(Object.entries(all).filter(([key]) => !key.startsWith(name)));
-    expect(others(await running(['more']))).toEqual(others(before));
-    before = await running();
-  },
-);
-
-test(
-  'the last host is upgraded, then all go back: everything runs on, and nothing is lost',
-  { timeout: 900_000 },
-  async () => {
-    await change(2, 'new');
-    await allIsWell();
-    expect(await running()).toEqual(before);
-    for (const index of indexes) {
-      await change(index, 'old');
-      await allIsWell();
-      expect(await running()).toEqual(before);
-    }
-    const host = cluster.bed.host(await notes());
-    expect(await host.mustExec(['cat', note])).toBe('written under the first release\n');
-    await eventually(async () => (await cluster.ps(2)).every(({ state }) => state === 'running'), {
-      withinMs: 30_000,
-      what: 'everything runs',
-    });
-  },
-);
+      for (const index of indexes) {
+        await change(index, 'old');
+        await allIsWell();
+        expect(await running()).toEqual(before);
+      }
+      const host = cluster.bed.host(await notes());
+      expect(await host.mustExec(['cat', note])).toBe('written under the old release\n');
+      await eventually(
+        async () => (await cluster.ps(2)).every(({ state }) => state === 'running'),
+        {
+          withinMs: 30_000,
+          what: 'everything runs',
+        },
+      );
+    },
+  );
+});
