@@ -1,12 +1,26 @@
-/** A service of ten instances changes while every host sends requests: none is lost, and no instance is ever missing. */
+/**
+ * A service of ten instances changes while every host sends requests: none is lost, and no instance is ever missing. A bad version
+ * reaches one instance and is rolled back automatically.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { eventually } from '../await.ts';
 import { ChangingSite, instances } from '../testbed/changing-site.ts';
+import type { Conduct } from '../testbed/site-image.ts';
 import type { UnderLoad } from '../testbed/under-load.ts';
+
+/** The service is watched for 5 s. */
+const turnsBadMs = 2_500;
+const kinds: readonly (readonly [string, string, Conduct])[] = [
+  ['whose program ends', 'ends', 'exits'],
+  ['that fails its check', 'fails', 'refuses'],
+  ['that turns bad while it is watched', 'turns', turnsBadMs],
+];
 
 let site: ChangingSite;
 
 beforeAll(async () => {
   site = await ChangingSite.create();
+  for (const [, version, conduct] of kinds) await site.image(version, conduct);
 }, 600_000);
 
 afterAll(() => site?.cluster.destroy());
@@ -28,6 +42,42 @@ const during = async (act: () => Promise<unknown>): Promise<UnderLoad> => {
     await site.untilReplaced(before);
   });
 };
+
+/** How often some host has said that the service goes back. */
+const backs = (): number =>
+  site.cluster.bed.hosts.reduce(
+    (sum, { index }) => sum + site.cluster.log(index).split('site goes back').length - 1,
+    0,
+  );
+
+describe('an image', { timeout: 900_000 }, () => {
+  it.each(kinds)(
+    '%s is taken back, and every instance has served all the while',
+    async (_, version) => {
+      const [before, said] = [await site.serving(), backs()];
+      const { load, running } = await site.during(async () => {
+        await site.apply({ version, healthTimeout: '20s' });
+        await eventually(() => backs() > said, {
+          withinMs: 600_000,
+          everyMs: 250,
+          what: 'it goes back',
+        });
+        await eventually(async () => Object.keys(await site.serving()).length === instances, {
+          withinMs: 120_000,
+          everyMs: 500,
+          what: 'the new container is gone',
+        });
+      });
+      expect({ complaints: load.complaints, fewest: running.fewest }).toEqual({
+        complaints: [],
+        fewest: instances,
+      });
+      expect(load.samples.filter(({ answer }) => !answer.startsWith('1 '))).toEqual([]);
+      // By container and start time.
+      expect(await site.serving()).toEqual(before);
+    },
+  );
+});
 
 describe('ten instances under load', { timeout: 900_000 }, () => {
   it('get another image one after the other, and every request is answered', async () => {

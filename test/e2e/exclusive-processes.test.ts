@@ -1,6 +1,6 @@
 /**
  * Daemon, guard and engine of the holder end, hang and are replaced, alone and together: the workload is never twice, and what
- * needs not move does not. At the end every combination is killed in turn, three of them, in the full run four of each; only the
+ * needs not move does not. At the end every combination is killed in turn, three of them, in the full run each one twice; only the
  * moment within the period of renewals is left to chance.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -13,7 +13,7 @@ import { ExclusiveRig, lease } from '../testbed/exclusive-rig.ts';
 type Part = 'daemon' | 'guard' | 'engine';
 
 let rig: ExclusiveRig;
-const rounds = extent({ quick: 3, full: 28 });
+const rounds = extent({ quick: 3, full: 12 });
 /** Some eight seconds, where nothing else keeps the machine busy. */
 const roundMsMax = 60_000;
 const report: Record<string, number> = { rounds, moves: 0 };

@@ -6,7 +6,7 @@
  *   cluster.bed.host(0).writeFile('/srv/shop/compose.yaml', text);
  *   await cluster.json(0, ['apply', '-f', '/srv/shop/compose.yaml', '--wait']);
  */
-import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { buildBundle } from '../../bootstrap/build.ts';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { bareRoot } from './bare-root.ts';
@@ -22,6 +22,9 @@ const legacyFilter =
   'export DEBIAN_FRONTEND=noninteractive; apt-get -qq install -y --no-install-recommends iptables && update-alternatives --set iptables /usr/sbin/iptables-legacy';
 
 const keysFile = '/var/lib/trellis/first-keys.txt';
+
+/** Built once for all clusters of a test file. */
+let bundle: Promise<Uint8Array> | undefined;
 
 export class BareCluster extends TestCluster {
   readonly #count: number;
@@ -82,18 +85,21 @@ export class BareCluster extends TestCluster {
 
   async #installFirst(): Promise<void> {
     const host = this.bed.host(0);
-    const dir = mkdtempSync('/var/tmp/trellis-bundle-');
-    try {
-      const { file } = await buildBundle(dir);
-      copyFileSync(file, `${host.rootPath}/tmp/trellis.tar.gz`);
-    } finally {
-      rmSync(dir, { recursive: true, force: true });
-    }
+    host.writeFile('/tmp/trellis.tar.gz', await (bundle ??= readBundle()));
     const install = 'tar -xzf trellis.tar.gz && sh trellis/share/install.sh --name bare';
     const beganMs = performance.now();
     await host.mustExec(`cd /tmp && ${install}`, slow);
     this.installedInMs = Math.round(performance.now() - beganMs);
     this.passphrase = passphraseIn(host);
+  }
+}
+
+async function readBundle(): Promise<Uint8Array> {
+  const dir = mkdtempSync('/var/tmp/trellis-bundle-');
+  try {
+    return readFileSync((await buildBundle(dir)).file);
+  } finally {
+    rmSync(dir, { recursive: true, force: true });
   }
 }
 

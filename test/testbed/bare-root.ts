@@ -34,10 +34,11 @@ export async function bareRoot(suite: Suite): Promise<string> {
   const root = path.join(rootsDir, suite);
   const stamp = `${root}.made`;
   const made = [...present, ...packagesOf(suite)].join(' ');
-  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === made) return root;
+  const isMade = (): boolean => existsSync(stamp) && readFileSync(stamp, 'utf8') === made;
+  if (isMade()) return root;
   mkdirSync(rootsDir, { recursive: true });
   const draft = `${root}.${process.pid}`;
-  for (const old of [root, draft]) rmSync(old, { recursive: true, force: true });
+  for (const old of [stamp, root, draft]) rmSync(old, { recursive: true, force: true });
   const options = { timeout: makeMsMax, maxBuffer: 64 << 20 };
   try {
     const include = `--include=${present.join(',')}`;
@@ -45,12 +46,14 @@ export async function bareRoot(suite: Suite): Promise<string> {
     const lists = suite === 'sid' ? ['--aptopt=Acquire::Check-Valid-Until "false"'] : [];
     await run('mmdebstrap', ['--variant=minbase', include, ...lists, suite, draft], options);
     await run('sh', ['-c', download, 'sh', draft, ...packagesOf(suite)], options);
-    renameSync(draft, root);
-  } catch (error) {
+    // Another test file may have been faster, and its hosts may already run on that root.
+    if (!isMade()) {
+      renameSync(draft, root);
+      writeFileSync(stamp, made);
+    }
+  } finally {
     rmSync(draft, { recursive: true, force: true });
-    throw error;
   }
-  writeFileSync(stamp, made);
   return root;
 }
 
