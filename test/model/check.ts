@@ -1,6 +1,6 @@
 /**
  * Model checking of the lease protocol: `npm run model`. Prints one line per search and exits 0 only when the real rules
- * hold everywhere and every mutant is caught. `--quick`: what `npm test` runs. `--only TEXT`: lines that contain it.
+ * hold everywhere and every mutant is caught. `--quick`: what `npm run test:full` runs. `--only TEXT`: lines that contain it.
  */
 import { parseArgs } from 'node:util';
 import { modelRuns } from './runs.ts';

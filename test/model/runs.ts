@@ -11,7 +11,7 @@ export interface ModelRun {
    * asserts to be impossible is what shows that the model is not empty of behaviour.
    */
   readonly expects: 'safe' | 'caught' | 'reached';
-  /** In every `npm test`; the others in `npm run model` only. */
+  /** In every `npm run test:full`; the others in `npm run model` only. */
   readonly isQuick: boolean;
 }
 

@@ -15,7 +15,8 @@ export type Sources = ReadonlyMap<string, string>;
 export type Areas = Readonly<Record<string, readonly string[]>>;
 
 /** Changes of these files concern every test. */
-const concernsAll = /^(package(-lock)?\.json|tsconfig\.json|vitest\.config\.ts|\.npmrc)$/;
+const concernsAll =
+  /^(package(-lock)?\.json|tsconfig\.json|vitest\.config\.ts|\.npmrc|test\/testbed\/(use|work-tree)-build\.ts)$/;
 
 /** These look at all files of the project, whatever they import. */
 const concernedByAll = /^test\/unit\/house\//;
@@ -38,6 +39,7 @@ export function testsSince(changed: readonly string[], sources: Sources, areas: 
 
 /** Null when no folder of the table has the file. */
 function e2eOf(file: string, areas: Areas): string[] | null {
+  if (file === 'README.md') return ['test/e2e/quick/readme-tour.test.ts'];
   if (file.startsWith('test/') || file.endsWith('.md')) return [];
   for (let dir = path.dirname(file); dir !== '.'; dir = path.dirname(dir)) {
     const names = areas[dir];

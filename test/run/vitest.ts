@@ -74,9 +74,11 @@ async function spawnVitest(job: Job, dir: string, options: JobOptions): Promise<
   env.PATH += `${path.delimiter}${dir}`;
   const logFile = path.join(dir, 'output.log');
   const log = openSync(logFile, 'w');
-  const child = spawn(process.execPath, args, {
+  const child = spawn('setpriv', ['--pdeathsig', 'TERM', process.execPath, ...args], {
     env,
     stdio: options.isLive ? 'inherit' : ['ignore', log, log],
+    // Linux divides CPU time between sessions first, so a job that computes cannot starve another job.
+    detached: !options.isLive,
   });
   closeSync(log);
   const stop = (): void => void child.kill('SIGTERM');

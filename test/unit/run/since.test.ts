@@ -62,8 +62,13 @@ describe('a change concerns', () => {
   });
 
   test('no test when it is a document, and every test when all of them depend on the file', () => {
-    expect(since('daemon/docs/net.md', 'README.md')).toEqual([]);
+    expect(since('daemon/docs/net.md', 'SECURITY.md')).toEqual([]);
     expect(since('package-lock.json')).toHaveLength(6);
+  });
+
+  test('the test of the tour when it is the README', () => {
+    const tour = 'test/e2e/quick/readme-tour.test.ts';
+    expect(testsSince(['README.md'], new Map([[tour, '']]), table)).toEqual([tour]);
   });
 
   test('always the tests that look at every file', () => {
