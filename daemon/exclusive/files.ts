@@ -128,7 +128,10 @@ export function newestFirst(
   });
 }
 
-function copiesOf(storage: string, facts: FilesInput['storageFacts']): ReadonlyMap<HostId, Copy> {
+export function copiesOf(
+  storage: string,
+  facts: FilesInput['storageFacts'],
+): ReadonlyMap<HostId, Copy> {
   const found = new Map<HostId, Copy>();
   for (const [host, fact] of facts) {
     const copy = fact.storage.find(({ id }) => id === storage);

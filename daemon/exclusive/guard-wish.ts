@@ -15,6 +15,7 @@ import type { Founding } from './founding.ts';
 import { Hearing, unheardLeases } from './hearing.ts';
 import { gatherLeaseInput, leaseFactsOf, rivalsOf, standbyInput } from './input.ts';
 import type { LeaseLink } from './link.ts';
+import { PrimaryWait } from './primary-wait.ts';
 import type { LeaseProbes } from './probes.ts';
 import { Standbys } from './standbys.ts';
 import type { StartWatch } from './start-watch.ts';
@@ -43,6 +44,7 @@ export class GuardWish {
   readonly #firstTurns = new FirstTurns();
   readonly #standbys = new Standbys();
   readonly #hearing = new Hearing();
+  readonly #primaryWait = new PrimaryWait();
   readonly #voterHosts = new VoterHosts();
   #startedAtMs = 0;
   #hasLooked = false;
@@ -59,7 +61,8 @@ export class GuardWish {
 
   /** Time alone changes the wish. */
   get isWaiting(): boolean {
-    return this.#hearing.isWaiting || this.#standbys.isWaiting || !this.#hasLooked;
+    const parts = [this.#hearing, this.#primaryWait, this.#standbys];
+    return parts.some(({ isWaiting }) => isWaiting) || !this.#hasLooked;
   }
 
   /** The docker plugin has looked at this host. */
@@ -90,7 +93,13 @@ export class GuardWish {
     const hasQuorum = link.status()?.hasQuorum === true;
     const hasHeard = this.#hearing.look(hasQuorum, clock.monotonicMs());
     const unheard = hasHeard ? [] : unheardLeases(outlooks, known);
-    const input = { ...known, unready: new Map([...this.#unready(outlooks), ...unheard]) };
+    const now = { hasHeard, nowMs: clock.monotonicMs() };
+    const awaited = this.#primaryWait.refusals(outlooks, known, now);
+    const input: LeaseDesiredInput = {
+      ...known,
+      unready: new Map([...this.#unready(outlooks), ...unheard, ...awaited]),
+      isNearlyReady: (lease, others) => !awaited.has(lease) && known.isNearlyReady(lease, others),
+    };
     const isEarly = clock.monotonicMs() < this.#startedAtMs + firstPushMsMax;
     if (!this.#hasLooked && isEarly) return null;
     link.push(guardDesired(input, outlooks));
