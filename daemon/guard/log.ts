@@ -1,8 +1,10 @@
 /**
- * The guard's log: one JSON value per line, to stderr or to a file of at most two times `fileBytesMax`. Written
+ * The guard's log: to the journal under systemd, otherwise JSON lines to stderr or to a file of at most two times `fileBytesMax`. Written
  * synchronously, because the last line before a crash is the one that matters; events are rare (nothing is logged per renewal).
  */
 import { closeSync, openSync, renameSync, statSync, writeSync } from 'node:fs';
+import { Socket } from 'node:net';
+import { formatJournalLine, type LogLevel } from '../journal.ts';
 import type { Log } from '../ports.ts';
 
 /** The file is renamed to `<name>.1` when it has grown beyond this. */
@@ -17,10 +19,13 @@ const stderrFd = 2;
 export type GuardLog = Log & {
   /** Where lines go from now on. */
   toFile(path: string): void;
+  /** Sends lines to this journal stream from now on. */
+  toJournal(fd: number): void;
 };
 
 export function createGuardLog(nowMs: () => number): GuardLog {
   let file: { readonly path: string; fd: number; bytes: number } | null = null;
+  let journal: Socket | null = null;
   const limiter = new RateLimiter(nowMs);
   const write = (line: string): void => {
     try {
@@ -36,12 +41,15 @@ export function createGuardLog(nowMs: () => number): GuardLog {
     }
   };
   const at =
-    (level: string) =>
+    (level: LogLevel) =>
     (event: string, values: Record<string, unknown> = {}): void => {
       const dropped = limiter.admit(event);
       if (dropped === null) return;
       const extra = dropped > 0 ? { suppressed: dropped } : {};
-      write(formatLine({ time: new Date().toISOString(), level, event, ...values, ...extra }));
+      if (journal === null)
+        write(formatLine({ time: new Date().toISOString(), level, event, ...values, ...extra }));
+      else if (journal.writableLength < fileBytesMax)
+        journal.write(formatJournalLine(level, event, { ...values, ...extra }));
     };
   return {
     debug: () => undefined,
@@ -50,6 +58,10 @@ export function createGuardLog(nowMs: () => number): GuardLog {
     error: at('error'),
     toFile: (path) => {
       file = openLog(path);
+    },
+    toJournal: (fd) => {
+      // Unlike process.stderr, a socket never blocks: a stalled journald must not delay a renewal.
+      journal = new Socket({ fd, readable: false }).on('error', () => (journal = null));
     },
   };
 }

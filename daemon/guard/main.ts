@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
 import { join } from 'node:path';
 import { asClusterError, errorTable, reasonOf } from '../errors.ts';
+import { formatJournalLine, isJournalStream } from '../journal.ts';
 import type { Log } from '../ports.ts';
 import { systemRandom } from '../random.ts';
 import { overwriteSync, privateDirMode, writeFileDurablySync } from '../store/durable.ts';
@@ -30,7 +31,8 @@ async function main(argv: readonly string[]): Promise<void> {
   const clocks = new Clocks();
   const log = createGuardLog(() => clocks.monoMs());
   const lock = lockStateDir(settings.stateDir);
-  log.toFile(join(settings.runDir, guardRunFiles.log));
+  if (isJournalStream(2)) log.toJournal(2);
+  else log.toFile(join(settings.runDir, guardRunFiles.log));
   raisePriority(settings, log);
   const tree = findCgroupTree(settings.cgroupRoot);
   const driver =
@@ -113,9 +115,9 @@ try {
   await main(process.argv.slice(2));
 } catch (error) {
   const fault = asClusterError(error);
-  process.stderr.write(`error ${fault.code}: ${fault.message}\n`);
-  if (fault.code === 'INTERNAL' && error instanceof Error) {
-    process.stderr.write(`${error.stack ?? ''}\n`);
-  }
+  const message = `error ${fault.code}: ${fault.message}`;
+  const stack = fault.code === 'INTERNAL' && error instanceof Error ? error.stack : undefined;
+  if (isJournalStream(2)) process.stderr.write(formatJournalLine('error', message, { stack }));
+  else process.stderr.write(stack === undefined ? `${message}\n` : `${message}\n${stack}\n`);
   process.exit(fault.code === 'STATE_LOCKED' ? lockedStatus : errorTable[fault.code].exit);
 }

@@ -123,7 +123,9 @@ export class TrafficGate {
   #start(): void {
     if (this.#isClosed) return;
     const [program = 'nft', ...args] = this.#command;
-    const child = spawn(program, [...args, '-i'], { stdio: ['pipe', 'ignore', 'pipe'] });
+    // In interactive mode, nft saves every command to $HOME/.nft.history.
+    const env = { ...process.env, HOME: '/dev/null' };
+    const child = spawn(program, [...args, '-i'], { stdio: ['pipe', 'ignore', 'pipe'], env });
     this.#child = child;
     this.fault = null;
     child.on('error', (error) => this.#ended(child, `nft could not be started: ${error.message}`));
