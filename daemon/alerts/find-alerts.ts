@@ -7,6 +7,7 @@
 import type { HostId } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
 import type { HostFault } from './host-fault.ts';
+import { startGuardAdvice } from './log-place.ts';
 import { movesPerHourMax, movesWithinHour } from '../exclusive/moves.ts';
 import type { LeaseStatus } from '../lease/guard-api.ts';
 import { majorityOf } from '../lease/model.ts';
@@ -166,7 +167,7 @@ function hostAlerts(seen: AlertSnapshot, host: AlertHost): Alert[] {
     found.push(
       alert('daemon-down', host.name, {
         text: `the daemon of ${host.name} does not answer, its guard still holds ${titlesOf(held)}; ${outlook}`,
-        todo: `start the daemon of ${host.name} again`,
+        todo: `start the daemon of ${host.name} again (with systemd: \`systemctl start trellis\`)`,
         seers: [
           ...(seen.status?.chosen?.config.voters ?? []),
           ...held.flatMap(({ candidates }) => candidates),
@@ -287,7 +288,7 @@ function releaseAlerts({ env, needs = firstLevel, isBehind, hosts }: AlertSnapsh
 const noGuard: HostFault = {
   subject: 'guard',
   text: 'the guard of leases does not answer: nothing exclusive runs there',
-  todo: 'look at guard.log in the run directory of the daemon, and start the daemon again',
+  todo: startGuardAdvice,
 };
 
 /** Each host says it of itself. */

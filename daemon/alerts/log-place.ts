@@ -1,3 +1,7 @@
 /** Where people read what a daemon writes: systemd keeps it, and other hosts have a file. */
 export const logPlace =
   '`journalctl -u trellis` there, or /var/log/trellis.log where there is no systemd';
+
+/** The advice for a host whose guard does not respond. */
+export const startGuardAdvice =
+  'run `systemctl start trellis-guard` there and check `journalctl -u trellis-guard`; without systemd, check /run/trellis/guard/guard.log and restart the daemon';

@@ -217,6 +217,10 @@ function isThere(path: string): boolean {
   }
 }
 
+function isSystemdService(): boolean {
+  return ['/run/systemd/system', '/etc/systemd/system/trellis.service'].every(isThere);
+}
+
 function unreachableError(socket: string, error: unknown): ClusterError {
   const code = (error as { code?: string }).code;
   if (code === 'EACCES' || code === 'EPERM') {
@@ -229,6 +233,8 @@ function unreachableError(socket: string, error: unknown): ClusterError {
     // To start a second daemon beside the one of root would help nobody.
     if (socket !== rootSocket && isThere(rootSocket))
       refused.message = `no daemon of yours answers on ${socket}, but root has one; use sudo, or set TRELLIS_SOCKET=${rootSocket}`;
+    else if (socket === rootSocket && isSystemdService())
+      refused.message = `no daemon answers on ${socket}; start it with \`systemctl start trellis\`, and see \`journalctl -u trellis\` if it fails`;
     return refused;
   }
   if (code === 'ECONNRESET' || code === 'EPIPE') {

@@ -7,7 +7,7 @@ import type { InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 import { ClusterError } from '../../errors.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { GuardReply, GuardTimer } from '../../lease/guard-api.ts';
-import { logPlace } from '../../alerts/log-place.ts';
+import { startGuardAdvice } from '../../alerts/log-place.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { selfHost } from '../find-host.ts';
 import type { Found } from './doctor-found.ts';
@@ -49,10 +49,7 @@ export function leasePortOf(context: OperationContext, owner: NodeId): number[] 
 function guardCheck(world: LeaseWorld, grade: typeof bad): Found {
   const { status, node } = world;
   if (status === null) {
-    return grade(
-      'it does not answer: nothing exclusive runs here',
-      `look at guard.log in the run directory of the daemon, and at its log: ${logPlace}`,
-    );
+    return grade('it does not answer: no exclusive service starts here', startGuardAdvice);
   }
   const version = hostFactOf(node, selfHost(node))?.version;
   const detail = `version ${status.version}, process ${status.pid}`;
