@@ -2,6 +2,9 @@
 
 # ---- the service -------------------------------------------------------------------------------------------------
 
+systemd_units='trellis-shutdown.service trellis.service trellis-containers.service trellis-guard.service
+trellis-firewall.service trellis-forwarding.service trellis-guard.slice'
+
 service_kind() {
   if [ -d /run/systemd/system ] && have systemctl; then echo systemd
   elif have openrc-run && have rc-service; then echo openrc
@@ -21,10 +24,12 @@ start_service() {
   [ -z "$daemon_flags" ] || printf 'TRELLIS_DAEMON_FLAGS="%s"\n' "$daemon_flags" >"$etc/daemon.env"
   case $(service_kind) in
     systemd)
+      mkdir "$work/units"
+      for unit in $systemd_units; do [ ! -e "$units/$unit" ] || cp "$units/$unit" "$work/units/"; done
       write_systemd_units
       systemctl daemon-reload
       systemctl enable --quiet trellis-firewall.service trellis-forwarding.service
-      systemctl enable --quiet --now trellis-guard.service trellis.service trellis-shutdown.service
+      systemctl enable --quiet --now --no-block trellis-guard.service trellis-containers.service trellis.service trellis-shutdown.service
       ;;
     openrc)
       write_openrc_script
@@ -59,11 +64,28 @@ start_detached() {
 
 undo_service() {
   # An upgrade that failed: the service is as it was, and starts what the link leads to again.
-  if [ "$had_service" = 1 ]; then return 0; fi
+  if [ "$had_service" = 1 ]; then
+    [ ! -d "$work/units" ] || restore_systemd_units
+    return 0
+  fi
   stop_service
   [ "$had_state" = 1 ] || rm -rf "$state"
   [ "$had_etc" = 1 ] || rm -rf "$etc"
   rm -rf "$run"
+}
+
+# The previous release may not work with the new units.
+restore_systemd_units() {
+  for unit in $systemd_units; do
+    if [ -e "$work/units/$unit" ]; then cp "$work/units/$unit" "$units/"; else remove_systemd_unit "$unit"; fi
+  done
+  systemctl daemon-reload
+}
+
+remove_systemd_unit() {
+  systemctl disable --quiet --now "$1" 2>/dev/null
+  systemctl reset-failed "$1" 2>/dev/null
+  rm -f "${units:?}/$1"
 }
 
 # The balancer needs no daemon, so it is still there when none could leave the cluster.
@@ -83,10 +105,10 @@ stop_balancer() {
 stop_service() {
   case $(service_kind) in
     systemd)
-      systemctl disable --quiet --now trellis-shutdown.service trellis.service trellis-guard.service \
-        trellis-firewall.service trellis-forwarding.service 2>/dev/null
-      rm -f "$units/trellis-shutdown.service" "$units/trellis.service" "$units/trellis-guard.service" \
-        "$units/trellis-firewall.service" "$units/trellis-forwarding.service" "$units/trellis-guard.slice"
+      for unit in $systemd_units; do remove_systemd_unit "$unit"; done
+      # The implicit parent of the guard's slice, and the slices of gates.
+      systemctl stop trellis.slice 2>/dev/null
+      rm -f /run/systemd/system/trellis\\x2dx\\x2d*.slice
       systemctl daemon-reload
       ;;
     openrc)
@@ -100,20 +122,19 @@ stop_service() {
   if [ -s "$run/guard/keeper.pid" ]; then stop_process "$(cat "$run/guard/keeper.pid")" trellis-keeper; fi
   if [ -s "$run/guard/guard.pid" ]; then stop_process "$(cat "$run/guard/guard.pid")" guard; fi
   if have nft; then
-    for table in $(nft list tables ip 2>/dev/null | awk '$3 ~ /^trellis_x_/ { print $3 }'); do
-      nft delete table ip "$table"
-    done
-    for table in $(nft list tables inet 2>/dev/null | awk '$3 ~ /^trellis_fw_/ { print $3 }'); do
-      nft delete table inet "$table"
+    nft list tables 2>/dev/null | while read -r _ family table; do
+      case $table in trellis_*) nft delete table "$family" "$table" ;; esac
     done
   fi
+  # Written by the guard of earlier releases.
+  ! grep -qs trellis_x_ /.nft.history || rm -f /.nft.history
   rm -f "$log"
   return 0
 }
 
 # stop_process PID WORD: ends it if its command line has the word; waits, then kills.
 stop_process() {
-  tr '\0' ' ' <"/proc/$1/cmdline" 2>/dev/null | grep -q -- "$2" || return 0
+  tr '\0' ' ' 2>/dev/null <"/proc/$1/cmdline" | grep -q -- "$2" || return 0
   kill "$1" 2>/dev/null
   for _ in 1 2 3 4 5 6 7 8 9 10; do
     [ -d "/proc/$1" ] || return 0
@@ -133,6 +154,9 @@ Wants=network-online.target
 StartLimitIntervalSec=0
 
 [Service]
+Type=notify
+NotifyAccess=all
+TimeoutStartSec=10min
 EnvironmentFile=-/etc/trellis/daemon.env
 ExecStart=/usr/local/bin/trellis daemon $TRELLIS_DAEMON_FLAGS
 Restart=always
@@ -144,6 +168,16 @@ RuntimeDirectoryPreserve=yes
 TimeoutStopSec=10
 LimitNOFILE=65536
 OOMScoreAdjust=-900
+# SECURITY.md explains why the file system is not restricted.
+CapabilityBoundingSet=~CAP_AUDIT_CONTROL CAP_AUDIT_READ CAP_BLOCK_SUSPEND CAP_LEASE CAP_SYSLOG CAP_SYS_BOOT CAP_SYS_PACCT
+CapabilityBoundingSet=~CAP_SYS_RAWIO CAP_SYS_TIME CAP_SYS_TTY_CONFIG CAP_WAKE_ALARM
+RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK
+RestrictNamespaces=net mnt
+RestrictRealtime=yes
+LockPersonality=yes
+SystemCallArchitectures=native
+SystemCallFilter=~@clock @cpu-emulation @debug @obsolete @raw-io @reboot @swap
+SystemCallErrorNumber=EPERM
 
 [Install]
 WantedBy=multi-user.target
@@ -169,13 +203,15 @@ StartLimitIntervalSec=0
 Slice=trellis-guard.slice
 EnvironmentFile=-/etc/trellis/guard.env
 ExecStart=/usr/local/bin/trellis guard --state /var/lib/trellis/lease --run /run/trellis/guard $TRELLIS_GUARD_FLAGS
+SyslogIdentifier=trellis-guard
 Restart=always
 RestartSec=50ms
 KillMode=process
 OOMScoreAdjust=-1000
 Nice=-20
 LimitNOFILE=65536
-TimeoutStopSec=10
+# During a shutdown it stays while another host needs its vote to stop containers.
+TimeoutStopSec=15min
 # What it holds is here, and is continued by the next one.
 RuntimeDirectory=trellis/guard
 RuntimeDirectoryMode=0700
@@ -184,18 +220,37 @@ RuntimeDirectoryPreserve=yes
 [Install]
 WantedBy=multi-user.target
 UNIT
+  # Units stop in the reverse of their start order. A shutdown therefore hands over leases, stops the daemon, stops the remaining
+  # containers, and only then stops the guard and the engine.
   cat >"$units/trellis-shutdown.service" <<'UNIT'
 [Unit]
-Description=Trellis hands exclusive work over before this machine goes down
-# What is started last is stopped first: daemon, guard and engine are still there.
-After=docker.service trellis-guard.service trellis.service
+Description=Trellis lease handover at shutdown
+After=network-online.target docker.service trellis-guard.service trellis-containers.service trellis.service
 
 [Service]
 Type=oneshot
 RemainAfterExit=yes
 ExecStart=/bin/true
-ExecStop=-/bin/sh -c 'test "$$(systemctl is-system-running)" != stopping || exec /usr/local/bin/trellis lease yield --keep-parked'
-TimeoutStopSec=90
+ExecStop=-/bin/sh -c 'test "$$(systemctl is-system-running)" != stopping || ! systemctl is-active --quiet trellis.service || exec /usr/local/bin/trellis lease yield --keep-parked'
+TimeoutStopSec=15min
+
+[Install]
+WantedBy=multi-user.target
+UNIT
+  cat >"$units/trellis-containers.service" <<'UNIT'
+[Unit]
+Description=Trellis container stop at shutdown
+After=network-online.target remote-fs.target docker.service trellis-guard.service
+Before=trellis.service
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+EnvironmentFile=-/etc/trellis/daemon.env
+ExecStart=/bin/true
+ExecStop=-/bin/sh -c 'test "$$(systemctl is-system-running)" != stopping || exec /usr/local/bin/trellis daemon --stop-containers'
+SyslogIdentifier=trellis
+TimeoutStopSec=15min
 
 [Install]
 WantedBy=multi-user.target

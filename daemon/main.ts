@@ -8,6 +8,7 @@ import { makeClient } from './cli/client.ts';
 import { systemClock } from './clock.ts';
 import { Daemon } from './daemon.ts';
 import { asClusterError, ClusterError, errorTable, reasonOf } from './errors.ts';
+import { stopContainers } from './exclusive/stop-containers.ts';
 import { formatJournalLine, isJournalStream } from './journal.ts';
 import { leasePortDefault } from './lease/guard-start.ts';
 import { createLog } from './logger.ts';
@@ -17,6 +18,7 @@ import { loginLinkLines } from './operations/operators/login-link-words.ts';
 import { resolvePaths } from './paths.ts';
 import { systemRandom } from './random.ts';
 import { surviveStrayErrors } from './net/stray-errors.ts';
+import { readinessNotifier } from './systemd-notify.ts';
 import { freeKeysFile } from './trust/recovery.ts';
 import { version } from './version.ts';
 
@@ -30,6 +32,7 @@ const usage = `trellis daemon: runs the daemon of this host in the foreground
   --no-guard           starts no guard of leases: somebody else does, or nothing exclusive runs here
   --no-hosts-file      leaves /etc/hosts alone (names then work in containers only)
   --auto-init          makes a cluster of one when this host belongs to none
+  --stop-containers    stops containers and exits; systemd runs this during a shutdown
   --log-level LEVEL    debug, info, warn or error (default info)
   --version            prints the version and exits
 
@@ -45,6 +48,11 @@ async function main(argv: readonly string[]): Promise<void> {
   const paths = resolvePaths(process.env, { state: values.state ?? null, isRoot, home: homedir() });
   const format = isJournalStream(2) ? 'journal' : 'json';
   const log = createLog({ level: logLevel(values['log-level']), format });
+  if (values['stop-containers'] === true) {
+    await stopContainers(process.env['DOCKER_HOST'] ?? 'unix:///var/run/docker.sock', log);
+    return;
+  }
+  const notifyReady = readinessNotifier(process.env, log);
   surviveStrayErrors(log);
   const daemon = new Daemon({
     paths,
@@ -67,6 +75,7 @@ async function main(argv: readonly string[]): Promise<void> {
     if (!daemon.isMember()) await autoInit(daemon, paths.state);
     if (process.stderr.isTTY) await sayPage(paths.socket);
   }
+  notifyReady();
   log.info('daemon.ready', {
     version,
     state: paths.state,
@@ -88,6 +97,7 @@ function parse(argv: readonly string[]) {
         'no-guard': { type: 'boolean' },
         'no-hosts-file': { type: 'boolean' },
         'auto-init': { type: 'boolean' },
+        'stop-containers': { type: 'boolean' },
         'log-level': { type: 'string', default: 'info' },
         version: { type: 'boolean' },
         help: { type: 'boolean', short: 'h' },

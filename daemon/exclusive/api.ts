@@ -10,8 +10,8 @@ export interface LeaseApi {
   look(signal: AbortSignal): Promise<GuardStatus>;
   /** Rejects GUARD_UNREACHABLE; refusals are answers. */
   command(command: GuardCommand, signal: AbortSignal): Promise<GuardReply>;
-  /** This host goes down soon: for so long it acquires nothing. */
-  abstain(forMs: number): void;
+  /** This host goes down soon: for so long it acquires nothing. `isShutdown`: a failed handover restarts no container either. */
+  abstain(forMs: number, isShutdown?: boolean): void;
   /** Freezes, starts and kills for real in a gate of its own. */
   testGate(signal: AbortSignal): Promise<GuardReply>;
   /** The lease facts of all hosts, by owner. */

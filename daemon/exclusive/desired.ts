@@ -137,6 +137,7 @@ function leaseDesired(outlook: LeaseOutlook, input: LeaseDesiredInput): LeaseDes
     fenceCommand: settings.fenceCommand,
     lockDelayMs: settings.lockDelayMs,
     onDaemonDown: settings.onDaemonDown,
+    ...(subject.storage?.driver === 'sync' && { isReplicated: true }),
   };
 }
 

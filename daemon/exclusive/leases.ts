@@ -268,6 +268,7 @@ export class Leases implements PlanningLeases {
 
   #refresh(): void {
     if (this.#isStopped) return;
+    this.link.dropSuperseded();
     this.#ownFact.publish();
     const pushed = this.#wish.push();
     if (pushed !== null && !this.#wish.isLeaving)

@@ -16,6 +16,11 @@ export interface YieldOptions {
   readonly reason: string;
   /** Parked leases stay parked: this host comes back. */
   readonly keepsParked?: boolean;
+  /**
+   * systemd is shutting the machine down. A lease that cannot be handed over stays held, and the guard parks or releases it after
+   * its containers have stopped.
+   */
+  readonly isShutdown?: boolean;
   readonly signal: AbortSignal;
   readonly progress: (text: string) => void;
 }
@@ -73,7 +78,7 @@ function heldBy({ link, keepsParked }: Pick<YieldOptions, 'link' | 'keepsParked'
  * it happens to have, and this host is not there to be asked for the rest.
  */
 async function giveAway(name: LeaseName, options: YieldOptions): Promise<string | null> {
-  const { link, signal, reason } = options;
+  const { link, signal, reason, isShutdown = false } = options;
   // A lease that was taken by command cannot be handed over.
   if (!isOfObject(name)) return await release(name, options);
   const what = { kind: 'switch', name, to: null, reason } as const;
@@ -82,13 +87,13 @@ async function giveAway(name: LeaseName, options: YieldOptions): Promise<string 
     if (lease?.state === 'parked') {
       // For a host that does not come back nobody could ever take it.
       const reply = await link.command({ kind: 'unpark', name }, signal);
-      if (!reply.isOk) return `lease ${name} stays parked: ${reply.code}`;
+      if (!reply.isOk) return isShutdown ? null : `lease ${name} stays parked: ${reply.code}`;
     }
     if ((await link.command(what, signal)).isOk) return null;
   } catch {
     // The answer to the release says what is wrong with the guard.
   }
-  return await release(name, options);
+  return isShutdown ? null : await release(name, options);
 }
 
 async function release(

@@ -4,7 +4,7 @@
  * whole wish goes out and the whole status comes in, so that nothing depends on what was lost between.
  *
  * The daemon is not needed for anything that is held to stay held. While it does not hear the guard it touches nothing
- * that is exclusive.
+ * that is exclusive, except services that the guard parked before it stopped: those have no deadline, and stay reachable.
  */
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
@@ -22,6 +22,7 @@ import type {
   GuardNotice,
   GuardReply,
   GuardStatus,
+  LeaseStatus,
   ToGuard,
 } from '../lease/guard-api.ts';
 import { guardRunFiles } from '../lease/guard-start.ts';
@@ -80,6 +81,9 @@ export class LeaseLink implements LeaseApi {
   #status: GuardStatus | null = null;
   #statusKey = '';
   #gates: ReadonlyMap<LeaseName, HeldGate> = new Map();
+  /** Leases that were parked with an open gate in the last status of a running guard. */
+  #parked: readonly LeaseStatus[] = [];
+  #isShutdown = false;
   #wish: GuardDesired | null = null;
   #abstainUntilMs = Number.NEGATIVE_INFINITY;
   /** As it is sent. */
@@ -152,14 +156,32 @@ export class LeaseLink implements LeaseApi {
 
   // ---- For the daemon ---------------------------------------------------------------------------------------------
 
-  /** Gates open here, held by this host. Empty while the guard is not heard. */
+  /** Gates open here, held by this host. While the guard is not heard, only those of parked leases. */
   gates(): ReadonlyMap<LeaseName, HeldGate> {
     return this.#gates;
   }
 
+  /** Parked leases whose services run on without a guard. Empty while the guard is heard. */
+  unguarded(): readonly LeaseStatus[] {
+    return this.#status === null ? this.#parked : [];
+  }
+
+  /** Without a guard, only the reports of other hosts show that a parked lease was taken by force. */
+  dropSuperseded(): void {
+    if (this.unguarded().length === 0) return;
+    const held = this.facts().flatMap(({ fact }) => fact.held);
+    const left = this.#parked.filter(
+      ({ name, epoch }) => !held.some((other) => other.name === name && other.epoch > epoch),
+    );
+    if (left.length === this.#parked.length) return;
+    this.#parked = left;
+    this.#gates = gatesOf(left);
+    this.#changed();
+  }
+
   /** TCP port of the guard; 0: it is not connected. */
   get leasePort(): number {
-    return this.#guard?.leasePort ?? 0;
+    return this.#status?.leasePort ?? this.#guard?.leasePort ?? 0;
   }
 
   /** Of the guard that is connected; null: none is. */
@@ -178,7 +200,8 @@ export class LeaseLink implements LeaseApi {
     });
   }
 
-  abstain(forMs: number): void {
+  abstain(forMs: number, isShutdown = false): void {
+    this.#isShutdown = isShutdown;
     this.#abstainUntilMs = this.#options.clock.monotonicMs() + forMs;
     if (this.#wish !== null) this.push(this.#wish);
   }
@@ -244,12 +267,12 @@ export class LeaseLink implements LeaseApi {
     this.#sent = '';
     this.#status = null;
     this.#statusKey = '';
-    this.#gates = new Map();
+    this.#gates = gatesOf(this.#parked);
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
     for (const { fail } of waiting) fail(this.#unreachable());
     if (wasThere) {
-      this.#options.log.warn('guard.lost', { reason });
+      if (!this.#isStopped) this.#options.log.warn('guard.lost', { reason });
       this.#changed();
     }
     if (this.#isStopped) return;
@@ -294,13 +317,11 @@ export class LeaseLink implements LeaseApi {
   }
 
   #takeStatus(status: GuardStatus): void {
+    // A new guard lists no leases until it has read its state.
+    if (status.leases.length === 0 && this.unguarded().length > 0) return;
     this.#status = status;
-    const gates = new Map<LeaseName, HeldGate>();
-    for (const lease of status.leases) {
-      const { name, epoch, state } = lease;
-      if (isOpenHere(lease)) gates.set(name, { epoch, mayStart: state !== 'handing-over' });
-    }
-    this.#gates = gates;
+    this.#parked = status.leases.filter(({ state, gate }) => state === 'parked' && gate === 'open');
+    this.#gates = gatesOf(status.leases);
     const key = keyOf(status);
     if (key === this.#statusKey) return;
     this.#statusKey = key;
@@ -309,6 +330,7 @@ export class LeaseLink implements LeaseApi {
 
   /** Gates count from the notice on: the status that says the same comes later. */
   #takeNotice(notice: GuardNotice): void {
+    if (notice.kind === 'resume' && this.#isShutdown) return;
     if (notice.kind === 'open') this.#setGate(notice.name, { epoch: notice.epoch, mayStart: true });
     else if (notice.kind === 'closed') this.#setGate(notice.name, null);
     this.#options.onNotice(notice);
@@ -375,6 +397,13 @@ export class LeaseLink implements LeaseApi {
   }
 }
 
+function gatesOf(leases: readonly LeaseStatus[]): ReadonlyMap<LeaseName, HeldGate> {
+  const open = leases.filter(isOpenHere);
+  return new Map(
+    open.map(({ name, epoch, state }) => [name, { epoch, mayStart: state !== 'handing-over' }]),
+  );
+}
+
 function isAlive(pid: number): boolean {
   try {
     process.kill(pid, 0);
@@ -403,6 +432,7 @@ function limitOf(command: GuardCommand): number {
 /** Equal while listeners need not hear of a status: times that run down by themselves are left out. */
 function keyOf(status: GuardStatus): string {
   return JSON.stringify([
+    status.leasePort,
     status.chosen,
     status.hasQuorum,
     status.isParked,

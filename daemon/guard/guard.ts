@@ -108,6 +108,8 @@ export class Guard {
       nowMs: () => clocks.monoMs(),
       ask: (command) => this.#commands.ask(command),
       status: () => this.#status(),
+      isReplicated: (name) =>
+        this.#run.desired?.leases.find((lease) => lease.name === name)?.isReplicated === true,
       say: () => this.#sayStopping(),
     });
     this.#clients = this.#makeClients();
@@ -132,13 +134,22 @@ export class Guard {
     this.#housekeeping = setInterval(() => this.#housekeep(), housekeepingMs);
   }
 
-  /**
-   * SIGTERM. What is held is parked: it runs on, nobody takes it over, and the next guard takes it up. Unless the machine goes
-   * down: others are to have it then.
-   */
+  /** SIGTERM: parks or releases the held leases, see `StoppedWork`, and stops. */
   async standDown(): Promise<void> {
-    if (this.#run.isRunning) await this.#stoppedWork.end(isHostStopping);
+    const isShutdown = isHostStopping();
+    if (this.#run.isRunning) await this.#stoppedWork.end(() => isShutdown);
     await this.stop();
+    if (await isShutdown) await this.#killFrozen();
+  }
+
+  /** No guard will thaw these processes before the machine is off, and they would block its shutdown. */
+  async #killFrozen(): Promise<void> {
+    const { gates } = this.#fencing;
+    if (gates === null) return;
+    const closed = this.#table
+      .all()
+      .flatMap(({ gate }) => (gate !== null && gates.stands(gate) === 'closed' ? [gate] : []));
+    await Promise.all(closed.map((gate) => gates.clear(gate)));
   }
 
   /**
@@ -163,6 +174,8 @@ export class Guard {
     }
     await Promise.race([this.#lastWrites(), pause(lastWriteMs, null, { ref: false })]);
     this.#fencing.close();
+    // The daemon keeps routing to parked services by this last status.
+    this.#clients.pushStatus();
     this.#clients.close();
     this.#mesh.close();
   }
@@ -305,6 +318,7 @@ export class Guard {
       leases: this.#stoppedWork.mark(core.leases),
       pid: process.pid,
       version,
+      leasePort: this.#mesh.port,
       gateFault: this.#fencing.fault,
       ...(timer === null ? {} : { timer }),
       counters: {

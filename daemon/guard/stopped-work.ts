@@ -4,6 +4,9 @@
  *
  * A voter that is stopped says so and stays for a moment, since a park takes a majority: so everything may be stopped at once,
  * or one after the other in any order.
+ *
+ * When the machine shuts down, only replicated storage is parked, because other hosts may lack its last writes. Other leases are
+ * released. A voter then delays its shutdown for as long as a holder needs its vote.
  */
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -14,6 +17,7 @@ import { writeFileDurablySync } from '../store/durable.ts';
 import { readText } from '../store/latest-file.ts';
 import type { GuardCommand, GuardReply, GuardStatus, LeaseStatus } from '../lease/guard-api.ts';
 import { isOfObject, majorityOf } from '../lease/model.ts';
+import type { LeaseName } from '../lease/model.ts';
 
 /** A majority has it on disk by then, or does not answer. */
 const parkMsMax = 2_000;
@@ -26,6 +30,9 @@ const takeUpMs = 10_000;
 /** A voter that said that it is being stopped, and is heard after this, is back: where it is asked for nothing that shows it. */
 const goneMsMax = 5_000;
 
+/** The longest that a voter delays a shutdown. A handover allows ten minutes for containers to stop. */
+export const shutdownStayMsMax = 12 * 60_000;
+
 export interface StoppedWorkParts {
   /**
    * On a file system that a boot empties and no disk holds up: the park has to be known as ours before it can be granted. After
@@ -35,7 +42,8 @@ export interface StoppedWorkParts {
   readonly log: Log;
   readonly nowMs: () => number;
   readonly ask: (command: GuardCommand) => Promise<GuardReply>;
-  readonly status: () => Pick<GuardStatus, 'self' | 'voters' | 'leases'>;
+  readonly status: () => Pick<GuardStatus, 'env' | 'self' | 'voters' | 'leases'>;
+  readonly isReplicated: (name: LeaseName) => boolean;
   /** To all other guards: this one is being stopped. False: there are none. */
   readonly say: () => boolean;
 }
@@ -86,13 +94,10 @@ export class StoppedWork {
     if (this.#stopping.get(from)?.isDisconnected === true) this.#stopping.delete(from);
   }
 
-  /**
-   * This guard is being stopped. When the machine itself goes down nothing is parked: others are to have it then. Never rejects;
-   * what is not parked is frozen by whoever ends the guard.
-   */
+  /** This guard is being stopped. Never rejects. The caller freezes or kills what is not parked. */
   async end(isHostStopping: () => Promise<boolean>): Promise<void> {
     this.#isEnding = true;
-    if (await isHostStopping()) return;
+    if (await isHostStopping()) return await this.#shutDown();
     const { self, voters } = this.#parts.status();
     const isNeeded = voters.some(({ host }) => host === self) && this.#parts.say();
     await this.#park();
@@ -100,6 +105,34 @@ export class StoppedWork {
     await pause(hearMs);
     this.#stopping.set(self, { sinceMs: this.#parts.nowMs(), isDisconnected: false });
     if (!this.#isMajorityLeft()) await pause(stayMs);
+  }
+
+  async #shutDown(): Promise<void> {
+    const { status, say, nowMs, log } = this.#parts;
+    const { self, voters } = status();
+    await this.#settleOwnLeases();
+    if (!voters.some(({ host }) => host === self)) return;
+    const dueMs = nowMs() + shutdownStayMsMax;
+    // Repeated, because a holder cannot park during a handover, and the handover may fail.
+    for (let round = 0; say(); round += 1) {
+      await pause(hearMs);
+      this.#stopping.set(self, { sinceMs: nowMs(), isDisconnected: false });
+      const needed = status().leases.filter((lease) => isRenewedByOther(lease, self));
+      if (needed.length === 0 || this.#isMajorityLeft() || nowMs() >= dueMs) return;
+      if (round === 3)
+        log.info('guard.delaying-shutdown', { leases: needed.map(({ title }) => title) });
+    }
+  }
+
+  /** The containers have stopped by now, and the daemon has handed over what it could. */
+  async #settleOwnLeases(): Promise<void> {
+    const { ask, status, isReplicated } = this.#parts;
+    const reason = 'its host shuts down';
+    const released = status()
+      .leases.filter((lease) => isActiveObject(lease) && !isReplicated(lease.name))
+      .map(({ name }) => ask({ kind: 'release', name, reason }));
+    await Promise.race([Promise.all(released), pause(parkMsMax, null, { ref: false })]);
+    await this.#park();
   }
 
   /** To be called now and then: without a majority it stays parked, and runs on. */
@@ -125,6 +158,11 @@ export class StoppedWork {
       const left = this.#names.filter((name) => command.name !== null && name !== command.name);
       if (left.length < this.#names.length) this.#keep(left);
     }
+    if (command.kind === 'unpark' && this.#isWaitingForQuorum(command.name)) {
+      // Voters that are stopping would still grant it, and the lease would then expire without them.
+      const details = { env: this.#parts.status().env, reason: 'it stays parked and runs on' };
+      return { isOk: false, code: 'NO_QUORUM', details };
+    }
     if (command.kind !== 'switch' && command.kind !== 'release') return null;
     const { self, leases } = this.#parts.status();
     const lease = leases.find(({ name }) => name === command.name);
@@ -148,6 +186,10 @@ export class StoppedWork {
     return leases.map((lease) => (isOurs(lease) ? { ...lease, isForMoment: true } : lease));
   }
 
+  #isWaitingForQuorum(name: LeaseName | null): boolean {
+    return name !== null && this.#names.includes(name) && !this.#isMajorityLeft();
+  }
+
   #park(): Promise<void> {
     this.#parking ??= this.#parkNow().finally(() => (this.#parking = null));
     return this.#parking;
@@ -159,9 +201,7 @@ export class StoppedWork {
     // A lease that is being taken up is neither parked nor active, and would be missed.
     if (this.#takingUp !== null) await Promise.race([this.#takingUp, limit]);
     // A lease that was taken by command ends with its taker, and others may go on without this host's planner.
-    const held = status().leases.filter(
-      ({ name, state }) => state === 'active' && isOfObject(name),
-    );
+    const held = status().leases.filter(isActiveObject);
     if (held.length === 0) return;
     // Written first: a park that the next guard did not know to be ours would stay.
     this.#keep([...new Set([...this.#names, ...held.map(({ name }) => name)])]);
@@ -197,4 +237,13 @@ export class StoppedWork {
       this.#parts.log.error('guard.stopped-work', { error: reasonOf(error) });
     }
   }
+}
+
+function isActiveObject({ name, state }: LeaseStatus): boolean {
+  return state === 'active' && isOfObject(name);
+}
+
+function isRenewedByOther({ name, holder }: LeaseStatus, self: HostId): boolean {
+  if (holder === null || holder.owner.host === self) return false;
+  return isOfObject(name) && holder.state === 'active' && holder.remainMs > 0;
 }

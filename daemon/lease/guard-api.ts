@@ -76,6 +76,8 @@ export interface LeaseDesired {
    * no gate also when it was stopped, and a guard without its daemon does not take it.
    */
   readonly onDaemonDown: 'stay' | 'move';
+  /** The lease of a replicated storage: its holder may have writes that no other host has. Absent: no. */
+  readonly isReplicated?: true;
 }
 
 // ---- Commands -------------------------------------------------------------------------------------------------------
@@ -321,6 +323,8 @@ export interface GuardStatus {
   readonly session: string;
   readonly pid: number;
   readonly version: string;
+  /** As in `hello`, where it is 0 if the guard was started before its host joined a cluster. Absent: an earlier release. */
+  readonly leasePort?: number;
   readonly chosen: ChosenConfig | null;
   /** The voters, as seen from here. */
   readonly voters: readonly {

@@ -57,10 +57,13 @@ export function unitText(script: string, runDir: string): string {
   return `[Unit]
 Description=Trellis balancer
 After=network.target
+# Stops last, so that the daemon does not try to restart it and sites are served until their containers stop.
+Before=trellis.service trellis-containers.service
 StartLimitIntervalSec=0
 
 [Service]
 Type=notify
+SyslogIdentifier=trellis-lb
 ExecStart=/bin/sh ${JSON.stringify(script).replaceAll(/[%$]/g, '$&$&')} ${runDir}
 ExecReload=/bin/kill -USR2 $MAINPID
 Restart=always

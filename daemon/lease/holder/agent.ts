@@ -14,11 +14,16 @@ import type { Shared } from '../shared.ts';
 import type { Turn } from '../turn.ts';
 import { Lease } from './lease.ts';
 
+/** After a boot, the host that parked a replicated storage has this long to start its daemon and take the lease again. */
+export const reclaimMs = 120_000;
+
 export class LeaseAgent {
   readonly lease: Lease;
   readonly #shared: Shared;
   /** `nextMs` as of the last `settle`; the core's. */
   dueMs = -Infinity;
+  /** Until then, a park from before the boot keeps other hosts out. Null: no voter has reported one. */
+  #reclaimUntilMs: number | null = null;
 
   constructor(name: LeaseName, shared: Shared) {
     this.lease = new Lease(name, shared);
@@ -207,6 +212,8 @@ export class LeaseAgent {
       lease.contents.evict();
       return;
     }
+    this.#reclaimUntilMs ??= turn.authorityMs + reclaimMs;
+    if (lease.desired?.isReplicated === true && turn.authorityMs < this.#reclaimUntilMs) return;
     lease.proposer.disown(from, electorate, session, message.epoch, turn);
   }
 

@@ -7,6 +7,8 @@ import { findHost, runOn, selfHost } from '../find-host.ts';
 import { storageOfLease } from '../services/bound-work.ts';
 import type { MoveAnswer, ParkAnswer, YieldAnswer } from './lease-answers.ts';
 import { isParkedForLong, yieldWork } from '../../exclusive/leave.ts';
+import { isSystemdStopping } from '../../guard/host-stopping.ts';
+import { isHeld } from '../../plan/holders.ts';
 import {
   command,
   leasesOf,
@@ -61,18 +63,22 @@ async function yieldAll(
     const isKept = keepsParked && own !== null && isParkedForLong(own);
     return objects.length > 0 && holderOf(world, name)?.host === self.host && !isKept;
   });
-  link.abstain(abstainMs);
+  const isShutdown = await isSystemdStopping();
+  link.abstain(abstainMs, isShutdown);
   const reason = 'its host goes down';
   const left = await yieldWork({
     link,
     signal,
     reason,
     keepsParked,
+    isShutdown,
     progress: (text) => context.progress(text),
   });
   if (left.length > 0)
     throw new ClusterError('HANDOVER_ABORTED', { name: 'of this host', reason: left.join('; ') });
-  return { host: selfHost(world.node).name, leases: work.map(({ title }) => title) };
+  const kept = isShutdown ? (await link.look(signal)).leases.filter(isHeld) : [];
+  const yielded = work.filter(({ name }) => !kept.some((lease) => lease.name === name));
+  return { host: selfHost(world.node).name, leases: yielded.map(({ title }) => title) };
 }
 
 function parkOperation(kind: 'park' | 'unpark', summary: string): Operation {

@@ -11,6 +11,7 @@ async function leave(
   held: readonly string[],
   wanted: readonly string[],
   parked: readonly string[] = [],
+  isShutdown = false,
 ) {
   const kept = new Set(parked);
   const left = new Set(held);
@@ -43,6 +44,7 @@ async function leave(
     self,
     planner: 'planner/prod',
     hasOthers: true,
+    isShutdown,
     signal: new AbortController().signal,
     progress: () => undefined,
   } as unknown as Parameters<typeof giveUpLeases>[0]);
@@ -74,4 +76,9 @@ test('a lease is given up even when no other host is ready for it', async () => 
     'switch storage/prod/a',
   ]);
   expect([said, left]).toEqual([[], []]);
+});
+
+test('during a shutdown, a lease that no host is ready for is left to the guard', async () => {
+  const { asked, said } = await leave(['storage/prod/a'], [], [], true);
+  expect([asked, said]).toEqual([['switch storage/prod/a'], []]);
 });

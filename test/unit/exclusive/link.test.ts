@@ -82,6 +82,7 @@ describe("the daemon's link to its guard", () => {
   let link: LeaseLink;
   let notices: GuardNotice[];
   let changes: number;
+  let facts: ReturnType<LeaseLinkOptions['facts']>;
   const socketPath = (): string => join(dir, 'guard.sock');
   const linkOptions = (): LeaseLinkOptions => ({
     start: { stateDir: dir, runDir: dir, listen: '127.0.0.1:0' },
@@ -90,7 +91,7 @@ describe("the daemon's link to its guard", () => {
     hostName: () => 'h1',
     clock: systemClock,
     log: silent,
-    facts: () => [],
+    facts: () => facts,
     onNotice: (notice) => notices.push(notice),
   });
   const signal = new AbortController().signal;
@@ -100,6 +101,7 @@ describe("the daemon's link to its guard", () => {
     guard = new FakeGuard(socketPath());
     notices = [];
     changes = 0;
+    facts = [];
     link = new LeaseLink(linkOptions());
     link.onChange(() => changes++);
   });
@@ -181,6 +183,29 @@ describe("the daemon's link to its guard", () => {
     guard.drop();
     await eventually(() => link.guard === null, { withinMs: 5_000 });
     expect([link.gates().size, link.status(), link.leasePort]).toEqual([0, null, 0]);
+  });
+
+  test('keeps the gate of a parked lease without a guard, until another host has the lease', async () => {
+    await connected();
+    guard.say({ kind: 'status', id: null, status: status({ state: 'parked' }) });
+    await eventually(() => link.status() !== null, { withinMs: 5_000 });
+    guard.drop();
+    await eventually(() => link.guard === null, { withinMs: 5_000 });
+    link.dropSuperseded();
+    expect(link.gates().get(db)).toEqual({ epoch: 4, mayStart: true });
+    facts = [{ fact: { held: [{ name: db, epoch: 5 }] } }] as unknown as typeof facts;
+    link.dropSuperseded();
+    expect([link.gates().size, link.unguarded()]).toEqual([0, []]);
+  });
+
+  test('learns the port of a guard that starts to listen after its greeting', async () => {
+    await connected();
+    guard.say({ kind: 'status', id: null, status: { ...status(), leasePort: 0 } });
+    await eventually(() => link.leasePort === 0, { withinMs: 5_000 });
+    const before = changes;
+    guard.say({ kind: 'status', id: null, status: { ...status(), leasePort: 7442 } });
+    await eventually(() => link.leasePort === 7442, { withinMs: 5_000 });
+    expect(changes).toBe(before + 1);
   });
 
   test('reports no changes of values that change by themselves', async () => {

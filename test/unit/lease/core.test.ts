@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { reclaimMs } from '../../../daemon/lease/holder/agent.ts';
 import { handoverLimits } from '../../../daemon/lease/holder/handover-talk.ts';
 import { moveLimits } from '../../../daemon/lease/holder/moves.ts';
 import type { GuardDesired } from '../../../daemon/lease/guard-api.ts';
@@ -524,6 +525,21 @@ describe('parking a lease', () => {
     for (const each of world.hosts.slice(1)) each.desire({});
     host.restart({ isIntact: false, isFreshBoot: true });
     world.runUntil(() => world.holder() !== null, 15_000);
+    expect(world.holder()).not.toBe(host);
+  });
+
+  test('of replicated storage outlasts a reboot until its host has had time to take it again', () => {
+    const world = running();
+    const host = world.hosts[0]!;
+    host.command({ kind: 'park', name: db });
+    world.run(100);
+    world.leases = [leaseOf({ candidates: [hostId(1), hostId(2)], isReplicated: true })];
+    for (const each of world.hosts) each.desired = { ...world.desired(each.self) };
+    for (const each of world.hosts.slice(1)) each.desire({});
+    host.restart({ isIntact: false, isFreshBoot: true });
+    world.run(reclaimMs - 1_000);
+    expect(world.holder()).toBeNull();
+    world.runUntil(() => world.holder() !== null, 30_000);
     expect(world.holder()).not.toBe(host);
   });
 

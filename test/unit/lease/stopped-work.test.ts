@@ -27,6 +27,9 @@ class Holder {
   answering: Promise<void> | null = null;
   readonly asked: string[] = [];
   said = 0;
+  isReplicated = false;
+  /** The holder of another lease, as this host's vote knows it. */
+  other: LeaseStatus['holder'] = null;
   readonly heardMs = new Map<HostId, number>();
   readonly work: StoppedWork;
 
@@ -41,6 +44,7 @@ class Holder {
           ? Promise.resolve(this.#do(command))
           : this.answering.then(() => this.#do(command)),
       status: () => this.#status(),
+      isReplicated: () => this.isReplicated,
       say: () => {
         this.said += 1;
         return hasPeers;
@@ -61,7 +65,7 @@ class Holder {
   #do(command: GuardCommand) {
     const { kind, name } = command as { kind: string; name: string };
     this.asked.push(`${kind} ${name}`);
-    this.state = kind === 'park' ? 'parked' : 'active';
+    this.state = { park: 'parked', release: 'idle' }[kind] ?? 'active';
     return { isOk: true } as const;
   }
 
@@ -74,7 +78,8 @@ class Holder {
       { name: db, state: this.state, gate: 'open' },
       { name: 'lock/x', state: 'active', gate: 'open' },
       { name: 'planner/prod', state: 'active', gate: 'none' },
-    ];
+      { name: 'service/prod/web', state: 'waiting', holder: this.other },
+    ].map((lease) => ({ holder: null, ...lease }));
     return { self: h1, voters, leases } as unknown as GuardStatus;
   }
 }
@@ -104,6 +109,14 @@ describe('a holder whose voters are stopped', () => {
       expect(readFileSync(join(dir, 'stopped-work'), 'utf8')).toBe('');
     },
   );
+
+  test('refuses to unpark with the votes of hosts that are stopping', () => {
+    const holder = new Holder([h1, h2]);
+    holder.work.onStopping(h2);
+    expect(holder.work.onCommand({ kind: 'unpark', name: db })).toMatchObject({
+      code: 'NO_QUORUM',
+    });
+  });
 
   test('counts a voter again that was only replaced', () => {
     const holder = new Holder([h1, h2, h3]);
@@ -222,7 +235,14 @@ describe('a holder that is stopped itself', () => {
   test('together with its machine leaves its leases to others', async () => {
     const holder = new Holder([h1, h2, h3]);
     await holder.work.end(() => Promise.resolve(true));
-    expect([holder.said, holder.asked]).toEqual([0, []]);
+    expect(holder.asked).toEqual([`release ${db}`]);
+  });
+
+  test('together with its machine parks replicated storage, whose last writes only it has', async () => {
+    const holder = new Holder([h1, h2, h3]);
+    holder.isReplicated = true;
+    await holder.work.end(() => Promise.resolve(true));
+    expect(holder.asked).toEqual([`park ${db}`]);
   });
 
   test('leaves leases parked that somebody else parked', async () => {
@@ -231,5 +251,26 @@ describe('a holder that is stopped itself', () => {
     holder.state = 'parked';
     await holder.takeUp();
     expect(holder.asked).toEqual([]);
+  });
+});
+
+describe('a voter whose machine shuts down', () => {
+  const renewing = { owner: { host: h2, session: 's' }, state: 'active', remainMs: 900 } as const;
+
+  test('stays while a holder needs its vote', async () => {
+    const voter = new Holder([h1, h2, h3]);
+    voter.other = renewing;
+    voter.work.onStopping(h3);
+    const ending = voter.work.end(() => Promise.resolve(true));
+    await eventually(() => voter.said >= 3, { withinMs: 10_000 });
+    voter.other = { ...renewing, state: 'parked' };
+    await ending;
+  });
+
+  test('leaves at once if the other voters are a quorum', async () => {
+    const voter = new Holder([h1, h2, h3]);
+    voter.other = renewing;
+    await voter.work.end(() => Promise.resolve(true));
+    expect(voter.said).toBe(1);
   });
 });

@@ -1,0 +1,101 @@
+/**
+ * Stops containers during a shutdown of the machine, after the daemon has exited and while the guard still renews their leases.
+ * `trellis-containers.service` runs this, so it also works on a host whose daemon was not running.
+ */
+import { setTimeout as pause } from 'node:timers/promises';
+import type Docker from 'dockerode';
+import { EngineClient } from '../../plugins/docker/engine-client.ts';
+import { terminateGate } from '../../plugins/docker/gate-processes.ts';
+import { label } from '../../plugins/docker/labels.ts';
+import { reasonOf } from '../errors.ts';
+import { findCgroupTree, Gates } from '../guard/gates/gates.ts';
+import { pauseMsMax } from '../lease/holder/gate.ts';
+import type { Log } from '../ports.ts';
+
+/** Docker stops containers with a shorter grace period itself, within systemd's default limit of 90 s. */
+const longGraceSeconds = 60;
+/** Only the engine knows the grace periods. This one applies when it does not respond. */
+const fallbackGraceMs = 90_000;
+const callTimeoutMs = 10_000;
+const pollMs = 200;
+
+export async function stopContainers(endpoint: string, log: Log): Promise<void> {
+  const gates = listGates(log);
+  const stopped = new AbortController();
+  const stop = async (): Promise<void> => {
+    try {
+      await stopByEngine(new EngineClient(endpoint), log);
+    } catch (error) {
+      log.warn('shutdown.engine-unreachable', { reason: reasonOf(error) });
+      const limits = { graceMs: fallbackGraceMs, signal: stopped.signal };
+      await Promise.all(gates.map(({ name }) => terminateGate(name, limits)));
+    } finally {
+      stopped.abort();
+    }
+  };
+  await Promise.all([stop(), ...gates.map((gate) => killIfFrozen(gate, stopped.signal, log))]);
+}
+
+async function stopByEngine(client: EngineClient, log: Log): Promise<void> {
+  const abortSignal = AbortSignal.timeout(callTimeoutMs);
+  await client.ping(abortSignal);
+  const filters = { label: [label.instance] };
+  const running = await client.docker.listContainers({ filters, abortSignal });
+  await Promise.all(running.map((listed) => stopIfNeeded(client.docker, listed, log)));
+}
+
+/**
+ * Other containers are left to Docker: after an explicit stop it would not restart them at the next boot, and they would have to
+ * wait for the daemon.
+ */
+async function stopIfNeeded(docker: Docker, listed: Docker.ContainerInfo, log: Log): Promise<void> {
+  const container = docker.getContainer(listed.Id);
+  const name = listed.Labels[label.instance];
+  try {
+    if (listed.Labels[label.lease] === undefined) {
+      const { Config } = await container.inspect();
+      const { StopTimeout: graceSeconds = 0 } = Config as { readonly StopTimeout?: number };
+      if (graceSeconds <= longGraceSeconds) return;
+    }
+    // Without a timeout, the engine uses the container's own signal and grace period.
+    await container.stop();
+    log.info('shutdown.container-stopped', { instance: name });
+  } catch (error) {
+    log.warn('shutdown.container-not-stopped', { instance: name, reason: reasonOf(error) });
+  }
+}
+
+interface Gate {
+  readonly name: string;
+  readonly gates: Gates;
+}
+
+function listGates(log: Log): Gate[] {
+  const tree = findCgroupTree(null);
+  if (typeof tree === 'string') return [];
+  return (['cgroupfs', 'systemd'] as const).flatMap((driver) => {
+    const gates = new Gates(tree, { log, driver });
+    const names = new Set(gates.list((name) => name.startsWith('trellis-x-')));
+    return [...names]
+      .filter((name) => gates.stands(name) !== 'absent')
+      .map((name) => ({ name, gates }));
+  });
+}
+
+/**
+ * Processes that have lost their lease must not run again, and frozen processes would block Docker and the shutdown. A gate that is
+ * only paused for a snapshot reopens within `pauseMsMax`.
+ */
+async function killIfFrozen({ name, gates }: Gate, stopped: AbortSignal, log: Log): Promise<void> {
+  const isFrozen = (): boolean =>
+    gates.stands(name) === 'closed' && gates.look(name) === 'populated';
+  let runningAtMs = performance.now();
+  while (!stopped.aborted || isFrozen()) {
+    if (!isFrozen()) runningAtMs = performance.now();
+    if (performance.now() - runningAtMs > pauseMsMax + 1_000) {
+      log.warn('shutdown.killing-frozen-processes', { gate: name });
+      return await gates.expel(name);
+    }
+    await pause(pollMs);
+  }
+}
