@@ -22,6 +22,7 @@ const leases = [
   'quick/joining',
   'releases',
   'singletons',
+  'systemd',
   'upgrade',
   'voters',
 ];
@@ -42,13 +43,14 @@ const joining = [
   'quick/joining',
   'quick/readme-tour',
   'releases',
+  'systemd',
   'upgrade',
 ];
 
 export const areas: Readonly<Record<string, readonly string[]>> = {
   '.ci': [],
   bootstrap: joining,
-  'bootstrap/local-cluster': ['dev', 'testbed', ...journeys],
+  'bootstrap/local-cluster': ['dev', 'systemd', 'testbed', ...journeys],
   'bootstrap/sample': ['quick/readme-tour'],
   'daemon/api': ['hostile', 'page-failures', 'page-first-minutes', ...commands],
   'daemon/certificates': ['certificates'],
@@ -61,7 +63,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'daemon/exclusive': [...journeys, ...leases],
   'daemon/guard': [...journeys, ...leases],
   'daemon/lease': [...journeys, ...leases],
-  'plugins/balancer': ['certificates', 'sites'],
+  'plugins/balancer': ['certificates', 'sites', 'systemd'],
   'plugins/inventory': ['commands'],
   'plugins/names': [
     'addresses',

@@ -21,12 +21,12 @@ export class SystemdHost extends LocalHost {
   }
 
   /** An orderly shutdown. Resolves when the host is off. */
-  async powerOff(withinMs = 120_000): Promise<void> {
+  async powerOff(withinMs = 180_000): Promise<void> {
     await this.#shutDown('poweroff', withinMs);
   }
 
   /** An orderly shutdown and a boot. */
-  async reboot(withinMs = 120_000): Promise<void> {
+  async reboot(withinMs = 180_000): Promise<void> {
     await this.#shutDown('reboot', withinMs);
     await this.boot();
   }
