@@ -38,6 +38,9 @@ export const roomMadeLevel = 5;
 /** From here on hosts close ports, see `firewall-settings.ts`. */
 export const firewallLevel = 6;
 
+/** From here on replicated storage may use btrfs snapshots. */
+export const snapshotsLevel = 7;
+
 interface FieldLevel {
   /** Kind of object, as its leaf /kind says, or 'settings'. */
   readonly of: string;

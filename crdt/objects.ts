@@ -164,6 +164,13 @@ export interface Storage {
   /** All hosts see the same directory under it. Absent: each has its own. */
   readonly isShared?: true;
   readonly begin?: StorageBegin;
+  /** The replication method that it starts with. Absent: snapshots where all hosts support them. */
+  readonly replication?: 'snapshots' | 'rsync';
+  /** Shortest time between two replicated versions. Absent: one second. */
+  readonly intervalMs?: number;
+  /** Hourly and daily snapshots to keep. Absent: 24 and 7. */
+  readonly keepHourly?: number;
+  readonly keepDaily?: number;
   readonly isExclusive: boolean;
   readonly lease?: LeaseSettings;
   readonly placement: Service['placement'];

@@ -183,6 +183,11 @@ export class Workload {
             heldAgoMs: heldAgoBy(leases.link, member.node.env, member.node.self.host),
             restart: (id) =>
               leases.workload.restart(leaseNameOf(member.node.env, { kind: 'storage', id })),
+            whileStopped: (id, work) =>
+              leases.workload.whileStopped(
+                leaseNameOf(member.node.env, { kind: 'storage', id }),
+                work,
+              ),
           }),
         ),
         config: undefined,

@@ -484,6 +484,15 @@ export interface DesiredStorage {
   readonly id: ObjectId;
   readonly name: string;
   readonly driver: 'local' | 'sync';
+  /** The method for new storage. Absent: some hosts may run a release without snapshots, so it is rsync. */
+  readonly replication?: 'snapshots' | 'rsync';
+  /** Shortest time between two replicated versions. Absent: one second. */
+  readonly intervalMs?: number;
+  /** Automatic snapshots to keep. Absent: the defaults. */
+  readonly retention?: {
+    readonly hourly?: number | undefined;
+    readonly daily?: number | undefined;
+  };
   readonly path: string;
   /** Null: it needs none, or this host could not take it up now. */
   readonly lease: string | null;

@@ -1,5 +1,5 @@
 /** The one reader of what hosts say of their storage. Others' words: what is malformed is as if it had not been said. */
-import type { ObjectId } from '../ids.ts';
+import type { HostId, ObjectId } from '../ids.ts';
 
 /** Of a content's past; what is older is forgotten. */
 export const storagePastMax = 16;
@@ -24,12 +24,13 @@ export function readStorageFact(value: unknown): StorageFact | null {
 function read(value: object): StorageFact | null {
   const { v, storage } = fieldsOf(value);
   if (v !== 1 || !Array.isArray(storage)) return null;
-  const { asides: said, left: saidLeft, ...rest } = value as StorageFact;
+  const { asides: said, left: saidLeft, snapshotProblem, ...rest } = value as StorageFact;
   const asides = Array.isArray(said) ? said.filter(isAside).slice(0, asidesMax) : [];
   const left = Array.isArray(saidLeft) ? saidLeft.filter(isLeft).slice(0, leftMax) : [];
   return {
     ...rest,
     storage: storage.filter(isRow).map(withoutNonsense),
+    ...(typeof snapshotProblem === 'string' && { snapshotProblem }),
     ...(asides.length === 0 ? {} : { asides }),
     ...(left.length === 0 ? {} : { left }),
   };
@@ -48,9 +49,14 @@ function isRow(value: unknown): value is Row {
 
 /** A field that its host did not say well is left out alone: the rest is as true as without it. */
 function withoutNonsense(row: Row): Row {
-  const { past, inherited, use, hasFiles, since, ...rest } = row;
+  const { past, inherited, use, hasFiles, since, ...others } = row;
+  const { method, snapshotProblem, progress, failover, ...rest } = others;
   return {
     ...rest,
+    ...((method === 'snapshots' || method === 'rsync') && { method }),
+    ...(typeof snapshotProblem === 'string' && { snapshotProblem }),
+    ...(typeof progress === 'string' && { progress }),
+    ...(isFailover(failover) && { failover }),
     ...(Number.isSafeInteger(since) && { since }),
     ...(Array.isArray(past) && past.every(isVersion) && { past: past.slice(0, storagePastMax) }),
     ...(Array.isArray(inherited) &&
@@ -58,6 +64,17 @@ function withoutNonsense(row: Row): Row {
     ...(Number.isSafeInteger(use) && { use }),
     ...(typeof hasFiles === 'boolean' && { hasFiles }),
   };
+}
+
+function isFailover(value: unknown): value is Failover {
+  const { host, epoch, atMs, dataAtMs, missingMs } = fieldsOf(value);
+  const isTime = (ms: unknown): boolean =>
+    Number.isSafeInteger(ms) && Math.abs(ms as number) < 8e15;
+  return (
+    (host === null || typeof host === 'string') &&
+    [epoch, atMs].every(isTime) &&
+    [dataAtMs, missingMs].every((ms) => ms === null || isTime(ms))
+  );
 }
 
 function isAside(value: unknown): value is NonNullable<StorageFact['asides']>[number] {
@@ -146,7 +163,17 @@ export interface StorageFact {
     readonly use?: number;
     /** There is something under the path, or a whole copy beside it. */
     readonly hasFiles?: boolean;
+    /** How this host stores and replicates it. Absent: rsync, or not replicated. */
+    readonly method?: ReplicationMethod;
+    /** Why this host does not use snapshots for it, although the environment allows them. */
+    readonly snapshotProblem?: string;
+    /** Describes a long copy that is in progress, such as 'initial copy: 1.2 GB of about 3 GB'. */
+    readonly progress?: string;
+    /** Of a primary that took over without a final transfer from the previous one. */
+    readonly failover?: Failover;
   }[];
+  /** Why no storage of this host can use snapshots. Absent: it can, or its release predates them. */
+  readonly snapshotProblem?: string;
   /** Set aside beside a path, also of storage that this host has no more; newest first. Absent: nothing. */
   readonly asides?: readonly {
     /** Of the storage that has the path now, or had it last. */
@@ -165,6 +192,21 @@ export interface StorageFact {
     readonly storage: string;
     readonly path: string;
   }[];
+}
+
+export type ReplicationMethod = 'snapshots' | 'rsync';
+
+/** The writes that a failover may have lost. Times are by the wall clock of the new primary. */
+export interface Failover {
+  /** The previous primary, which still has those writes; null if it is not known. */
+  readonly host: HostId | null;
+  /** The epoch of the previous primary. When it returns, it sets its data aside as `aside-EPOCH` if that has unreplicated writes. */
+  readonly epoch: number;
+  readonly atMs: number;
+  /** The data has all writes up to about this time; null if that is not known. */
+  readonly dataAtMs: number | null;
+  /** For about how long the previous primary could write after that; null if that is not known. */
+  readonly missingMs: number | null;
 }
 
 /** One state of a storage's content: versions count within an epoch. */

@@ -7,15 +7,19 @@ import type { LeafValue } from '../document/leaves.ts';
 import type { Storage, StorageBegin } from '../objects.ts';
 import { storagePathProblem } from '../storage-path.ts';
 import type { Form, Kind, SaidObject } from './field.ts';
-import { flag, isText, isWhole, mark, nameOf, oneLeaf, oneOf } from './forms.ts';
+import { flag, isText, isWhole, mark, nameOf, oneLeaf, oneOf, time, whole } from './forms.ts';
 import { leaseForm } from './lease.ts';
 import type { LeaseSpec } from './lease.ts';
 import { placementDefault, placementForm } from './placement.ts';
 import type { PlacementSpec } from './placement.ts';
 
+type ReplicationField = 'replication' | 'intervalMs' | 'keepHourly' | 'keepDaily';
+
 /** A storage as somebody has set it. A `Storage` is one too. */
 export interface StorageSpec
-  extends SaidObject, Partial<Pick<Storage, 'driver' | 'isExclusive' | 'begin'>> {
+  extends
+    SaidObject,
+    Partial<Pick<Storage, 'driver' | 'isExclusive' | 'begin' | ReplicationField>> {
   readonly role: string;
   readonly path: string;
   readonly isShared?: boolean;
@@ -132,6 +136,37 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       example: '{ where: { dc: east } }',
       form: placementForm,
       default: placementDefault,
+    },
+    replication: {
+      title: 'replication method',
+      about:
+        'The replication method of new storage with `driver: sync`. `snapshots`: btrfs snapshots, if all hosts of the role support them. `rsync`: a plain directory. `trellis storage convert` changes the method of existing storage. Absent: `snapshots`.',
+      example: 'rsync',
+      form: oneOf(['snapshots', 'rsync'] as const),
+      level: 7,
+    },
+    intervalMs: {
+      title: 'replication interval',
+      inFile: 'interval',
+      about:
+        'How often changes are replicated. A longer interval makes writes faster, and a failover loses more of them. Absent: 1s.',
+      example: '10s',
+      form: time({ minMs: 1_000, maxMs: 300_000 }),
+      level: 7,
+    },
+    keepHourly: {
+      title: 'number of hourly snapshots',
+      about: 'How many hourly snapshots each host keeps. Absent: 24.',
+      example: '6',
+      form: whole({ min: 0, max: 168 }),
+      level: 7,
+    },
+    keepDaily: {
+      title: 'number of daily snapshots',
+      about: 'How many daily snapshots each host keeps. Absent: 7.',
+      example: '30',
+      form: whole({ min: 0, max: 90 }),
+      level: 7,
     },
     begin: {
       title: 'host with the files that count',

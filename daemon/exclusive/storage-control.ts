@@ -4,6 +4,7 @@
  */
 import type { HostId, NodeId, ObjectId } from '../../crdt/ids.ts';
 import { readStorageFact } from '../../crdt/facts/storage-fact.ts';
+import { mountProblem } from '../../plugins/shared/container.ts';
 import type { RunningStorage } from '../../plugins/storage/plugin.ts';
 import type { StoragePorts } from '../../plugins/storage/ports.ts';
 import { ClusterError } from '../errors.ts';
@@ -19,13 +20,14 @@ import { believer, rememberedNumbers, storageTopic } from './storage-facts.ts';
 
 export function storagePorts(
   member: OwnMember,
-  parts: Pick<StoragePorts, 'reserved' | 'pause' | 'heldAgoMs' | 'restart'>,
+  parts: Pick<StoragePorts, 'reserved' | 'pause' | 'heldAgoMs' | 'restart' | 'whileStopped'>,
 ): StoragePorts {
   const { node, network } = member;
   const hostOf = (owner: NodeId): HostId | undefined =>
     node.hosts().find((host) => host.node === owner && host.env === node.env)?.id;
   return {
     ...parts,
+    mountProblem: mountProblem(),
     open: async (host, signal) => {
       const found = node.hosts().find(({ id }) => id === host);
       if (found === undefined)

@@ -126,17 +126,28 @@ export class LeaseWorkload {
   restart(name: LeaseName): void {
     if (!this.#open().get(name)?.mayStart) return;
     this.#once({ kind: 'restart', id: name }, async () => {
-      this.#options.onStop?.(name, 'restart');
-      this.#restarting.add(name);
-      this.gatesChanged();
       try {
-        await this.#control?.stopAll(name, this.#ending.signal);
+        await this.whileStopped(name, () => Promise.resolve());
       } catch (error) {
         this.#options.log.warn('lease.not-restarted', { name, why: reasonOf(error) });
       }
+    });
+  }
+
+  /** Stops all that runs under a lease that is held here, runs `work`, and starts it again, also if `work` fails. */
+  async whileStopped<T>(name: LeaseName, work: () => Promise<T>): Promise<T> {
+    if (!this.#open().get(name)?.mayStart || this.#control === null)
+      throw new Error('its services are being moved or restarted; try again in a moment');
+    this.#options.onStop?.(name, 'restart');
+    this.#restarting.add(name);
+    this.gatesChanged();
+    try {
+      await this.#control.stopAll(name, this.#ending.signal);
+      return await work();
+    } finally {
       this.#restarting.delete(name);
       this.#goOn(name);
-    });
+    }
   }
 
   #goOn(name: LeaseName): void {

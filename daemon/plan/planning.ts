@@ -317,6 +317,7 @@ export class Planning {
       storage: this.leases.storage(committed),
       ...departing,
       level: this.#options.level,
+      envLevel: this.#options.envView().needs,
       inputs: committed.inputs,
       addresses: this.#options.envView().addresses,
       live,

@@ -75,6 +75,8 @@ export interface RenderInput {
   readonly leaving?: readonly Leaving[];
   /** Level of this host, see `crdt/levels.ts`; absent: that of this release. */
   readonly level?: number;
+  /** Level of the environment; absent: the first. */
+  readonly envLevel?: number | undefined;
   readonly inputs: PlanInputs;
   /** Places of services' own addresses, see `EnvView`. Absent: they have none. */
   readonly addresses?: ReadonlyMap<string, number> | undefined;

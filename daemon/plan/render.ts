@@ -6,9 +6,9 @@
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { ClusterId, HostId } from '../../crdt/ids.ts';
-import { firstLevel, knownLevel } from '../../crdt/levels.ts';
+import { firstLevel, knownLevel, snapshotsLevel } from '../../crdt/levels.ts';
 import type { ImageEntry } from '../../crdt/model.ts';
-import type { Service } from '../../crdt/objects.ts';
+import type { Service, Storage } from '../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../crdt/plan.ts';
 import { renderTemplate } from '../../crdt/file/templates.ts';
 import type { TemplateRef } from '../../crdt/file/templates.ts';
@@ -137,7 +137,7 @@ function activeOnly(input: RenderInput): (instance: LiveInstance) => boolean {
 function renderStorage(input: RenderInput): readonly DesiredStorage[] {
   return input.storage
     .toSorted((a, b) => compareText(a.name, b.name))
-    .map(({ id, name, driver, path, isExclusive, role, begin }) => {
+    .map(({ id, name, driver, path, isExclusive, role, begin, ...more }) => {
       const hosts = input.inputs.hosts
         .filter((host) => host.roles.includes(role))
         .map((host) => host.id)
@@ -152,8 +152,28 @@ function renderStorage(input: RenderInput): readonly DesiredStorage[] {
           : { host: said.host, ...reach, epoch: said.epoch };
       const epoch = lease === null ? null : (input.held.get(lease) ?? null);
       const named = begin === undefined ? {} : { begin };
-      return { id, name, driver, path, lease, epoch, ...named, hosts, active };
+      return {
+        id,
+        name,
+        driver,
+        path,
+        lease,
+        epoch,
+        ...named,
+        hosts,
+        active,
+        ...replicationOf(more, input),
+      };
     });
+}
+
+function replicationOf(
+  { replication = 'snapshots', intervalMs, keepHourly, keepDaily }: Partial<Storage>,
+  { envLevel = firstLevel }: RenderInput,
+): Pick<DesiredStorage, 'replication' | 'intervalMs' | 'retention'> {
+  if (envLevel < snapshotsLevel) return {};
+  const retention = { hourly: keepHourly, daily: keepDaily };
+  return { replication, retention, ...(intervalMs === undefined ? {} : { intervalMs }) };
 }
 
 /** Lease and gate of a service; null: it may run twice. */

@@ -26,7 +26,7 @@ export interface Ended {
 }
 
 /** More are ended when their program has. */
-const idleMax = 2;
+const idleMax = 4;
 const idle: Shell[] = [];
 
 /** Never rejects. What it is given stays text. A program that is not there has code 127. */

@@ -2,10 +2,12 @@
  * Content that was set aside beside one path, because it was in the way or nobody else may have it. People decide what becomes
  * of it: nothing here is deleted, replaced or used without being asked, but for copies whose every byte the original began with.
  */
-import { readdir, rename, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { lstat, readdir, readlink, rename, rm, symlink } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import type { InheritedVersion, StorageVersion } from '../../crdt/facts/storage-fact.ts';
-import { isThere } from './files.ts';
+import { deleteSubvolumes } from './btrfs/commands.ts';
+import { Pool } from './btrfs/pool.ts';
+import { hasEntries, isThere, removeIfEmpty } from './files.ts';
 import { isIn } from './state.ts';
 
 const prefix = 'aside-';
@@ -28,11 +30,37 @@ export class Asides {
 
   /** Moves a directory of the same file system there. Resolves to its new path. */
   async add(from: string, name: string): Promise<string> {
-    const wanted = join(this.#work, `${prefix}${name}`);
-    let path = wanted;
-    for (let number = 2; await isThere(path); number++) path = `${wanted}.${number}`;
+    const path = join(this.#work, await this.#freeName(name));
     await rename(from, path);
     return path;
+  }
+
+  /** Links to a subvolume that the caller then creates in `directory`. Resolves to the subvolume's path. */
+  async addLink(directory: string, name: string): Promise<string> {
+    const target = join(directory, await this.#freeName(name, directory));
+    await symlink(target, join(this.#work, basename(target)));
+    return target;
+  }
+
+  async #freeName(name: string, alsoIn = this.#work): Promise<string> {
+    const taken = new Set([...(await readdir(this.#work)), ...(await readdir(alsoIn))]);
+    let free = `${prefix}${name}`;
+    for (let number = 2; taken.has(free); number++) free = `${prefix}${name}.${number}`;
+    return free;
+  }
+
+  /** Undoes the latest `add` of `path` under `name`, if the path is empty now. */
+  async putBack(name: string, path: string): Promise<void> {
+    const [latest] = await this.list();
+    if (latest?.name.startsWith(`${prefix}${name}`) === true && !(await hasEntries(path)))
+      await rename(latest.path, path);
+  }
+
+  /** Rejects if there is none of that name. */
+  async get(name: string): Promise<Aside> {
+    const aside = (await this.list()).find((one) => one.name === name);
+    if (aside === undefined) throw new Error(`there is no ${name} in ${this.#work}`);
+    return aside;
   }
 
   /** Newest first; [] when there is none. */
@@ -41,7 +69,7 @@ export class Asides {
     const found = await Promise.all(
       names.filter(isAside).map(async (name) => {
         const path = join(this.#work, name);
-        return { name, path, atMs: Math.round((await stat(path)).ctimeMs) };
+        return { name, path, atMs: Math.round((await lstat(path)).ctimeMs) };
       }),
     );
     return found.toSorted((a, b) => b.atMs - a.atMs);
@@ -67,6 +95,12 @@ export class Asides {
   async remove(name: string): Promise<boolean> {
     const aside = (await this.list()).find((one) => one.name === name);
     if (aside === undefined) return false;
+    if ((await lstat(aside.path)).isSymbolicLink()) {
+      const target = await readlink(aside.path);
+      await deleteSubvolumes([target]);
+      await removeIfEmpty(dirname(target));
+      await Pool.holding(dirname(target))?.removeIfEmpty();
+    }
     await rm(aside.path, { recursive: true, force: true });
     return true;
   }

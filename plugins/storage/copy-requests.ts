@@ -1,13 +1,16 @@
 /** Answers other hosts that ask for a copy of storage that is active here: who may have one, and how many at a time. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { DesiredStorage } from '../api.ts';
-import { limited } from './limited.ts';
+import { reasonOf } from '../shared/reason.ts';
+import { CopyError } from './copy-error.ts';
+import { beatEveryMs, limited } from './limited.ts';
 import type { Managed } from './managed.ts';
 import type { StorageStream } from './ports.ts';
-import { firstRequest, jsonPart } from './wire.ts';
+import { NoRoomError } from './room.ts';
+import { bytesPart, firstRequest, jsonPart } from './wire.ts';
 
-/** Copies served at a time by one host. */
-const servedMax = 8;
+/** Transfers of one storage at a time. Each storage has its own limit, so that a large one delays no other. */
+const servedMax = 16;
 
 interface Found {
   readonly desired: DesiredStorage;
@@ -16,7 +19,7 @@ interface Found {
 
 export class CopyRequests {
   readonly #find: (id: string) => Found | null;
-  #serving = 0;
+  readonly #serving = new Map<string, number>();
 
   /** `find`: a storage of this host. */
   constructor(find: (id: string) => Found | null) {
@@ -33,12 +36,26 @@ export class CopyRequests {
     if (found === null) return await refuse('STORAGE_NOT_ACTIVE', 'this host has no such storage');
     if (found.desired.hosts?.includes(from) !== true)
       return await refuse('FORBIDDEN', 'this host may have no copy of it');
-    if (this.#serving >= servedMax) return await refuse('STORAGE_COPY_FAILED', 'too many copies');
-    this.#serving++;
+    const count = (change: number): number => {
+      const serving = (this.#serving.get(request.id) ?? 0) + change;
+      this.#serving.set(request.id, serving);
+      return serving;
+    };
+    if (count(0) >= servedMax) return await refuse('STORAGE_COPY_FAILED', 'too many copies');
+    count(1);
+    const beat = setInterval(() => {
+      // A stream that is broken is noticed by the next send that is awaited.
+      stream.send(bytesPart(new Uint8Array())).catch(() => undefined);
+    }, beatEveryMs);
     try {
-      await found.managed.original.serve(request, limited(stream), messages);
+      await found.managed.serve({ from, request, stream: limited(stream), messages });
+    } catch (error) {
+      const code = error instanceof CopyError ? error.code : 'STORAGE_COPY_FAILED';
+      const isLocal = error instanceof NoRoomError || !(error instanceof CopyError);
+      await refuse(code, `${isLocal ? 'on the host where it is active ' : ''}${reasonOf(error)}`);
     } finally {
-      this.#serving--;
+      clearInterval(beat);
+      count(-1);
     }
   }
 }

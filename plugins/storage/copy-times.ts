@@ -1,7 +1,7 @@
 /** Decides when this host copies storage that is active elsewhere: one copy of each at a time, and later after each failure. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { PluginContext } from '../api.ts';
-import type { CopyTool } from './copy-tool.ts';
+import type { CopyTool } from './rsync/copy-tool.ts';
 import type { Managed } from './managed.ts';
 import type { StoragePorts } from './ports.ts';
 
@@ -16,7 +16,10 @@ export class CopyTimes {
   readonly #tool: CopyTool;
   readonly #onNews: () => void;
   /** No copy is tried before; by storage. */
-  readonly #retryAtMs = new Map<string, { atMs: number; waitMs: number; wasAway: boolean }>();
+  readonly #retryAtMs = new Map<
+    string,
+    { atMs: number; waitMs: number; wasAway: boolean; source: HostId | undefined }
+  >();
   readonly #following = new Set<string>();
 
   /** `onNews`: a copy has come, or failed. */
@@ -33,7 +36,9 @@ export class CopyTimes {
   }
 
   /** Begins a copy unless one is under way, or the last failure was a moment ago. */
-  follow(id: string, managed: Managed, source: HostId | undefined): void {
+  follow(id: string, managed: Managed, source: HostId | undefined, isEager = false): void {
+    // Failures with the previous primary do not delay the first transfer from the next.
+    if (this.#retryAtMs.get(id)?.source !== source) this.#retryAtMs.delete(id);
     const retry = this.#retryAtMs.get(id);
     const nowMs = this.#clock.monotonicMs();
     // Once a host is back its copies are tried at once: what they lack grows meanwhile.
@@ -41,16 +46,18 @@ export class CopyTimes {
     const isBack = retry?.wasAway === true && !wasAway;
     const mustWait = retry !== undefined && nowMs < retry.atMs && !isBack;
     if (this.#following.has(id) || mustWait) return;
-    if (this.#tool.fault !== null) return;
+    if (this.#tool.fault !== null && managed.method === 'rsync') return;
     this.#following.add(id);
-    void managed.follow().then((isDone) => {
+    void managed.follow(isEager).then((hasCopied) => {
       this.#following.delete(id);
       const hasFailed = managed.row().reason !== null;
       if (hasFailed) this.#tool.doubt();
       const waitMs = Math.min(failureWaitMsMax, (retry?.waitMs ?? failureWaitMsMin / 2) * 2);
-      if (hasFailed) this.#retryAtMs.set(id, { atMs: nowMs + waitMs, waitMs, wasAway });
+      if (hasFailed) this.#retryAtMs.set(id, { atMs: nowMs + waitMs, waitMs, wasAway, source });
       else this.#retryAtMs.delete(id);
-      if (isDone || hasFailed) this.#onNews();
+      if (hasCopied || hasFailed) this.#onNews();
+      // While the data keeps changing, the next request waits on the primary for its next snapshot.
+      if (hasCopied && managed.method === 'snapshots') this.follow(id, managed, source, true);
     });
   }
 

@@ -3,7 +3,7 @@
  * its files were: a program that is started on that makes its data anew.
  */
 import { readFile, readdir, readlink, realpath } from 'node:fs/promises';
-import { basename, dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, relative, resolve } from 'node:path';
 import { isThere } from './files.ts';
 
 /** The same after every boot, for as long as it is the same disk. */
@@ -36,19 +36,26 @@ export class Disks {
   /** As they are mounted now. */
   static async look(): Promise<Disks> {
     const uuids = await uuidsByDevice();
-    const lines = (await readFile('/proc/self/mountinfo', 'utf8')).split('\n');
-    return new Disks(lines.flatMap((line) => diskOf(line, uuids) ?? []));
+    return new Disks((await mountsOf('self')).map((mount) => diskOf(mount, uuids)));
   }
 
   /** Rejects with words that complete 'path …' when it leads to nowhere. */
-  async find(path: string): Promise<Place> {
+  async find(path: string, isOwnMount?: (real: string) => Promise<boolean>): Promise<Place> {
     const real = await withoutLinks(path);
-    const isOn = ({ point }: Disk): boolean => real === point || real.startsWith(slashed(point));
-    const on = this.#mounts.filter(isOn);
+    // Where Trellis mounts a subvolume at the path, the disk that counts is the one under that mount.
+    const isOwn = (await isOwnMount?.(real)) === true;
+    const on = this.#mounts.filter(
+      ({ point }) => isBelow(real, point) && !(isOwn && point === real),
+    );
     const longest = Math.max(...on.map(({ point }) => point.length));
     const disk = on.findLast(({ point }) => point.length === longest) ?? { point: '/', id: '' };
     const below = this.#mounts.find(({ point }) => point.startsWith(slashed(real)));
-    return { path: real, isThere: await isThere(real), disk, below: below?.point ?? null };
+    return {
+      path: real,
+      isThere: isOwn || (await isThere(real)),
+      disk,
+      below: below?.point ?? null,
+    };
   }
 
   /** Why what lies under a path is not what lay there; null: it is the same disk. Completes 'path …'. */
@@ -65,15 +72,69 @@ export class Disks {
   }
 }
 
-/** Of '36 35 98:0 /root /point options - type source more'. */
-function diskOf(line: string, uuids: ReadonlyMap<string, string>): Disk | null {
-  const [head = '', tail = ''] = line.split(' - ');
-  const [, , , root, point] = head.split(' ').map(unescaped);
-  const [type, source] = tail.split(' ').map(unescaped);
-  if (root === undefined || point === undefined || source === undefined) return null;
+interface Mount {
+  /** 'MAJOR:MINOR' of the file system. */
+  readonly device: string;
+  /** The directory of the file system that is mounted. */
+  readonly root: string;
+  readonly point: string;
+  readonly type: string;
+  readonly source: string;
+}
+
+/** Parses lines such as '36 35 98:0 /root /point options - type source more'. */
+async function mountsOf(process: string): Promise<readonly Mount[]> {
+  const lines = (await readFile(`/proc/${process}/mountinfo`, 'utf8')).split('\n');
+  return lines.flatMap((line) => {
+    const [head = '', tail = ''] = line.split(' - ');
+    const [, , device = '', root = '', point] = head.split(' ').map(unescaped);
+    const [type = '', source] = tail.split(' ').map(unescaped);
+    return point === undefined || source === undefined ? [] : { device, root, point, type, source };
+  });
+}
+
+/** The topmost mount at exactly this path; null if it is no mount point. */
+export async function mountAt(path: string): Promise<Mount | null> {
+  return (await mountsOf('self')).findLast(({ point }) => point === path) ?? null;
+}
+
+/** Describes a process that has a file below `path` open, or a container that mounts part of it. Null if there is none. */
+export async function processUsing(path: string): Promise<string | null> {
+  const own = await mountsOf('self');
+  const mount = own.findLast(({ point }) => isBelow(path, point));
+  const root = join(mount?.root ?? '/', relative(mount?.point ?? '/', path));
+  // Services with a private mount namespace see a copy of this host's own mounts.
+  const isCopy = (other: Mount): boolean =>
+    own.some(({ root: from, point }) => from === other.root && other.point.endsWith(point));
+  const isBind = (other: Mount): boolean =>
+    other.device === mount?.device && isBelow(other.root, root) && !isCopy(other);
+  const namespaces = new Set([await linkOf('/proc/self/ns/mnt')]);
+  for (const pid of (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
+    try {
+      const namespace = await linkOf(`/proc/${pid}/ns/mnt`);
+      const hasBind = !namespaces.has(namespace) && (await mountsOf(pid)).some(isBind);
+      namespaces.add(namespace);
+      const descriptors = await readdir(`/proc/${pid}/fd`);
+      const files = await Promise.all(descriptors.map((fd) => linkOf(`/proc/${pid}/fd/${fd}`)));
+      if (hasBind || files.some((file) => file?.startsWith(slashed(path)) === true))
+        return `${(await readFile(`/proc/${pid}/comm`, 'utf8')).trim()} (PID ${pid})`;
+    } catch (error) {
+      // The process has exited, or is hidden from this one.
+      const { code = '' } = error as NodeJS.ErrnoException;
+      if (!['ENOENT', 'ESRCH', 'EINVAL', 'EACCES'].includes(code)) throw error;
+    }
+  }
+  return null;
+}
+
+function diskOf({ root, point, type, source }: Mount, uuids: ReadonlyMap<string, string>): Disk {
   // Names of disks change with the order in which they are found.
   const name = source.startsWith('/dev/') ? (uuids.get(source) ?? '') : source;
   return { point, id: `${type} ${name} ${root}` };
+}
+
+function isBelow(path: string, directory: string): boolean {
+  return path === directory || path.startsWith(slashed(directory));
 }
 
 async function uuidsByDevice(): Promise<ReadonlyMap<string, string>> {

@@ -1,8 +1,9 @@
 /** Small files of this plugin, replaced as a whole. */
 import { randomBytes } from 'node:crypto';
 import { chown, mkdir, open, opendir, readFile, rename, rm, rmdir, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { bootIdPath } from '../../crdt/facts/boot-id.ts';
+import { launch } from '../shared/launcher.ts';
 
 /** Looked at one by one. */
 const entriesMax = 1_000;
@@ -12,12 +13,47 @@ export async function bootId(): Promise<string> {
   return (await readFile(bootIdPath(process.env), 'utf8')).trim();
 }
 
+/** The directory beside a storage path in which Trellis keeps that path's state. */
+export function workDirectory(path: string): string {
+  return join(dirname(path), `.${basename(path)}.trellis`);
+}
+
+/** Returns a function that runs each piece of work after the previous one has ended. */
+export function oneAtATime(): <T>(work: () => Promise<T>) => Promise<T> {
+  let last: Promise<unknown> = Promise.resolve();
+  return (work) => {
+    const done = last.then(work);
+    // The caller handles the failure; the queue only needs to go on.
+    last = done.catch(() => undefined);
+    return done;
+  };
+}
+
+/** Disk space that a directory uses. Files that vanish meanwhile are left out. */
+export async function bytesIn(path: string): Promise<number> {
+  const limits = { timeoutMs: 3_600_000, charsMax: 1 << 20 };
+  const { stdout, stderr } = await launch('du', ['-sk', '--', `${path}/`], limits);
+  const kibibytes = Number.parseInt(stdout, 10);
+  if (Number.isNaN(kibibytes)) throw new Error(`cannot measure ${path}: ${stderr.trim()}`);
+  return kibibytes * 1024;
+}
+
+/** Does nothing if the directory is missing or has entries. */
+export async function removeIfEmpty(path: string): Promise<void> {
+  try {
+    await rmdir(path);
+  } catch (error) {
+    if (!['ENOENT', 'ENOTEMPTY'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+  }
+}
+
 /** Temp file, fsync, rename, fsync of the directory. */
-export async function writeFileAtomic(path: string, text: string): Promise<void> {
+export async function writeFileAtomic(path: string, text: string, mode = 0o600): Promise<void> {
   const temp = `${path}.${randomBytes(4).toString('hex')}.tmp`;
   try {
     const file = await open(temp, 'wx', 0o600);
     try {
+      await file.chmod(mode);
       await file.writeFile(text);
       await file.sync();
     } finally {

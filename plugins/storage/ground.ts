@@ -11,6 +11,7 @@ import {
   storagePathProblem,
 } from '../../crdt/storage-path.ts';
 import type { DesiredStorage } from '../api.ts';
+import { Subvolumes } from './btrfs/subvolumes.ts';
 import { Disks, type Disk } from './disks.ts';
 import { reasonOf } from '../shared/reason.ts';
 
@@ -21,6 +22,8 @@ export interface Spot {
   readonly disk: Disk | null;
   /** Why nothing may be done there; completes 'path …'. Null: all is well. */
   readonly problem: string | null;
+  /** The path is the mount point of a subvolume, or will be on the primary. */
+  readonly usesSnapshots?: boolean;
 }
 
 /** Memory of a path between two starts. */
@@ -64,7 +67,11 @@ async function look(
   const wrong = storagePathProblem(path, reserved);
   if (wrong !== null) return { path, disk: null, problem: wrong };
   try {
-    const place = await disks.find(path);
+    let usesSnapshots = false;
+    const place = await disks.find(
+      path,
+      async (real) => (usesSnapshots = (await Subvolumes.find(real)) !== null),
+    );
     const before = known(place.path, id);
     const isGone = !place.isThere && ((await isMissed(one, place.path)) ?? before.isUsed);
     const problem =
@@ -72,7 +79,7 @@ async function look(
       (before.disk === undefined ? null : disks.differenceFrom(before.disk, place.disk)) ??
       (isGone ? goneWords(place.path, copiedName(one)) : null) ??
       (driver === 'sync' ? mountProblem(place) : null);
-    return { path: place.path, disk: place.disk, problem };
+    return { path: place.path, disk: place.disk, problem, usesSnapshots };
   } catch (error) {
     return { path, disk: null, problem: reasonOf(error) };
   }

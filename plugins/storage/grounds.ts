@@ -2,12 +2,10 @@
  * The places of this host's storage: where each lies, who ran on it last, what was set aside beside it. What is found here
  * decides whether anything is made, copied or started at a path at all.
  */
-import { execFile } from 'node:child_process';
 import { mkdir } from 'node:fs/promises';
-import { promisify } from 'node:util';
 import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
 import type { DesiredStorage, DesiredView, PluginContext } from '../api.ts';
-import { hasEntries } from './files.ts';
+import { bytesIn, hasEntries } from './files.ts';
 import { survey, type Spot } from './ground.ts';
 import { Layout } from './layout.ts';
 import { Places, type AsideOf } from './places.ts';
@@ -22,7 +20,6 @@ export type FilesRow = Pick<StorageFact['storage'][number], 'use' | 'hasFiles'>;
 const asidesMax = 256;
 /** Likewise, the first. */
 const leftMax = 256;
-const run = promisify(execFile);
 
 /**
  * `same`: what was there before, or nothing ever was. `own-disk`: likewise, and it may be late after a boot. `wrong`: what lies there
@@ -122,8 +119,9 @@ export class Grounds {
   /** By identifier; storage that is not listed was not looked at yet. */
   all(): Readonly<Record<string, Ground>> {
     return Object.fromEntries(
-      [...this.#spots].map(([id, { problem, disk }]) => {
-        if (problem === null) return [id, disk?.point === '/' ? 'same' : 'own-disk'];
+      [...this.#spots].map(([id, { problem, disk, usesSnapshots }]) => {
+        const isOnRoot = disk?.point === '/' && usesSnapshots !== true;
+        if (problem === null) return [id, isOnRoot ? 'same' : 'own-disk'];
         // Work that began on the right files goes on, whatever lies under the path by now.
         return [id, this.#wasRight.has(id) ? 'unknown' : 'wrong'];
       }),
@@ -231,6 +229,8 @@ export class Grounds {
       // A directory that cannot be read counts as full.
       former.map(({ path }) => hasEntries(path).catch(() => true)),
     );
+    for (const [i, { path, id }] of former.entries())
+      if (!isFull[i]) await new Layout(path, id).releaseIfEmptied();
     this.#left = former.flatMap(({ id, path }, i) => (isFull[i] ? [{ storage: id, path }] : []));
   }
 
@@ -269,10 +269,4 @@ export class Grounds {
     );
     return null;
   }
-}
-
-/** On the disk, without holes. */
-async function bytesIn(path: string): Promise<number> {
-  const { stdout } = await run('du', ['-sk', '--', path]);
-  return Number.parseInt(stdout, 10) * 1024;
 }

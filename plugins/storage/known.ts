@@ -5,6 +5,7 @@
 import type { HostId } from '../../crdt/ids.ts';
 import type {
   InheritedVersion,
+  ReplicationMethod,
   StorageFact,
   StorageVersion,
 } from '../../crdt/facts/storage-fact.ts';
@@ -26,6 +27,12 @@ export class Known {
   #activeMs = Number.NEGATIVE_INFINITY;
   /** The directory of the original is gone. */
   #isLost = false;
+  /** The primary that was heard last, with its replication method. */
+  primary: {
+    readonly host: HostId;
+    readonly epoch: number;
+    readonly method: ReplicationMethod;
+  } | null = null;
   /** With which content the active host of an epoch began, and what that came from, newest first. */
   #origin: {
     readonly epoch: number;
@@ -58,7 +65,7 @@ export class Known {
     nowMs: number,
     heldAgoMs: number | null = null,
   ): void {
-    for (const { ageMs, fact } of facts) {
+    for (const { host, ageMs, fact } of facts) {
       const row = fact.storage.find((one) => one.id === id);
       if (row === undefined) continue;
       if (row.newest !== undefined) this.#raise(row.newest);
@@ -66,6 +73,7 @@ export class Known {
       this.#raise(row);
       if (row.state !== 'active' || row.epoch !== this.#epoch) continue;
       this.#isLost = row.isLost === true;
+      this.primary = { host, epoch: row.epoch, method: row.method ?? 'rsync' };
       this.#hear(row, nowMs - ageMs);
       if (Number.isFinite(row.bytes)) this.#bytes = row.bytes;
       if (row.from !== undefined)
@@ -128,6 +136,13 @@ export class Known {
       return isNewest && this.#activeMs === Number.NEGATIVE_INFINITY ? 0 : null;
     const lagMs = Math.max(0, this.#activeMs - had.lastMs);
     return isNewest && lagMs < quietMsMax ? 0 : lagMs;
+  }
+
+  /** The last moment at which the primary had nothing newer than `state`, and the last at which it could write. Null: not known. */
+  gap(state: StorageState): { readonly fromMs: number; readonly untilMs: number } | null {
+    const had = this.#heard.findLast(({ version }) => version <= state.version);
+    if (state.epoch !== this.#epoch || had === undefined) return null;
+    return { fromMs: had.lastMs, untilMs: Math.max(had.lastMs, this.#activeMs) };
   }
 
   /** Was another host there a moment ago that has the original, with all that is in the copy here? */

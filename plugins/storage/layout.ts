@@ -8,18 +8,21 @@
  *   /srv/.db.trellis/copy        the last complete copy of the active host's
  *   /srv/.db.trellis/next        a copy in the making
  *   /srv/.db.trellis/whole       one that is finished, on its way to be the copy; `old` is the one before it
- *   /srv/.db.trellis/snapshot    on the active host: one moment of what never rests, see `snapshot.ts`
+ *   /srv/.db.trellis/snapshot    on the active host: one moment of what never rests, see `rsync/staging.ts`
+ *   /srv/.db.trellis/btrfs       with snapshots, in place of the four above: see `btrfs/subvolumes.ts`
  *   /srv/.db.trellis/aside-…     what this host had when another became active without taking it over, and what was in the way
  */
-import { mkdir, readFile, readdir, rename, rm, rmdir } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { lstat, mkdir, readFile, readdir, rename, rm, rmdir } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import type { InheritedVersion, StorageVersion } from '../../crdt/facts/storage-fact.ts';
 import { goneWords } from '../../crdt/storage-path.ts';
 import { Asides, formerCopyName, isAside } from './asides.ts';
-import type { Basis } from './copy.ts';
-import { bootId, hasEntries, isThere, makeMovable, writeFileAtomic } from './files.ts';
+import { Subvolumes } from './btrfs/subvolumes.ts';
+import { bootId, hasEntries, isThere, makeMovable, oneAtATime } from './files.ts';
+import { workDirectory, writeFileAtomic } from './files.ts';
 import { isAnother, rootsOf, withoutRoot, type Roots } from './roots.ts';
-import { scanTree } from './scan.ts';
+import type { Basis } from './rsync/copy.ts';
+import { scanTree } from './rsync/scan.ts';
 import { copied, freshState, inheritedFrom, parseState, promoted, withHeard } from './state.ts';
 import type { StorageState } from './state.ts';
 
@@ -39,10 +42,12 @@ export class Layout {
   #adopting: StorageState | null = null;
   /** `next` had all of the other side at the end of a pass: equal stamps mean equal contents there. */
   #isNextProven = false;
+  /** A newer state is never overwritten by an older one. */
+  readonly #inTurn = oneAtATime();
 
   constructor(path: string, id: string) {
     this.path = path;
-    this.#work = join(dirname(path), `.${basename(path)}.trellis`);
+    this.#work = workDirectory(path);
     this.asides = new Asides(this.#work);
     this.#id = id;
   }
@@ -96,6 +101,7 @@ export class Layout {
   async open(lost: Lost = { elsewhere: 0 }): Promise<StorageState> {
     const found = withHeard(await this.#read(), await this.#remembered());
     await mkdir(this.#work, { recursive: true, mode: 0o700 });
+    if ((await Subvolumes.find(this.path)) !== null) return found;
     const state = found.role === 'adopting' ? await this.#finishAdoption(found) : found;
     if (state.epoch >= lost.elsewhere) await this.#assertThere(state, lost.copied);
     await mkdir(this.path, { recursive: true, mode: 0o700 });
@@ -150,7 +156,26 @@ export class Layout {
     const name =
       state.role === 'copy' ? formerCopyName(state.id, state) : `copy-${state.id.slice(0, 8)}`;
     if (await isThere(this.copy)) await this.asides.add(this.copy, name);
-    await this.purge({ isSpare: true });
+    const subvolumes = await Subvolumes.find(this.path);
+    if (subvolumes === null) return await this.purge({ isSpare: true });
+    // The snapshots stay: as history, and as parents for the new storage's first transfer.
+    await this.#setReplicaAside(subvolumes, state, name);
+    await rm(this.#stateFile);
+  }
+
+  async #setReplicaAside(subvolumes: Subvolumes, state: StorageState, name: string): Promise<void> {
+    if (state.role !== 'copy' || state.snapshot === undefined) return;
+    if ((await subvolumes.pool?.isMissing()) === true) return;
+    await subvolumes.recover(state.snapshot);
+    const files = subvolumes.filesOf(state.snapshot);
+    if (await isThere(files)) await subvolumes.setAside(files, name);
+  }
+
+  /** Frees the subvolumes of a removed storage after somebody has deleted its files. */
+  async releaseIfEmptied(): Promise<void> {
+    const subvolumes = await Subvolumes.find(this.path);
+    if (subvolumes !== null && (await subvolumes.unmountIfEmpty()))
+      await this.purge({ isSpare: true });
   }
 
   /** Apart from the state: what is heard is no part of what is done, which goes on meanwhile. */
@@ -186,7 +211,7 @@ export class Layout {
   }
 
   async write(state: StorageState): Promise<void> {
-    await writeFileAtomic(this.#stateFile, `${JSON.stringify(state)}\n`);
+    await this.#inTurn(() => writeFileAtomic(this.#stateFile, `${JSON.stringify(state)}\n`));
   }
 
   /** The path becomes the original of `epoch`; what was in the way is set aside unless it is an empty stand-in. */
@@ -225,7 +250,13 @@ export class Layout {
   async #inherited(): Promise<readonly InheritedVersion[]> {
     const before = await this.#peek();
     if (before === null || before.id === this.#id || before.role !== 'active') return [];
-    if (before.fingerprint === '' || !(await hasEntries(this.path))) return [];
+    if (!(await hasEntries(this.path))) return [];
+    if (before.snapshot !== undefined) {
+      // Standbys keep the snapshots of the previous storage, so only a recreated directory needs their replicas set aside.
+      const roots = await rootsOf(this.path, Object.keys(before.roots ?? {}));
+      return isAnother(before.roots ?? {}, roots) ? [] : inheritedFrom(before);
+    }
+    if (before.fingerprint === '') return [];
     const { fingerprint } = await scanTree(this.path);
     return fingerprint === before.fingerprint ? inheritedFrom(before) : [];
   }
@@ -237,6 +268,7 @@ export class Layout {
   async rest(endedMs: number): Promise<void> {
     const state = await this.#peek();
     if (state?.id !== this.#id || state.role !== 'active' || !(await hasEntries(this.path))) return;
+    if (state.snapshot !== undefined) return;
     const { fingerprint, isSettled } = await scanTree(this.path, endedMs);
     if (!isSettled || fingerprint === state.fingerprint) return;
     await this.write({ ...state, fingerprint, version: state.version + 1 });
@@ -299,13 +331,16 @@ export class Layout {
   }
 
   /** The copy has what the active host began without: it stays for people, and is none any more. */
-  async giveUpCopy(state: StorageState): Promise<StorageState> {
+  async giveUpCopy(
+    state: StorageState,
+    name = `copy-${state.epoch}-${state.version}`,
+  ): Promise<StorageState> {
     // The next copy may share files with the one that is given up.
     await this.dropNext();
     const left: StorageState = { ...state, role: 'none' };
     // First: a crash before the move leaves what is a copy again at the next start.
     await this.write(left);
-    await this.asides.add(this.copy, `copy-${state.epoch}-${state.version}`);
+    await this.asides.add(this.copy, name);
     return left;
   }
 
@@ -389,8 +424,9 @@ export class Layout {
 
   /** Swaps the path's content with content that was set aside. Rejects when there is none of that name. */
   async restore(name: string): Promise<Roots> {
-    const aside = (await this.asides.list()).find((one) => one.name === name);
-    if (aside === undefined) throw new Error(`there is no ${name} beside ${this.path}`);
+    const aside = await this.asides.get(name);
+    if ((await lstat(aside.path)).isSymbolicLink())
+      throw new Error(`${name} is a btrfs snapshot: convert the storage to snapshots first`);
     await this.setAside('replaced');
     await rmdir(this.path);
     await rename(aside.path, this.path);
@@ -415,11 +451,17 @@ export class Layout {
       for (const whole of [this.copy, this.#whole])
         if (names.includes(basename(whole)))
           await this.asides.add(whole, `copy-${state?.epoch ?? 0}-${state?.version ?? 0}`);
+    const subvolumes = await Subvolumes.find(this.path);
+    if (subvolumes !== null && state !== null && !isCopySpare)
+      await this.#setReplicaAside(subvolumes, state, `copy-${state.epoch}-${state.version}`);
     // First, so that it never speaks of a copy of which half is left.
     await rm(this.#stateFile, { force: true });
+    await subvolumes?.release();
     const left = (await isThere(this.#work)) ? await readdir(this.#work) : [];
-    const gone = left.filter((name) => !isAside(name)).map((name) => join(this.#work, name));
-    for (const path of left.some(isAside) ? gone : [this.#work])
+    const isData = (name: string): boolean =>
+      isAside(name) || ['btrfs', 'subvolumes'].includes(name);
+    const gone = left.filter((name) => !isData(name)).map((name) => join(this.#work, name));
+    for (const path of left.some(isData) ? gone : [this.#work])
       await rm(path, { recursive: true, force: true });
   }
 

@@ -6,8 +6,14 @@ export const beatEveryMs = 5_000;
 /** Longer than that, with room for a host that is very busy. */
 const silenceMsMax = 20_000;
 
-/** `send` and the next message reject after `silenceMs`, and the stream is aborted. */
-export function limited(stream: StorageStream, silenceMs = silenceMsMax): StorageStream {
+/** `send` and the next message reject after `silenceMs`, and the stream is aborted. `signal` aborts it sooner. */
+export function limited(
+  stream: StorageStream,
+  silenceMs = silenceMsMax,
+  signal?: AbortSignal,
+): StorageStream {
+  if (signal?.aborted === true) stream.abort('canceled');
+  signal?.addEventListener('abort', () => stream.abort('canceled'), { once: true });
   const within = async <T>(work: Promise<T>): Promise<T> => {
     const { promise: late, reject } = Promise.withResolvers<never>();
     const timer = setTimeout(() => {

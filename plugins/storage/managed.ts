@@ -1,81 +1,83 @@
 /**
- * One storage on this host: active (`original.ts`), or a copy that follows the active host (`follower.ts`), and the change from one to
- * the other. One piece of work at a time; everything is decided on `state`, which is on disk before the world changes.
+ * One storage on this host, as primary or standby, and the changes between those roles and between replication methods. One piece
+ * of work runs at a time. Decisions are based on `state`, which is on disk before the files change.
  */
-import { execFile } from 'node:child_process';
 import { mkdir } from 'node:fs/promises';
-import { promisify } from 'node:util';
 import type { HostId } from '../../crdt/ids.ts';
-import type { StorageVersion } from '../../crdt/facts/storage-fact.ts';
+import type { ReplicationMethod, StorageVersion } from '../../crdt/facts/storage-fact.ts';
 import { copiedName } from '../../crdt/storage-path.ts';
 import type { DesiredStorage, PluginContext } from '../api.ts';
+import { reasonOf } from '../shared/reason.ts';
+import { SnapshotReplicator } from './btrfs/replicator.ts';
+import { Subvolumes } from './btrfs/subvolumes.ts';
+import { CopyError } from './copy-error.ts';
+import { oneAtATime } from './files.ts';
 import { Follower } from './follower.ts';
 import { Layout } from './layout.ts';
-import { Original } from './original.ts';
-import type { StoragePorts } from './ports.ts';
-import { scanAtRest } from './scan.ts';
+import { Methods, openSubvolumes } from './methods.ts';
+import type { HostParts, IncomingRequest, Replicator, StorageParts } from './replicator.ts';
 import { epochElsewhere, Standing, type Fitness, type StorageRow } from './standing.ts';
 import { freshState, withHeard, type StorageState } from './state.ts';
-import { reasonOf } from '../shared/reason.ts';
 
-const run = promisify(execFile);
+export interface ManagedOptions extends HostParts {
+  readonly desired: DesiredStorage;
+  /** Without links. */
+  readonly path: string;
+  /** The same storage under another path or driver, until now; it has stopped. */
+  readonly former: Managed | null;
+}
 
 export class Managed {
-  /** Lets other hosts copy the storage while it is active here. */
-  readonly original: Original;
   readonly #context: PluginContext;
-  readonly #ports: StoragePorts;
+  readonly #parts: StorageParts;
   readonly #layout: Layout;
   readonly #standing: Standing;
+  readonly #methods: Methods;
   readonly #follower: Follower;
-  #work: Promise<unknown> = Promise.resolve();
-  #isStopped = false;
+  readonly #alone = oneAtATime();
+  readonly #stop = new AbortController();
+  /** Places in the storage that containers mount. */
+  #mounted: readonly string[] = [];
+  /** The version that the previous primary sent after it had stopped its services. */
+  #settled: StorageVersion | null = null;
 
-  private constructor(options: {
-    context: PluginContext;
-    ports: StoragePorts;
-    relay: string;
-    desired: DesiredStorage;
-    layout: Layout;
-    state: StorageState;
-  }) {
-    this.#context = options.context;
-    this.#ports = options.ports;
-    this.#layout = options.layout;
-    const { desired, state } = options;
-    this.#standing = new Standing({ self: options.context.self.hostId, desired, state });
-    const { context, ports, relay } = options;
-    const parts = { context, ports, layout: this.#layout, standing: this.#standing };
-    this.original = new Original({ ...parts, alone: (work) => this.#alone(work) });
+  private constructor(options: ManagedOptions, layout: Layout, state: StorageState) {
+    const { context, desired } = options;
+    this.#context = context;
+    this.#layout = layout;
+    this.#standing = new Standing({ self: context.self.hostId, desired, state });
+    const own = { standing: this.#standing, alone: this.#alone, stopped: this.#stop.signal };
+    this.#parts = { ...options, ...own, layout };
+    this.#methods = new Methods(this.#parts);
     this.#follower = new Follower({
-      ...parts,
-      relay,
+      ...this.#parts,
+      methods: this.#methods,
       demote: (epoch) => this.#demoteNow(epoch),
     });
   }
 
-  static async open(options: {
-    context: PluginContext;
-    ports: StoragePorts;
-    relay: string;
-    desired: DesiredStorage;
-    /** Without links. */
-    path: string;
-    /** The same storage under another path or driver, until now; it has stopped. */
-    former: Managed | null;
-  }): Promise<Managed> {
-    const { path } = options;
-    const { id, driver } = options.desired;
+  static async open(options: ManagedOptions): Promise<Managed> {
+    const { path, desired, context } = options;
+    const { id, driver } = desired;
     const layout = new Layout(path, id);
-    if (driver === 'local') {
-      await layout.clearOther();
-      await mkdir(path, { recursive: true, mode: 0o700 });
-    }
-    const elsewhere = epochElsewhere(options.desired, options.context.self.hostId);
-    const lost = { elsewhere, copied: copiedName(options.desired) };
+    const elsewhere = epochElsewhere(desired, context.self.hostId);
+    if (driver === 'local') await layout.clearOther();
+    await openSubvolumes(layout, desired, elsewhere);
+    if (driver === 'local') await mkdir(path, { recursive: true, mode: 0o700 });
+    const lost = { elsewhere, copied: copiedName(desired) };
     const state = driver === 'local' ? freshState(id) : await layout.open(lost);
     const heard = options.former?.newest ?? { epoch: 0, version: 0 };
-    return new Managed({ ...options, layout, state: withHeard(state, heard) });
+    const managed = new Managed(options, layout, withHeard(state, heard));
+    if (driver === 'sync') await managed.#methods.use(await Subvolumes.find(path));
+    return managed;
+  }
+
+  get method(): ReplicationMethod {
+    return this.#replicator.method;
+  }
+
+  get #replicator(): Replicator {
+    return this.#methods.current;
   }
 
   get #desired(): DesiredStorage {
@@ -84,10 +86,6 @@ export class Managed {
 
   get #state(): StorageState {
     return this.#standing.state;
-  }
-
-  set #state(state: StorageState) {
-    this.#standing.state = state;
   }
 
   /** The newest version that this host knows of, its own included. */
@@ -108,10 +106,10 @@ export class Managed {
 
   /** Resolves once what is in hand has ended; copies are broken off. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
+    this.#stop.abort(new Error('the storage is no longer managed here'));
     this.#follower.abort('stopping');
-    await this.original.snapshot.drop();
-    await this.#work;
+    await this.#replicator.stop();
+    await this.#alone(() => Promise.resolve());
   }
 
   /** As of `Known`. */
@@ -122,13 +120,19 @@ export class Managed {
 
   /** Takes the wish, once the disk was looked at; true when something here changed. `parts`: see `roots.ts`. */
   async reconcile(desired: DesiredStorage, parts: readonly string[] = []): Promise<boolean> {
+    const hasNewPrimary = desired.active?.epoch !== this.#desired.active?.epoch;
+    // A transfer from a dead primary would block the first one from its successor until it times out.
+    if (hasNewPrimary && desired.active !== null) this.#follower.abort('the primary has changed');
+    if (hasNewPrimary && this.#state.role !== 'active') this.#standing.fault = null;
     this.#standing.desired = desired;
-    this.original.recognition.surveyed(parts);
+    this.#mounted = parts;
+    this.#replicator.recognition.surveyed(parts);
     // Nothing is copied, so nothing is ever in the way.
     if (desired.driver === 'local') {
       if (desired.epoch !== null) await this.#layout.claim(desired.epoch);
       return false;
     }
+    await this.#methods.checkSupport();
     this.#learn();
     if (desired.epoch !== null && desired.epoch > this.#standing.activeEpoch)
       return await this.activate(desired.epoch);
@@ -142,7 +146,19 @@ export class Managed {
     this.#follower.abort('it becomes active');
     return await this.#alone(async () => {
       if (this.#standing.activeEpoch >= epoch) return false;
-      this.#state = await this.#layout.promote(this.#state, epoch);
+      const { clock } = this.#context;
+      const { role, epoch: had, version } = this.#state;
+      const isFailover =
+        role === 'copy' && !(this.#settled?.epoch === had && this.#settled.version === version);
+      const failover = this.#standing.failover({
+        monotonicMs: clock.monotonicMs(),
+        wallMs: clock.wallMs(),
+      });
+      if (role === 'none') await this.#methods.chooseForNewStorage();
+      await this.#replicator.promote(epoch);
+      // Saved with the first version of this epoch.
+      if (isFailover) this.#standing.state = { ...this.#state, failover };
+      this.#replicator.recognition.surveyed(this.#mounted);
       this.#standing.fault = null;
       this.#standing.lookedMs = this.#nowMs();
       this.#context.log.info('storage.active', { storage: this.#desired.name, epoch });
@@ -157,7 +173,51 @@ export class Managed {
 
   row(): StorageRow {
     this.#learn();
-    return this.#standing.row(this.#nowMs());
+    const row = this.#standing.row(this.#nowMs());
+    return this.#desired.driver === 'local' ? row : { ...row, ...this.#methods.row() };
+  }
+
+  /** Sends data to a standby. Rejects with the reason for the standby. */
+  async serve(incoming: IncomingRequest): Promise<void> {
+    const refuse = (why: string): never => {
+      throw new CopyError('STORAGE_NOT_ACTIVE', why);
+    };
+    const { epoch, snapshots } = incoming.request;
+    if (this.#state.role !== 'active') refuse('it is not active here');
+    if (epoch !== this.#state.epoch)
+      refuse(`epoch ${this.#state.epoch} is active here, not ${epoch}`);
+    if ((snapshots === undefined ? 'rsync' : 'snapshots') !== this.method)
+      refuse(`the primary replicates with ${this.method}`);
+    await this.#replicator.serve(incoming);
+  }
+
+  /** Undefined if the storage does not use snapshots on this host. */
+  get snapshots(): SnapshotReplicator | undefined {
+    return this.#replicator instanceof SnapshotReplicator ? this.#replicator : undefined;
+  }
+
+  /** Runs an operator's snapshot command with the lock held. */
+  async withSnapshots<T>(
+    where: 'primary' | 'anywhere',
+    work: (snapshots: SnapshotReplicator) => Promise<T>,
+  ): Promise<T> {
+    return await this.#alone(() => {
+      if (where === 'primary') this.#assertPrimary();
+      if (this.snapshots === undefined) throw new Error('it does not use snapshots on this host');
+      return work(this.snapshots);
+    });
+  }
+
+  /** Changes the primary's replication method. Standbys follow. */
+  async convert(to: ReplicationMethod): Promise<void> {
+    this.#assertPrimary();
+    await this.#methods.convert(to, () => this.#assertPrimary());
+    this.#replicator.recognition.surveyed(this.#mounted);
+  }
+
+  #assertPrimary(): void {
+    if (this.#state.role !== 'active' || this.#desired.epoch === null)
+      throw new Error('it is not active here');
   }
 
   /** On the active host: has anything been written since the last look? Elsewhere: is what is here stale by now? */
@@ -167,11 +227,11 @@ export class Managed {
     await this.#alone(async () => {
       if (this.#state.role !== 'active') return;
       try {
-        await this.original.look();
+        await this.#replicator.poll();
         this.#standing.fault = null;
       } catch (error) {
         // Until it can be looked at again no copy counts as being in sync.
-        this.#standing.fault = `it cannot be looked at: ${reasonOf(error)}`;
+        this.#standing.fault = `${this.method === 'rsync' ? 'it cannot be looked at' : 'cannot take a snapshot'}: ${reasonOf(error)}`;
         throw error;
       }
     });
@@ -185,7 +245,7 @@ export class Managed {
     await this.#alone(async () => {
       this.#standing.isLost = this.#state.role === 'active' && (await this.#layout.hasLostPath());
       if (!this.#standing.isLost) return;
-      await this.original.recognition.miss();
+      await this.#replicator.recognition.miss();
       this.#standing.lookedMs = this.#nowMs();
       this.#standing.fault = null;
     });
@@ -204,23 +264,36 @@ export class Managed {
   async restore(aside: string): Promise<void> {
     await this.#alone(async () => {
       if (this.#state.role !== 'active') throw new Error('it is not active here');
-      await this.original.snapshot.drop();
-      const roots = await this.#layout.restore(aside);
-      // Copies are of what was set aside here: another version replaces them.
-      this.#state = { ...this.#state, roots, fingerprint: '' };
-      await this.original.save();
+      try {
+        await this.#replicator.restore(aside);
+      } finally {
+        this.#standing.progress = null;
+      }
     });
   }
 
-  /** On a replica: fetches what it lacks. Never rejects; what went wrong is in `row()`. */
-  async follow(isLast = false): Promise<boolean> {
+  /**
+   * On a standby: fetches what the replica lacks. True if a new version has arrived. `isEager`: asks even if nothing newer is
+   * known. Never rejects; a failure shows in `row()`.
+   */
+  async follow(isEager = false): Promise<boolean> {
+    const { epoch, version } = this.#state;
+    await this.#dropInherited();
+    const isDone = await this.#pull(isEager, false);
+    return isDone && (this.#state.epoch !== epoch || this.#state.version !== version);
+  }
+
+  async #pull(isEager: boolean, isLast: boolean): Promise<boolean> {
     this.#learn();
-    if (!isLast) await this.#dropInherited();
-    if (this.#standing.source(isLast) === null) return false;
+    if (this.#standing.source(isEager) === null) return false;
     return await this.#alone(async () => {
       // The work before this one may have made this host active.
-      const active = this.#standing.source(isLast);
-      return active !== null && (await this.#follower.pass(active, isLast));
+      const active = this.#standing.source(isEager);
+      if (active === null || this.#stop.signal.aborted) return false;
+      // Where the primary may use either method, its first report says which.
+      const isKnown = this.#standing.methodOf(active.epoch) !== undefined;
+      if (!isKnown && this.#desired.replication !== undefined) return false;
+      return await this.#follower.pass(active, isLast);
     });
   }
 
@@ -247,7 +320,11 @@ export class Managed {
     if (this.#desired.driver === 'local') return { isFit: true, why: '' };
     if (this.#desired.active?.host !== holder)
       return { isFit: false, why: 'it has not heard yet where the original is' };
-    if (await this.follow(true)) return this.fitness();
+    if (this.#replicator.isWaiting) this.#follower.abort('the final transfer begins');
+    if (await this.#pull(true, true)) {
+      this.#settled = { epoch: this.#state.epoch, version: this.#state.version };
+      return this.fitness();
+    }
     // Nobody can copy more of it than is here.
     if (this.#follower.isSourceLost && this.fitness().isFit) {
       this.#standing.fault = null;
@@ -265,14 +342,9 @@ export class Managed {
 
   async #demoteNow(epoch: number): Promise<void> {
     if (this.#state.role !== 'active' || this.#state.epoch >= epoch) return;
-    await this.original.snapshot.drop();
-    // Writes since the last look count too: nothing is lost only if the new original began with them.
-    const isSame = !(await this.original.recognition.isAnother());
-    if (isSame) await this.original.look(scanAtRest);
-    const isTakenOver = isSame && this.#standing.isTakenOver(epoch);
-    this.#state = await this.#layout.leave(this.#state);
-    this.#state = await this.#layout.demote(this.#state, isTakenOver);
-    if (isTakenOver) void this.#writeBack(this.#state.epoch);
+    const isTakenOver = await this.#replicator.demote(epoch);
+    this.#standing.fault = null;
+    this.#context.requestReconcile('a former primary has become a standby');
     this.#context.log.info('storage.passive', {
       storage: this.#desired.name,
       epoch,
@@ -280,38 +352,12 @@ export class Managed {
     });
   }
 
-  /** Until there is a newer copy, this one is all that is here. Nobody waits for the disk, which may have much to write. */
-  async #writeBack(epoch: number): Promise<void> {
-    try {
-      await run('sync', ['-f', this.#layout.copy]);
-      await this.#alone(async () => {
-        const { role, epoch: now } = this.#state;
-        // Another copy may lie there by now.
-        if (this.#isStopped || role !== 'copy' || now !== epoch) return;
-        this.#state = await this.#layout.writtenBack(this.#state);
-      });
-    } catch (error) {
-      const [storage, reason] = [this.#desired.name, reasonOf(error)];
-      this.#context.log.warn('storage.not-written-back', { storage, reason });
-    }
-  }
-
   #nowMs(): number {
     return this.#context.clock.monotonicMs();
   }
 
   #learn(): void {
-    const heldAgoMs = this.#ports.heldAgoMs(this.#desired.id);
-    this.#standing.learn(this.#ports.facts(), this.#nowMs(), heldAgoMs);
-  }
-
-  async #alone<T>(work: () => Promise<T>): Promise<T> {
-    const before = this.#work;
-    const done = (async () => {
-      await before;
-      return await work();
-    })();
-    this.#work = done.catch(() => undefined);
-    return await done;
+    const heldAgoMs = this.#parts.ports.heldAgoMs(this.#desired.id);
+    this.#standing.learn(this.#parts.ports.facts(), this.#nowMs(), heldAgoMs);
   }
 }

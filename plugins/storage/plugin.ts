@@ -1,11 +1,13 @@
 /**
  * The storage plugin: directories that are active on one host at a time. `local` is that directory and no more; `sync`
- * also keeps a copy on the other hosts of the role. Read `managed.ts` first (one storage), then `layout.ts` (what lies
- * where), `copy.ts` (how it travels).
+ * also keeps a copy on the other hosts of the role. Read `managed.ts` first (one storage), then `replicator.ts` (the two
+ * replication methods) and `layout.ts` (the files beside a path).
  */
+import { mkdir, rm } from 'node:fs/promises';
 import { join, relative } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
-import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
+import type { ReplicationMethod, StorageFact } from '../../crdt/facts/storage-fact.ts';
 import { pluginApiVersion } from '../api.ts';
 import type {
   DesiredStorage,
@@ -16,10 +18,14 @@ import type {
   ReconcileOutcome,
   RunningPlugin,
 } from '../api.ts';
+import { Changes } from './btrfs/changes.ts';
+import { haveImagesChanged } from './btrfs/images.ts';
+import { defaultPoolDirectory } from './btrfs/pool.ts';
+import type { ListedSnapshot } from './btrfs/replicator.ts';
+import type { Snapshot } from './btrfs/snapshots.ts';
+import { SnapshotSupport } from './btrfs/support.ts';
 import { CopyRequests } from './copy-requests.ts';
 import { CopyTimes } from './copy-times.ts';
-import { CopyTool, toolFailure } from './copy-tool.ts';
-import { writeRelay } from './copy.ts';
 import { Grounds } from './grounds.ts';
 import type { Ground } from './grounds.ts';
 import { Known } from './known.ts';
@@ -27,7 +33,10 @@ import { Layout } from './layout.ts';
 import { lostRow } from './lost.ts';
 import { Managed } from './managed.ts';
 import type { StoragePorts } from './ports.ts';
-import type { Fitness, StorageRow } from './standing.ts';
+import type { HostParts } from './replicator.ts';
+import { CopyTool, toolFailure } from './rsync/copy-tool.ts';
+import { writeRelay } from './rsync/copy.ts';
+import { pollIntervalMs, type Fitness, type StorageRow } from './standing.ts';
 import { reasonOf } from '../shared/reason.ts';
 
 export interface RunningStorage extends RunningPlugin {
@@ -51,14 +60,24 @@ export interface RunningStorage extends RunningPlugin {
   restoreAside(id: string, name: string): Promise<void>;
   /** Deletes what was set aside beside a path, for good. False: there is none of that name. */
   removeAside(path: string, name: string): Promise<boolean>;
+  /** The snapshots on this host, oldest first; [] if the storage does not use snapshots here. */
+  snapshots(id: ObjectId): readonly ListedSnapshot[];
+  /** On the primary. `label` matches `labelPattern`, or is ''. Like the next three, rejects with a reason for the operator. */
+  takeSnapshot(id: ObjectId, label: string): Promise<Snapshot>;
+  /** Deletes a snapshot from this host. False if it is not here. */
+  removeSnapshot(id: ObjectId, name: string): Promise<boolean>;
+  /** On the primary: stops the services, replaces the data, and starts them. Resolves to the snapshot of the replaced data. */
+  rollBack(id: ObjectId, name: string): Promise<Snapshot>;
+  /** On the primary: changes the replication method. The row's `progress` names the current step. */
+  convert(id: ObjectId, to: ReplicationMethod): Promise<void>;
   /** The host is about to leave: what others have is noted while they are still heard. `purge` goes by it. Never rejects. */
   prepareToLeave(): Promise<void>;
 }
 
-/** Both ends are looked at so often; a look at an unchanged tree costs one scan. */
-const lookEveryMs = 1_000;
-const lookEveryMsMax = 4_000;
 const tellEveryMs = 500;
+/** Reconciliation waits this long for one storage. A longer job, such as copying files into a pool, continues in the background. */
+const reconcileWaitMs = 3_000;
+
 export interface StoragePlugin extends Plugin {
   start(context: PluginContext): Promise<RunningStorage>;
 }
@@ -73,8 +92,15 @@ export function storagePlugin(ports: StoragePorts): StoragePlugin {
     start: async (context) => {
       const relay = await writeRelay(join(context.stateDir, 'bin'));
       const file = join(context.stateDir, 'places.json');
-      const grounds = await Grounds.open({ file, context, ports });
-      const running = new Storage({ context, ports, relay, grounds });
+      const reserved = [...ports.reserved, defaultPoolDirectory];
+      const grounds = await Grounds.open({ file, context, ports: { ...ports, reserved } });
+      const pipes = join(context.stateDir, 'pipes');
+      await rm(pipes, { recursive: true, force: true });
+      await mkdir(pipes, { mode: 0o700 });
+      const support = await SnapshotSupport.start(context, ports.mountProblem);
+      const changes = new Changes(() => context.clock.monotonicMs());
+      const parts = { context, ports, relay, pipes, changes, hostProblem: () => support.problem };
+      const running = new Storage(parts, grounds, support);
       running.begin();
       return running;
     },
@@ -84,7 +110,8 @@ export function storagePlugin(ports: StoragePorts): StoragePlugin {
 class Storage implements RunningStorage {
   readonly #context: PluginContext;
   readonly #ports: StoragePorts;
-  readonly #relay: string;
+  readonly #parts: HostParts;
+  readonly #support: SnapshotSupport;
   readonly #grounds: Grounds;
   readonly #tool: CopyTool;
   readonly #copyTimes: CopyTimes;
@@ -99,22 +126,20 @@ class Storage implements RunningStorage {
   #isReconciling = true;
   /** When what used a storage here ended, on the wall clock; until it is used again. */
   readonly #endedMs = new Map<string, number>();
+  /** Storage whose poll is in progress. Each polls independently, so that a slow one delays no other. */
+  readonly #polling = new Set<string>();
   #timer: NodeJS.Timeout | null = null;
   #teller: NodeJS.Timeout | null = null;
   #published = '';
   /** Storage of which another host had what the copy here is of, when this host was about to leave. */
   #spare: ReadonlySet<string> | null = null;
 
-  constructor(options: {
-    context: PluginContext;
-    ports: StoragePorts;
-    relay: string;
-    grounds: Grounds;
-  }) {
+  constructor(options: HostParts, grounds: Grounds, support: SnapshotSupport) {
     this.#context = options.context;
     this.#ports = options.ports;
-    this.#relay = options.relay;
-    this.#grounds = options.grounds;
+    this.#parts = options;
+    this.#grounds = grounds;
+    this.#support = support;
     const { clock, log } = options.context;
     this.#tool = new CopyTool(log);
     this.#copyTimes = new CopyTimes({
@@ -131,9 +156,12 @@ class Storage implements RunningStorage {
       return desired === undefined || managed === undefined ? null : { desired, managed };
     });
     this.#ports.serve((from, stream) => requests.serve(from, stream));
-    this.#timer = setTimeout(() => void this.#round(), lookEveryMs);
+    this.#timer = setTimeout(() => void this.#round(), pollIntervalMs);
     // Also while a look takes its time: others must hear that it does.
-    this.#teller = setInterval(() => this.#publish(), tellEveryMs);
+    this.#teller = setInterval(() => {
+      this.#publish();
+      for (const [id, managed] of this.#managed) this.#follow(id, managed);
+    }, tellEveryMs);
   }
 
   async reconcile(view: DesiredView): Promise<ReconcileOutcome> {
@@ -172,8 +200,8 @@ class Storage implements RunningStorage {
       }
       try {
         const managed = await this.#manage(desired, former.get(id) ?? null);
-        const parts = partsOf(desired, view.instances);
-        if (await managed.reconcile(desired, parts)) changes.push(`storage ${desired.name}`);
+        if (await this.#reconcileOne(managed, desired, view))
+          changes.push(`storage ${desired.name}`);
       } catch (error) {
         failures.push(failureOf(desired, error));
         if (!this.#managed.has(id)) unopened.set(id, reasonOf(error));
@@ -185,6 +213,34 @@ class Storage implements RunningStorage {
     if (this.#tool.fault !== null) failures.push(toolFailure(this.#tool.fault));
     this.#publish();
     return { changes, failures };
+  }
+
+  async #reconcileOne(
+    managed: Managed,
+    desired: DesiredStorage,
+    view: DesiredView,
+  ): Promise<boolean> {
+    const work = async (): Promise<boolean> => {
+      const realPath = this.#grounds.pathOf(desired.id) ?? desired.path;
+      const hasChanged = await managed.reconcile(desired, partsOf(desired, view.instances));
+      const isUpdate =
+        managed.method === 'snapshots' &&
+        (await haveImagesChanged({ path: desired.path, realPath }, view.instances));
+      if (isUpdate && desired.epoch !== null)
+        await managed.withSnapshots('primary', (snapshots) => snapshots.take('before-update'));
+      return hasChanged;
+    };
+    const done = work();
+    const isLate = await Promise.race([
+      done.then(() => false),
+      delay(reconcileWaitMs, true, { ref: false }),
+    ]);
+    if (!isLate) return await done;
+    done.then(
+      () => this.#publish(),
+      (error: unknown) => this.#context.requestReconcile(reasonOf(error)),
+    );
+    return false;
   }
 
   /** Never rejects: what cannot be read is said by the failure of its path. */
@@ -282,7 +338,7 @@ class Storage implements RunningStorage {
     if (problem !== null) return { isFit: false, why: problem };
     const managed = this.#managed.get(id);
     if (managed === undefined) return { isFit: true, why: '' };
-    const isSync = this.#desired.get(id)?.driver === 'sync';
+    const isSync = this.#desired.get(id)?.driver === 'sync' && managed.method === 'rsync';
     const fitness = managed.fitness();
     return isSync && fitness.isFit && this.#tool.fault !== null
       ? { isFit: false, why: this.#tool.fault }
@@ -300,6 +356,7 @@ class Storage implements RunningStorage {
     return {
       v: 1,
       storage,
+      ...(this.#support.problem === null ? {} : { snapshotProblem: this.#support.problem }),
       ...(asides.length === 0 ? {} : { asides }),
       ...(left.length === 0 ? {} : { left }),
     };
@@ -317,6 +374,7 @@ class Storage implements RunningStorage {
     if (this.#timer !== null) clearTimeout(this.#timer);
     if (this.#teller !== null) clearInterval(this.#teller);
     this.#timer = this.#teller = null;
+    this.#support.stop();
     this.#reconciled.resolve();
     await Promise.all([...this.#managed.values()].map((managed) => managed.stop()));
   }
@@ -328,11 +386,43 @@ class Storage implements RunningStorage {
   }
 
   async restoreAside(id: string, name: string): Promise<void> {
-    const managed = await this.#ready(id);
-    if (managed === undefined) throw new Error('this host has no such storage');
-    await managed.restore(name);
+    await (await this.#mustHave(id)).restore(name);
     await this.#grounds.lookForAsides();
     this.#publish();
+  }
+
+  snapshots(id: ObjectId): readonly ListedSnapshot[] {
+    return this.#managed.get(id)?.snapshots?.list() ?? [];
+  }
+
+  async takeSnapshot(id: ObjectId, label: string): Promise<Snapshot> {
+    const managed = await this.#mustHave(id);
+    return await managed.withSnapshots('primary', (snapshots) => snapshots.take('manual', label));
+  }
+
+  async removeSnapshot(id: ObjectId, name: string): Promise<boolean> {
+    const managed = await this.#mustHave(id);
+    return await managed.withSnapshots('anywhere', (snapshots) => snapshots.remove(name));
+  }
+
+  async rollBack(id: ObjectId, name: string): Promise<Snapshot> {
+    const managed = await this.#mustHave(id);
+    return await this.#ports.whileStopped(id, () =>
+      managed.withSnapshots('primary', (snapshots) => snapshots.rollBack(name)),
+    );
+  }
+
+  async convert(id: ObjectId, to: ReplicationMethod): Promise<void> {
+    await this.#support.check();
+    await (await this.#mustHave(id)).convert(to);
+    await this.#grounds.lookForAsides();
+    this.#publish();
+  }
+
+  async #mustHave(id: string): Promise<Managed> {
+    const managed = await this.#ready(id);
+    if (managed === undefined) throw new Error('this host has no such storage');
+    return managed;
   }
 
   async removeAside(path: string, name: string): Promise<boolean> {
@@ -377,9 +467,7 @@ class Storage implements RunningStorage {
     const known = this.#managed.get(desired.id);
     if (known !== undefined) return known;
     const managed = await Managed.open({
-      context: this.#context,
-      ports: this.#ports,
-      relay: this.#relay,
+      ...this.#parts,
       desired,
       path: this.#grounds.pathOf(desired.id) ?? desired.path,
       former,
@@ -388,32 +476,43 @@ class Storage implements RunningStorage {
     return managed;
   }
 
-  /** Looks at what is active here, and begins copies of what is active elsewhere. */
+  /** Starts a poll of every storage, and checks the paths. */
   async #round(): Promise<void> {
-    const beganMs = this.#context.clock.monotonicMs();
-    for (const [id, managed] of this.#managed) {
-      // Files that are there now are not those that lay there.
-      const isWrong = this.#pathProblem(id) !== null;
-      try {
-        if (isWrong) await managed.lookForLoss();
-        else {
-          await managed.look();
-          await this.#grounds.lookAt(id, managed.hasCopy);
-        }
-      } catch (error) {
-        this.#context.log.warn('storage.look-failed', { storage: id, reason: String(error) });
-      }
-      if (!isWrong) this.#copyTimes.follow(id, managed, this.#desired.get(id)?.active?.host);
+    const startedMs = this.#context.clock.monotonicMs();
+    for (const [id, managed] of this.#managed) void this.#poll(id, managed);
+    try {
+      // A path may be about to get a new storage.
+      if (!this.#isReconciling) await this.#grounds.lookForLeft();
+      if (await this.#grounds.isMended([...this.#desired.values()]))
+        this.#context.requestReconcile('a path can be used again');
+    } catch (error) {
+      this.#context.log.warn('storage.paths-not-checked', { reason: reasonOf(error) });
     }
-    await this.#grounds.lookForLeft();
-    if (await this.#grounds.isMended([...this.#desired.values()]))
-      this.#context.requestReconcile('a path can be used again');
-    this.#publish();
     if (this.#timer === null) return;
-    // Large trees are looked at more rarely, but not so that their copies count as stale meanwhile.
-    const tookMs = this.#context.clock.monotonicMs() - beganMs;
-    const waitMs = Math.min(lookEveryMsMax, Math.max(lookEveryMs, tookMs * 4));
-    this.#timer = setTimeout(() => void this.#round(), waitMs);
+    const tookMs = this.#context.clock.monotonicMs() - startedMs;
+    this.#timer = setTimeout(() => void this.#round(), Math.max(0, pollIntervalMs - tookMs));
+  }
+
+  async #poll(id: string, managed: Managed): Promise<void> {
+    if (this.#polling.has(id)) return;
+    this.#polling.add(id);
+    try {
+      // Files that are there now are not those that lay there.
+      if (this.#pathProblem(id) !== null) await managed.lookForLoss();
+      else {
+        await managed.look();
+        await this.#grounds.lookAt(id, managed.hasCopy);
+      }
+    } catch (error) {
+      this.#context.log.warn('storage.look-failed', { storage: id, reason: String(error) });
+    }
+    this.#polling.delete(id);
+    if (this.#timer !== null) this.#publish();
+  }
+
+  #follow(id: string, managed: Managed): void {
+    if (this.#pathProblem(id) !== null) return;
+    this.#copyTimes.follow(id, managed, this.#desired.get(id)?.active?.host);
   }
 
   #publish(): void {

@@ -16,6 +16,8 @@ export interface StorageStream {
 export interface StoragePorts {
   /** Directories of this installation that no storage may be in, or hold. */
   readonly reserved: readonly string[];
+  /** Why the container engine would not see file systems that this process mounts; null: it would. */
+  readonly mountProblem: string | null;
   /** Rejects when the host cannot be reached. */
   open(host: HostId, signal: AbortSignal): Promise<StorageStream>;
   /** One handler; `from` is proven. */
@@ -28,6 +30,8 @@ export interface StoragePorts {
   heldAgoMs(storage: ObjectId): number | null;
   /** A directory was made anew: what runs under the lease has the one that is gone, and is started again. */
   restart(storage: ObjectId): void;
+  /** Stops the services under the lease, runs `work`, and starts them again, also if it fails. Rejects if the lease is not held here. */
+  whileStopped<T>(storage: ObjectId, work: () => Promise<T>): Promise<T>;
   /**
    * Stops everything under the lease for at most `maxMs`, by freezing it; it goes on by itself then, whatever becomes of
    * this process. Resolves to the function that ends it sooner, which says whether it lasted until then; null when it

@@ -3,9 +3,11 @@
  * container mounts, was made anew, other hosts are told that their copies are of something else, and set them aside before they copy again.
  */
 import type { PluginContext } from '../api.ts';
-import { CopyError } from './copy.ts';
+import { CopyError } from './copy-error.ts';
+import type { Layout } from './layout.ts';
+import type { StoragePorts } from './ports.ts';
 import { isAnother, rootsOf, withoutRoot, type Roots } from './roots.ts';
-import type { StorageState } from './state.ts';
+import type { Standing } from './standing.ts';
 
 /** The directory of the original is gone. */
 export const lostCode = 'STORAGE_LOST';
@@ -13,20 +15,16 @@ export const lostCode = 'STORAGE_LOST';
 const anewPerHourMax = 5;
 const hourMs = 3_600_000;
 
-export interface RecognitionOptions {
-  readonly path: string;
-  readonly clock: PluginContext['clock'];
-  /** Asks that the disk of the path be looked at. */
-  readonly requestSurvey: (reason: string) => void;
-  readonly state: () => StorageState;
-  /** Resolves when it is on disk. */
-  readonly keep: (state: StorageState) => Promise<void>;
-  /** Called when the directory was made anew, with other files. */
-  readonly beginAnew: (roots: Roots) => Promise<void>;
+interface Parts {
+  readonly context: PluginContext;
+  readonly ports: Pick<StoragePorts, 'restart'>;
+  readonly layout: Layout;
+  readonly standing: Standing;
 }
 
 export class Recognition {
-  readonly #options: RecognitionOptions;
+  readonly #options: Parts;
+  readonly #path: string;
   /** Places in the storage that containers of this host mount. */
   #parts: readonly string[] = [];
   /** The disk of the path is right, and was looked at after the directory was known last. */
@@ -34,7 +32,9 @@ export class Recognition {
   /** When its files were other ones, on the monotonic clock. */
   #anewMs: readonly number[] = [];
 
-  constructor(options: RecognitionOptions) {
+  /** `path`: the directory with the primary's data. */
+  constructor(options: Parts, path: string) {
+    this.#path = path;
     this.#options = options;
   }
 
@@ -44,14 +44,14 @@ export class Recognition {
   }
 
   async isAnother(): Promise<boolean> {
-    const { roots = {} } = this.#options.state();
-    return isAnother(roots, await rootsOf(this.#options.path, Object.keys(roots)));
+    const { roots = {} } = this.#options.standing.state;
+    return isAnother(roots, await rootsOf(this.#path, Object.keys(roots)));
   }
 
   /** Before anything under the path is counted or copied. Rejects CopyError while nobody knows whether it may be. */
   async look(): Promise<void> {
-    const { path, state, keep, requestSurvey } = this.#options;
-    const { roots: before = {} } = state();
+    const path = this.#path;
+    const { roots: before = {} } = this.#options.standing.state;
     // Parts that no container mounts any more may be deleted.
     const known = Object.fromEntries(
       Object.entries(before).filter(([place]) => place === '' || this.#parts.includes(place)),
@@ -59,34 +59,43 @@ export class Recognition {
     const roots = await rootsOf(path, this.#parts);
     if (roots[''] === undefined) {
       await this.miss();
-      requestSurvey('the directory of a storage is gone');
+      this.#options.context.requestReconcile('the directory of a storage is gone');
       throw new CopyError(lostCode, `${path} is gone`);
     }
     if (isAnother(known, roots)) return await this.#beginAnew(roots);
     this.#isSurveyed = false;
-    if (JSON.stringify(roots) !== JSON.stringify(before)) await keep({ ...state(), roots });
+    if (JSON.stringify(roots) !== JSON.stringify(before)) await this.#keep(roots);
   }
 
   /** The path is not there. */
   async miss(): Promise<void> {
-    const state = this.#options.state();
-    const roots = withoutRoot(state.roots);
-    if (roots !== state.roots) await this.#options.keep({ ...state, roots });
+    const before = this.#options.standing.state.roots;
+    const roots = withoutRoot(before);
+    if (roots !== before) await this.#keep(roots);
+  }
+
+  async #keep(roots: Roots): Promise<void> {
+    const { standing, layout } = this.#options;
+    standing.state = { ...standing.state, roots };
+    await layout.write(standing.state);
   }
 
   async #beginAnew(roots: Roots): Promise<void> {
-    const { path, clock, requestSurvey, beginAnew } = this.#options;
+    const { context, ports, standing, layout } = this.#options;
+    const { path } = layout;
     if (!this.#isSurveyed) {
-      requestSurvey('a directory in a storage is another one');
+      context.requestReconcile('a directory in a storage is another one');
       throw new CopyError('STORAGE_COPY_FAILED', `a directory in ${path} is another one`);
     }
-    const nowMs = clock.monotonicMs();
+    const nowMs = context.clock.monotonicMs();
     this.#anewMs = this.#anewMs.filter((atMs) => nowMs - atMs < hourMs);
     if (this.#anewMs.length >= anewPerHourMax) {
       const why = `directories in ${path} were replaced ${anewPerHourMax} times within an hour: copies wait`;
       throw new CopyError('STORAGE_COPY_FAILED', why);
     }
     this.#anewMs = [...this.#anewMs, nowMs];
-    await beginAnew(roots);
+    await layout.write(standing.beginAnew(roots));
+    context.log.warn('storage.begun-anew', { storage: standing.desired.name });
+    ports.restart(standing.desired.id);
   }
 }

@@ -3,7 +3,7 @@
  * only keeps a copy: they end before the disk is full, and nothing half made is left.
  */
 import { statfs } from 'node:fs/promises';
-import { CopyError } from './copy.ts';
+import { CopyError } from './copy-error.ts';
 import { sizeOf } from '../shared/sizes.ts';
 
 /** Copies leave so much free: for a workload that writes on while it is copied, and for everybody else. */
@@ -16,12 +16,13 @@ export interface Room {
   readonly freeBytes: number;
   /** Of which copies may not use. */
   readonly floorBytes: number;
+  readonly totalBytes: number;
 }
 
 export async function roomAt(path: string): Promise<Room> {
   const { bavail, blocks, bsize } = await statfs(path);
   const floorBytes = Math.min(floorBytesMax, blocks * bsize * floorShare);
-  return { freeBytes: bavail * bsize, floorBytes };
+  return { freeBytes: bavail * bsize, floorBytes, totalBytes: blocks * bsize };
 }
 
 /** Rejects CopyError when a copy of that size does not fit beside `path`. */

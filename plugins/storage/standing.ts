@@ -4,11 +4,14 @@
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type {
+  Failover,
   InheritedVersion,
+  ReplicationMethod,
   StorageFact,
   StorageVersion,
 } from '../../crdt/facts/storage-fact.ts';
 import type { DesiredStorage } from '../api.ts';
+import { CopyError } from './copy-error.ts';
 import { Known, lagMsMax } from './known.ts';
 import type { Roots } from './roots.ts';
 import { begunAnew, type StorageState } from './state.ts';
@@ -26,6 +29,14 @@ export type Active = NonNullable<DesiredStorage['active']>;
 /** Active storage is looked at about every second. One that waits for longer, on a busy host, says so. */
 const lateMs = 1_500;
 
+/** The primary checks for writes this often. */
+export const pollIntervalMs = 1_000;
+
+/** The shortest time between two versions of a storage. */
+export function intervalMsOf({ intervalMs }: Pick<DesiredStorage, 'intervalMs'>): number {
+  return intervalMs ?? pollIntervalMs;
+}
+
 /** Epoch under which another host is active; 0: none is. */
 export function epochElsewhere(
   { epoch, active }: Pick<DesiredStorage, 'epoch' | 'active'>,
@@ -40,6 +51,8 @@ export class Standing {
   /** Last fault; of active storage: it cannot be looked at. */
   fault: string | null = null;
   bytes = 0;
+  /** Describes a long copy that is in progress. */
+  progress: string | null = null;
   /** When the newest look at what is active here began; what was written since may not have a version yet. */
   lookedMs = Number.NEGATIVE_INFINITY;
   /** The directory of what is active here is gone. */
@@ -101,7 +114,7 @@ export class Standing {
     if (epoch < newest.epoch)
       return { isFit: false, why: `its copy is of epoch ${epoch}, the newest is ${newest.epoch}` };
     const lagMs = this.#known.lagMs(this.state);
-    return lagMs === null || lagMs > lagMsMax
+    return lagMs === null || lagMs > lagMsMax + intervalMsOf(this.desired) - pollIntervalMs
       ? { isFit: false, why: `its copy is ${lagMs ?? 'unknown'} ms behind` }
       : { isFit: true, why: '' };
   }
@@ -109,7 +122,8 @@ export class Standing {
   row(nowMs: number): StorageRow {
     const { driver, name, id } = this.desired;
     if (driver === 'local') return localRow(name, id, this.desired.epoch);
-    const { role, epoch, version, since, from, past = [], inherited } = this.state;
+    const { role, epoch, version, since, from, past = [], inherited, failover } = this.state;
+    const { isFit } = this.fitness();
     const { newest } = this.#known;
     const hasNewest = epoch > newest.epoch || (epoch === newest.epoch && version >= newest.version);
     const state = role === 'active' ? 'active' : role === 'none' ? 'absent' : 'replica';
@@ -117,11 +131,13 @@ export class Standing {
     return {
       name,
       id,
-      state: this.fault !== null && state !== 'active' ? 'failed' : state,
+      // A replica that can take over has not failed, even if its primary is unreachable.
+      state:
+        this.fault !== null && state !== 'active' && !(isFit && role === 'copy') ? 'failed' : state,
       epoch,
       version,
       lagMs: lagMs === null ? null : Math.round(lagMs / 100) * 100,
-      isInSync: this.fitness().isFit,
+      isInSync: isFit,
       // A whole copy is as large as the original, also before it was looked through after a restart.
       bytes: this.bytes === 0 && role === 'copy' && hasNewest ? this.newestBytes : this.bytes,
       ...(role === 'active' && since !== undefined ? { since } : {}),
@@ -130,8 +146,43 @@ export class Standing {
       ...(hasNewest && role !== 'none' ? {} : { newest }),
       ...(role === 'active' && nowMs - this.lookedMs > lateMs ? { isLate: true } : {}),
       ...(role === 'active' && this.isLost ? { isLost: true } : {}),
+      ...(role === 'active' && failover !== undefined ? { failover } : {}),
+      ...(this.progress === null ? {} : { progress: this.progress }),
       reason: this.fault,
     };
+  }
+
+  /** The method of the primary of `epoch`; undefined until that host has been heard. */
+  methodOf(epoch: number): ReplicationMethod | undefined {
+    const { primary } = this.#known;
+    return primary?.epoch === epoch ? primary.method : undefined;
+  }
+
+  /** Estimates the writes that are lost if this replica takes over now. */
+  failover(now: { readonly monotonicMs: number; readonly wallMs: number }): Failover {
+    const gap = this.#known.gap(this.state);
+    // A version that was heard at some moment covers the writes up to the poll before it.
+    const fromMs = gap === null ? null : gap.fromMs - pollIntervalMs;
+    return {
+      host: this.#known.primary?.host ?? null,
+      epoch: this.newest.epoch,
+      atMs: Math.round(now.wallMs),
+      dataAtMs: fromMs === null ? null : Math.round(now.wallMs - (now.monotonicMs - fromMs)),
+      missingMs: gap === null || fromMs === null ? null : Math.round(gap.untilMs - fromMs),
+    };
+  }
+
+  /** Whether the local replica descends from `version`. */
+  contains(version: StorageVersion): boolean {
+    return this.#known.isTakenOver(version, this.state.epoch);
+  }
+
+  /** Throws if the directory was recreated and the standby has not yet set its replica aside, which may be the last one. */
+  assertServable({ have }: { readonly have: number }, version: number): void {
+    const { since = 0 } = this.state;
+    if (version >= since && (have === 0 || have >= since)) return;
+    const why = 'its directory was recreated, and replicas of the previous one are set aside first';
+    throw new CopyError('STORAGE_NOT_ACTIVE', why);
   }
 
   /** As of `Known`. */
@@ -146,14 +197,14 @@ export class Standing {
     return isOlder && this.#known.hasHeardOf(epoch) ? epoch : null;
   }
 
-  /** From where it is to be copied now; null: from nowhere. `isLast`: also when nothing newer is known. */
-  source(isLast: boolean): Active | null {
+  /** From where it is to be copied now; null: from nowhere. `isEager`: also when nothing newer is known. */
+  source(isEager: boolean): Active | null {
     const { driver, epoch, active } = this.desired;
     if (driver === 'local' || epoch !== null || active === null || active.host === this.#self)
       return null;
     // The desired state may be older than this host's becoming active.
     if (this.activeEpoch >= active.epoch) return null;
-    if (!isLast && this.#isCurrent(active.epoch)) return null;
+    if (!isEager && this.#isCurrent(active.epoch)) return null;
     // Until it has said what it began with, nobody knows whether what is here is nobody else's.
     const isOfItsEpoch = this.state.role !== 'active' && this.state.epoch === active.epoch;
     const hasContent = this.state.role !== 'none';

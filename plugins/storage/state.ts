@@ -2,7 +2,7 @@
  * The state of one storage on a host, as it is written down, and how that changes. Pure: `layout.ts` moves the files, and the simulator
  * runs on the same words.
  */
-import type { InheritedVersion, StorageVersion } from '../../crdt/facts/storage-fact.ts';
+import type { Failover, InheritedVersion, StorageVersion } from '../../crdt/facts/storage-fact.ts';
 import { storagePastMax } from '../../crdt/facts/storage-fact.ts';
 import type { Roots } from './roots.ts';
 
@@ -22,8 +22,12 @@ export interface StorageState {
   /** Newest that this host has ever heard of: a copy older than this is stale even when nobody else answers. */
   readonly knownEpoch: number;
   readonly knownVersion: number;
-  /** Of the path when `version` was counted; '' when not known. See `scan.ts`. */
+  /** Of the path when `version` was counted; '' when not known. See `rsync/scan.ts`. */
   readonly fingerprint: string;
+  /** With snapshots: the name of the replica, or of the primary's latest snapshot. */
+  readonly snapshot?: string;
+  /** Of a primary that took over without the previous primary's last writes. */
+  readonly failover?: Failover;
   /** Version that active storage began its epoch with. */
   readonly from: StorageVersion | null;
   /** Versions that the content came from, newest first and `from` included. Absent: an earlier release wrote this. */
@@ -108,6 +112,8 @@ function promotedFrom(
     past: [from, ...past].slice(0, storagePastMax),
     knownEpoch: Math.max(state.knownEpoch, epoch),
     knownVersion: state.knownEpoch > epoch ? state.knownVersion : 0,
+    ...(state.snapshot !== undefined && { snapshot: state.snapshot }),
+    ...(role === 'active' && state.failover !== undefined && { failover: state.failover }),
     // A copy may be of an epoch that began with something else.
     ...(role === 'active' && inherited !== undefined && { inherited }),
   };
@@ -131,7 +137,7 @@ export function copied(
   of: StorageVersion & { readonly past: readonly StorageVersion[] },
 ): Omit<StorageState, 'role'> {
   const { epoch, version, past } = of;
-  const { since: _since, roots: _roots, ...rest } = state;
+  const { since: _since, roots: _roots, snapshot: _snapshot, ...rest } = state;
   return {
     ...withHeard({ ...rest, epoch, version }, null),
     fingerprint: '',

@@ -1,5 +1,5 @@
 /**
- * Messages between the two ends of a copy: one tag byte, then bytes of rsync or one JSON value.
+ * Messages between the two ends of a copy: one tag byte, then bytes of rsync or `btrfs send`, or one JSON value.
  *
  *   client: request (JSON)            server: answer (JSON)
  *   client, server: rsync's bytes     server: end (JSON), then both close
@@ -19,11 +19,22 @@ export interface CopyRequest {
   readonly have: number;
   /** Arguments with which the local rsync would start the one on the other side. */
   readonly args: readonly string[];
+  /** Asks for a btrfs send stream, and names the snapshots that the standby has. Absent: asks for rsync. */
+  readonly snapshots?: readonly string[];
+}
+
+/** The snapshot whose send stream follows. */
+export interface SnapshotOffer {
+  readonly name: string;
+  /** Null: the stream is a full copy. */
+  readonly parent: string | null;
+  /** Time since the snapshot last held all writes; null: newer snapshots exist. */
+  readonly ageMs: number | null;
 }
 
 export type CopyAnswer =
-  /** `wallMs`: the time of day of this side. */
-  | { readonly isOk: true; readonly wallMs: number }
+  /** `wallMs`: the time of day of this side. An answer to a request for snapshots has no `snapshot` if there is nothing newer. */
+  | { readonly isOk: true; readonly wallMs: number; readonly snapshot?: SnapshotOffer }
   | { readonly isOk: false; readonly code: string; readonly why: string };
 
 export interface CopyEnd {
@@ -81,7 +92,8 @@ export function readRequest(value: unknown): CopyRequest | null {
     typeof raw.isSnapshot === 'boolean' &&
     Array.isArray(raw.args) &&
     raw.args.length <= 16 &&
-    raw.args.every((one) => typeof one === 'string' && one.length <= 256);
+    raw.args.every((one) => typeof one === 'string' && one.length <= 256) &&
+    (raw.snapshots === undefined || Array.isArray(raw.snapshots));
   // Of an earlier release: not said, and taken with more care.
   return isWhole ? { ...(raw as CopyRequest), isLast: raw.isLast === true } : null;
 }
@@ -98,8 +110,18 @@ export async function firstRequest(
 
 export function readAnswer(value: unknown): CopyAnswer | null {
   const raw = value as Record<string, unknown> | null;
-  if (raw?.['isOk'] === true)
-    return Number.isFinite(raw['wallMs']) ? { isOk: true, wallMs: Number(raw['wallMs']) } : null;
+  if (raw?.['isOk'] === true) {
+    if (!Number.isFinite(raw['wallMs'])) return null;
+    const answer = { isOk: true, wallMs: Number(raw['wallMs']) } as const;
+    const { name, parent, ageMs } = (raw['snapshot'] ?? {}) as Record<string, unknown>;
+    if (typeof name !== 'string') return answer;
+    const snapshot = {
+      name,
+      parent: typeof parent === 'string' ? parent : null,
+      ageMs: typeof ageMs === 'number' && ageMs >= 0 ? ageMs : null,
+    };
+    return { ...answer, snapshot };
+  }
   if (raw?.['isOk'] !== false) return null;
   return { isOk: false, code: String(raw['code']), why: String(raw['why']) };
 }

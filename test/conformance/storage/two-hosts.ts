@@ -24,6 +24,11 @@ export class StorageRig {
   /** A host asks another one for a copy. */
   onOpen: () => void = () => undefined;
 
+  /** Bytes that hosts have served to each other. */
+  sentBytes = 0;
+  /** Streams break once `sentBytes` is above this. */
+  cutAtBytes = Infinity;
+
   /** `base`: where everything lies. */
   constructor(base = tmpdir()) {
     this.dir = mkdtempSync(join(base, 'trellis-storage-'));
@@ -64,6 +69,9 @@ export class RigHost {
   path: string;
   driver: DesiredStorage['driver'] = 'sync';
   storageId = storageId;
+  /** Further fields of the storage, such as its replication method. */
+  settings: Partial<DesiredStorage> = {};
+  mountProblem: string | null = null;
   /** Instances on this host, as far as the plugin looks at them. */
   instances: readonly object[] = [];
   readonly #rig: StorageRig;
@@ -127,6 +135,7 @@ export class RigHost {
       epoch: wish.epoch,
       hosts: [...this.#rig.hosts.keys()],
       active: { host: wish.active, address: '', apiPort: 0, epoch: wish.activeEpoch },
+      ...this.settings,
     };
     const all = [storage, ...more.map((changes) => ({ ...storage, ...changes }))];
     const view = { storage: all, instances: this.instances } as unknown as DesiredView;
@@ -141,6 +150,11 @@ export class RigHost {
   #ports(): StoragePorts {
     return {
       reserved: [this.#stateDir, ...this.reserved],
+      mountProblem: this.mountProblem,
+      whileStopped: (_id, work) => {
+        this.restarts++;
+        return work();
+      },
       open: (host) => this.#open(host),
       serve: (handle) => {
         this.handle = handle;
@@ -179,7 +193,12 @@ export class RigHost {
     if (host?.isServing !== true || this.#rig.cut.has(to) || this.#rig.cut.has(this.id))
       return Promise.reject(new Error('HOST_UNREACHABLE'));
     const [near, far] = streamPair();
-    host.handle(this.id, far).then(
+    const send = (message: Uint8Array): Promise<void> => {
+      this.#rig.sentBytes += message.length;
+      if (this.#rig.sentBytes > this.#rig.cutAtBytes) far.abort('cut');
+      return far.send(message);
+    };
+    host.handle(this.id, { ...far, send }).then(
       () => far.close(),
       (error: unknown) => far.abort(String(error)),
     );

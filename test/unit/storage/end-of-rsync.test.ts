@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { endOfRsync } from '../../../plugins/storage/copy.ts';
+import { endOfRsync } from '../../../plugins/storage/rsync/copy.ts';
 
 test('a copy that fails because rsync is missing says so, and where to look', () => {
   expect(endOfRsync(127)).toContain('rsync is missing there');

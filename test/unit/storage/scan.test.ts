@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { eventually } from '../../await.ts';
-import { distrust, scanAtRest, scanTree } from '../../../plugins/storage/scan.ts';
+import { distrust, scanAtRest, scanTree } from '../../../plugins/storage/rsync/scan.ts';
 
 let dir: string;
 

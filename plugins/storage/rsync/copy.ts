@@ -6,8 +6,9 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import type { Duplex } from 'node:stream';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { limited } from './limited.ts';
-import type { StorageStream } from './ports.ts';
+import { CopyError } from '../copy-error.ts';
+import { limited } from '../limited.ts';
+import type { StorageStream } from '../ports.ts';
 import {
   bytesPart,
   jsonPart,
@@ -18,7 +19,7 @@ import {
   senderOptions,
   type CopyEnd,
   type CopyRequest,
-} from './wire.ts';
+} from '../wire.ts';
 
 /** File descriptors of the relay: what comes from the other side, and what goes there. */
 const relayIn = 3;
@@ -70,16 +71,6 @@ const partialExit = 23;
  */
 export function isPassing(exit: number, isWrittenTo: boolean): boolean {
   return exit === vanishedExit || (exit === partialExit && isWrittenTo);
-}
-
-export class CopyError extends Error {
-  readonly code: string;
-
-  constructor(code: string, why: string) {
-    super(why);
-    this.name = 'CopyError';
-    this.code = code;
-  }
 }
 
 export async function writeRelay(dir: string): Promise<string> {

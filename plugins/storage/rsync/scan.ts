@@ -15,6 +15,8 @@ const entriesMax = 200_000;
 const parallelMax = 64;
 /** Longer than a step of the clock that stamps files: 10 ms on the slowest kernels. */
 export const stampStepMs = 20;
+/** A file that changed this recently counts as being written to. */
+const busyMs = 5_000;
 
 export interface Scan {
   readonly fingerprint: string;
@@ -22,6 +24,12 @@ export interface Scan {
   readonly isSettled: boolean;
   readonly bytes: number;
   readonly entries: number;
+  /** The files that changed in the last seconds: their total size, and the largest one. */
+  readonly busy: {
+    readonly bytes: number;
+    readonly largest: string;
+    readonly largestBytes: number;
+  };
 }
 
 type Entry = NonNullable<Awaited<ReturnType<typeof lstatOrNull>>>;
@@ -35,11 +43,18 @@ export async function scanTree(root: string, stampedUntilMs = Infinity): Promise
   const fromMs = Math.min(Date.now() - stampStepMs, stampedUntilMs);
   const stamps: number[] = [];
   let bytes = 0;
+  const busy = { bytes: 0, largest: '', largestBytes: 0 };
   const entries = await walk(root, (path, found) => {
     const isRoot = path.length === 0;
     bytes += found.isFile() ? Number(found.size) : 0;
     const ctimeMs = Number(found.ctimeNs / 1_000_000n);
     if (ctimeMs >= fromMs) stamps.push(ctimeMs);
+    if (found.isFile() && Math.abs(Date.now() - ctimeMs) < busyMs) {
+      const size = Math.min(Number(found.size), Number(found.blocks) * 512);
+      busy.bytes += size;
+      if (size > busy.largestBytes)
+        Object.assign(busy, { largest: path.toString(), largestBytes: size });
+    }
     // The directory itself is another one on every host, and renamed with its storage.
     const ino = isRoot ? 0n : found.ino;
     const stamp = isRoot ? 0n : found.ctimeNs;
@@ -51,7 +66,7 @@ export async function scanTree(root: string, stampedUntilMs = Infinity): Promise
   // Stamps far in the future are of a clock that was set back; what is written now gets others.
   const untilMs = Date.now() + stampStepMs;
   const isSettled = !stamps.some((stamp) => stamp <= untilMs);
-  return { fingerprint: hash.digest('hex').slice(0, 32), isSettled, bytes, entries };
+  return { fingerprint: hash.digest('hex').slice(0, 32), isSettled, bytes, entries, busy };
 }
 
 /** The same; what is at rest is settled then, even when it came to rest just now. */
@@ -101,7 +116,10 @@ async function walk(root: string, look: (path: Buffer, found: Entry) => void): P
   for (let directory = directories.pop(); directory !== undefined; directory = directories.pop()) {
     const names = (await namesIn(inside(root, directory))).toSorted((a, b) => a.compare(b));
     entries += names.length;
-    if (entries > entriesMax) throw new Error(`more than ${entriesMax} files in ${root}`);
+    if (entries > entriesMax)
+      throw new Error(
+        `more than ${entriesMax} files in ${root}, which is too many for rsync; see \`trellis help storage convert\``,
+      );
     for (let from = 0; from < names.length; from += parallelMax) {
       const paths = names.slice(from, from + parallelMax).map((name) => below(directory, name));
       const all = await Promise.all(paths.map((path) => lstatOrNull(inside(root, path))));

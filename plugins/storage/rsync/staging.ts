@@ -7,8 +7,9 @@ import { spawn } from 'node:child_process';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { CopyError, isPassing, localOptions } from './copy.ts';
-import { assertRoom, NoRoomError, withinRoom } from './room.ts';
+import { CopyError } from '../copy-error.ts';
+import { assertRoom, NoRoomError, withinRoom } from '../room.ts';
+import { isPassing, localOptions } from './copy.ts';
 import { distrust } from './scan.ts';
 
 /** The workload is stopped for at most so long; twice as long after that was too short, as on a busy host. */
@@ -23,7 +24,7 @@ const tooLateExit = 137;
 /** While the workload runs; a first copy may be large. */
 const openPassMsMax = 3_600_000;
 
-export interface SnapshotOptions {
+export interface StagingOptions {
   /** Directories of the original and of its copy. */
   readonly from: string;
   readonly to: string;
@@ -36,10 +37,12 @@ export interface SnapshotOptions {
   readonly flush: () => Promise<number>;
   /** Gives the state that is there now a version; called while the workload is paused. */
   readonly count: () => Promise<number>;
+  /** Called when even the longest pause was too short. */
+  readonly onTooSlow: () => void;
 }
 
-export class Snapshot {
-  readonly #options: SnapshotOptions;
+export class StagingCopy {
+  readonly #options: StagingOptions;
   #version: number | null = null;
   #takenMs = Number.NEGATIVE_INFINITY;
   #readers = 0;
@@ -51,7 +54,7 @@ export class Snapshot {
   #pauseAgainMs = Number.NEGATIVE_INFINITY;
   #stop = new AbortController();
 
-  constructor(options: SnapshotOptions) {
+  constructor(options: StagingOptions) {
     this.#options = options;
   }
 
@@ -156,6 +159,7 @@ export class Snapshot {
     if (isWhole) return version;
     await distrust(to, pausedWallMs - stampMsMax);
     const isLate = exit === 0 || exit === tooLateExit;
+    if (isLate && pauseMs === pauseMsMax) this.#options.onTooSlow();
     const why = isLate ? `it could not be copied within ${pauseMs} ms` : `rsync ended with ${exit}`;
     throw new CopyError('STORAGE_COPY_FAILED', why);
   }

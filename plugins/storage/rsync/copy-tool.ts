@@ -1,8 +1,8 @@
 /** Looks for rsync, which makes all copies: a host without it has storage, and no copies of others'. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import type { ItemFailure, PluginContext } from '../api.ts';
-import { installCommand } from '../shared/packages.ts';
+import type { ItemFailure, PluginContext } from '../../api.ts';
+import { installCommand } from '../../shared/packages.ts';
 
 const run = promisify(execFile);
 

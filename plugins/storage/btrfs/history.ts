@@ -1,0 +1,102 @@
+/** The snapshots that this host has of one storage, and their expiry. */
+import type { HostId } from '../../../crdt/ids.ts';
+import type { StorageParts } from '../replicator.ts';
+import { roomAt } from '../room.ts';
+import { retain, sortSnapshots } from './snapshots.ts';
+import type { KeepReason, Snapshot } from './snapshots.ts';
+import type { Subvolumes } from './subvolumes.ts';
+
+/** The kernel needs some seconds to free the space of a deleted snapshot. */
+const evictionIntervalMs = 5_000;
+
+export class History {
+  readonly #parts: StorageParts;
+  readonly #subvolumes: Subvolumes;
+  #all: readonly Snapshot[];
+  /** Snapshots from before this process started. One of them may be the base of a host that has not been heard since. */
+  #inherited: readonly Snapshot[];
+  /** The snapshots of each standby's latest transfer: the one sent, and its parent. */
+  readonly #lent = new Map<HostId, readonly string[]>();
+  #evictedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: StorageParts, subvolumes: Subvolumes, found: readonly Snapshot[]) {
+    this.#parts = parts;
+    this.#subvolumes = subvolumes;
+    this.#all = this.#inherited = sortSnapshots(found, parts.standing.desired.id);
+  }
+
+  /** Oldest first. */
+  get all(): readonly Snapshot[] {
+    return this.#all;
+  }
+
+  /** The snapshot that the state names: the replica on a standby, the latest one on the primary. */
+  get current(): Snapshot | undefined {
+    return this.#all.find(({ name }) => name === this.#parts.standing.state.snapshot);
+  }
+
+  add(snapshot: Snapshot): void {
+    this.#all = sortSnapshots([...this.#all, snapshot], this.#parts.standing.desired.id);
+  }
+
+  /** Protects these snapshots until the next call for the same host. */
+  lend(host: HostId, names: readonly string[]): void {
+    this.#lent.set(host, names);
+  }
+
+  reasons(): ReadonlyMap<string, KeepReason> {
+    const { standing, ports, context } = this.#parts;
+    const { id, hosts = [], retention = {} } = standing.desired;
+    const facts = ports.facts();
+    const rows = hosts
+      .filter((host) => host !== context.self.hostId)
+      .map((host) =>
+        facts.find((one) => one.host === host)?.fact.storage.find((row) => row.id === id),
+      );
+    if (!rows.includes(undefined)) this.#inherited = [];
+    const peers = rows.flatMap((row) => (row === undefined ? [] : { ...row, storageId: id }));
+    const kept = new Map(retain(this.#all, retention, peers));
+    for (const host of this.#lent.keys()) if (!hosts.includes(host)) this.#lent.delete(host);
+    for (const name of [...this.#inUse(), ...this.#inherited.slice(-10).map((one) => one.name)])
+      if (!kept.has(name)) kept.set(name, 'replication');
+    return kept;
+  }
+
+  /** Deletes expired snapshots. */
+  async prune(): Promise<void> {
+    const kept = this.reasons();
+    await this.remove(this.#all.filter(({ name }) => !kept.has(name)));
+  }
+
+  /** Deletes the oldest automatic snapshot if the disk is nearly full. The current one and those of running transfers stay. */
+  async evictIfFull(): Promise<void> {
+    const { context, standing } = this.#parts;
+    if (context.clock.monotonicMs() < this.#evictedMs + evictionIntervalMs) return;
+    const { freeBytes, floorBytes } = await roomAt(this.#subvolumes.directory);
+    if (freeBytes >= 2 * floorBytes) return;
+    const inUse = this.#inUse();
+    const oldest = this.#all.find(({ name, kind }) => kind !== 'manual' && !inUse.includes(name));
+    if (oldest === undefined) return;
+    this.#evictedMs = context.clock.monotonicMs();
+    await this.remove([oldest]);
+    context.log.warn('storage.snapshot-evicted', {
+      storage: standing.desired.name,
+      snapshot: oldest.name,
+      freeBytes,
+    });
+  }
+
+  async remove(snapshots: readonly Snapshot[]): Promise<void> {
+    if (snapshots.length === 0) return;
+    this.#all = this.#all.filter((one) => !snapshots.includes(one));
+    await this.#subvolumes.remove(snapshots.map(({ name }) => name));
+  }
+
+  isInUse({ name }: Snapshot): boolean {
+    return this.#inUse().includes(name);
+  }
+
+  #inUse(): readonly string[] {
+    return [this.#parts.standing.state.snapshot ?? '', ...[...this.#lent.values()].flat()];
+  }
+}

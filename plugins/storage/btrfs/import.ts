@@ -1,0 +1,72 @@
+/** Copies between a plain directory and a subvolume, and verifies the result. */
+import { join } from 'node:path';
+import { sizeOf } from '../../shared/sizes.ts';
+import { bytesIn } from '../files.ts';
+import type { StorageParts } from '../replicator.ts';
+import { withinRoom } from '../room.ts';
+import { localOptions } from '../rsync/copy.ts';
+import { isSubvolume, noTimeoutMs, run, syncFileSystem } from './commands.ts';
+import type { Subvolumes } from './subvolumes.ts';
+
+type Parts = Pick<StorageParts, 'standing' | 'stopped'>;
+
+/** Exit codes of rsync for files that vanished or shrank while they were read. */
+const tolerateChanges = 'rsync "$@"; code=$?; [ $code = 23 ] || [ $code = 24 ] || exit $code';
+
+/** Copies a directory that nothing writes to into a subvolume, and resolves to the subvolume's path. */
+export async function importDirectory(
+  parts: Parts,
+  source: string,
+  subvolumes: Subvolumes,
+): Promise<string> {
+  const target = await prepareImport(source, subvolumes);
+  await copyVerified(parts, source, target);
+  return target;
+}
+
+export async function prepareImport(source: string, subvolumes: Subvolumes): Promise<string> {
+  const target = subvolumes.imported;
+  if (await isSubvolume(target)) return target;
+  await subvolumes.reserve(await bytesIn(source));
+  await run(['btrfs', 'subvolume', 'create', target]);
+  return target;
+}
+
+/** A first pass while services still write, which shortens the time for which they are stopped. */
+export async function copyRoughly(parts: Parts, source: string, target: string): Promise<void> {
+  parts.standing.progress = `copying ${sizeOf(await bytesIn(source))} of files`;
+  await withinRoom(target, parts.stopped, (signal) =>
+    run(['sh', '-c', tolerateChanges, 'sh', ...rsyncArguments(source, target)], {
+      signal,
+      timeoutMs: noTimeoutMs,
+    }),
+  );
+}
+
+/** Makes `target` equal to `source`, compares both by checksum, and writes `target` to disk. */
+export async function copyVerified(parts: Parts, source: string, target: string): Promise<void> {
+  const { standing, stopped } = parts;
+  const rsync = (options: readonly string[]): Promise<string> =>
+    withinRoom(target, stopped, (signal) =>
+      run(['rsync', ...options, ...rsyncArguments(source, target)], {
+        signal,
+        timeoutMs: noTimeoutMs,
+      }),
+    );
+  const compare = (): Promise<string> => rsync(['--checksum', '--dry-run', '--out-format=%n']);
+  standing.progress = 'copying files';
+  await rsync([]);
+  standing.progress = 'verifying the copied files';
+  if ((await compare()) !== '') {
+    // Writes through mmap can leave a file's time stamp unchanged after an earlier pass has copied it.
+    await rsync(['--checksum']);
+    const [differing] = (await compare()).split('\n');
+    if (differing !== '')
+      throw new Error(`${join(source, differing ?? '')} changed while it was being copied`);
+  }
+  await syncFileSystem(target);
+}
+
+function rsyncArguments(source: string, target: string): readonly string[] {
+  return [...localOptions, `${source}/`, `${target}/`];
+}

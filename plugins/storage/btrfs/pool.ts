@@ -1,0 +1,202 @@
+/**
+ * A pool is a btrfs file system in an image file. It holds all storage whose paths are on one file system that is not btrfs:
+ *
+ *   /var/lib/trellis-pool/pool.img   the image; for another file system, MOUNTPOINT/.trellis-pool/pool.img
+ *   /var/lib/trellis-pool/mnt/       its mount point, with one directory per storage path
+ *
+ * The image is fully allocated, because a write to a sparse image on a full disk is an I/O error. It grows online.
+ */
+import { mkdir, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { sizeOf } from '../../shared/sizes.ts';
+import { Disks, mountAt } from '../disks.ts';
+import { isThere, oneAtATime } from '../files.ts';
+import { NoRoomError, roomAt } from '../room.ts';
+import { run, runScript } from './commands.ts';
+import { setFstabEntry } from './fstab.ts';
+
+export const defaultPoolDirectory = '/var/lib/trellis-pool';
+
+const mebibyte = 1 << 20;
+/** A smaller btrfs runs out of metadata space too easily. */
+const imageBytesMin = 512 * mebibyte;
+/** The pool keeps this much free, or a quarter of its used space if that is more. */
+const headroomBytes = 2_048 * mebibyte;
+/** Upper limit of `headroomBytes` as a share of the underlying file system. */
+const headroomShareMax = 0.1;
+const growthBytesMin = 16 * mebibyte;
+/** Discarding would punch holes into the image. Data checksums would add writes to each commit, and ext4 has none either. */
+const mountOptions = 'loop,noatime,nodiscard,nodatasum';
+
+const pools = new Map<string, Pool>();
+
+export class Pool {
+  readonly mountPoint: string;
+  readonly #directory: string;
+  readonly #image: string;
+  readonly #inTurn = oneAtATime();
+  /** The loop device, once this process has opened the pool. */
+  #device: string | null = null;
+  #usedBytes = Number.POSITIVE_INFINITY;
+
+  private constructor(directory: string) {
+    this.#directory = directory;
+    this.#image = join(directory, 'pool.img');
+    this.mountPoint = join(directory, 'mnt');
+  }
+
+  static #at(directory: string): Pool {
+    const pool = pools.get(directory) ?? new Pool(directory);
+    pools.set(directory, pool);
+    return pool;
+  }
+
+  /** The pool for storage on the file system mounted at `point`. It may not exist yet. */
+  static async on(point: string): Promise<Pool> {
+    const { disk } = await (await Disks.look()).find(dirname(defaultPoolDirectory));
+    return Pool.#at(disk.point === point ? defaultPoolDirectory : join(point, '.trellis-pool'));
+  }
+
+  /** The pool that holds a storage's directory; null if that is on a btrfs partition. */
+  static holding(directory: string): Pool | null {
+    const isInPool = /trellis-pool\/mnt$/.test(dirname(directory));
+    return isInPool ? Pool.#at(dirname(dirname(directory))) : null;
+  }
+
+  /** The pools that storage of this process has used. */
+  static known(): readonly Pool[] {
+    return [...pools.values()];
+  }
+
+  /** Null if the pool exists or can be created. */
+  async problem(): Promise<string | null> {
+    if (await isThere(this.#image)) return null;
+    if (!(await isThere('/dev/loop-control'))) return 'the kernel has no loop devices';
+    const available = await availableOn(dirname(this.#directory));
+    if (available >= imageBytesMin) return null;
+    return `a pool needs ${sizeOf(imageBytesMin)} in ${dirname(this.#directory)}, and ${sizeOf(available)} is available`;
+  }
+
+  /** True if the image was deleted. A disk that is not mounted is caught earlier, by the check of the storage path. */
+  async isMissing(): Promise<boolean> {
+    return !(await isThere(this.#image));
+  }
+
+  /** Mounts the pool if necessary. */
+  async open(): Promise<void> {
+    await this.#inTurn(() => this.#mount());
+  }
+
+  /** Creates the directory of a storage, and the pool itself if there is none. */
+  async add(directory: string): Promise<void> {
+    await this.#inTurn(async () => {
+      if (await this.isMissing()) await this.#create();
+      await this.#mount();
+      await mkdir(join(directory, 'snapshots'), { recursive: true, mode: 0o700 });
+    });
+    await this.maintain();
+  }
+
+  /** Deletes the pool if it holds no storage. */
+  async removeIfEmpty(): Promise<void> {
+    await this.#inTurn(async () => {
+      if (!(await this.isMissing())) {
+        await this.#mount();
+        if ((await readdir(this.mountPoint)).length > 0) return;
+      }
+      await setFstabEntry(this.mountPoint, null);
+      this.#device = null;
+      if ((await mountAt(this.mountPoint)) !== null) await run(['umount', '-l', this.mountPoint]);
+      await rm(this.#image, { force: true });
+      for (const directory of [this.mountPoint, this.#directory])
+        if (await isThere(directory)) await rmdir(directory);
+    });
+  }
+
+  /** Makes room for `bytes` of new data. Rejects with NoRoomError, and does not grow, if the disk is too small for that. */
+  async reserve(bytes: number): Promise<void> {
+    const { freeBytes, floorBytes } = await roomAt(this.mountPoint);
+    const available = Math.max(0, freeBytes - floorBytes) + (await availableOn(this.#directory));
+    if (available < bytes)
+      throw new NoRoomError(
+        `the data needs ${sizeOf(bytes)} in the pool ${this.#directory}, and ${sizeOf(available)} is available on that disk`,
+      );
+    await this.maintain(bytes);
+  }
+
+  /** Grows the pool, as far as its disk allows, until it has its headroom and `extraBytes` free. */
+  async maintain(extraBytes = 0): Promise<void> {
+    await this.#inTurn(async () => {
+      const device = this.#device;
+      if (device === null) return;
+      const { size, blocks } = await stat(this.#image);
+      // `fstrim` punches holes into the image.
+      if (blocks * 512 < size - growthBytesMin)
+        await run(['fallocate', '-l', `${size}`, this.#image]);
+      const { freeBytes, totalBytes } = await roomAt(this.mountPoint);
+      const usedBytes = totalBytes - freeBytes;
+      // Writes in the page cache are not counted yet, so a burst gets room for several more of its size.
+      const burstBytes = 4 * Math.max(0, usedBytes - this.#usedBytes);
+      this.#usedBytes = usedBytes;
+      const disk = await roomAt(this.#directory);
+      const least = Math.min(headroomBytes, disk.totalBytes * headroomShareMax);
+      const wanted = Math.max(least, usedBytes / 4, burstBytes);
+      if (freeBytes - extraBytes >= wanted * 0.8) return;
+      const step = Math.min(wanted + extraBytes - freeBytes, disk.freeBytes - disk.floorBytes);
+      if (step < growthBytesMin) return;
+      const bytes = Math.floor((size + step) / mebibyte) * mebibyte;
+      await run(['fallocate', '-l', `${bytes}`, this.#image]);
+      await this.#fillImage(device);
+    });
+  }
+
+  async #create(): Promise<void> {
+    // Somebody has deleted the image of a mounted pool.
+    if ((await mountAt(this.mountPoint)) !== null) await run(['umount', '-l', this.mountPoint]);
+    this.#device = null;
+    const draft = `${this.#image}.new`;
+    await mkdir(this.mountPoint, { recursive: true, mode: 0o700 });
+    try {
+      // A second copy of the metadata in the same file would only double its writes.
+      await runScript(
+        'umask 077 && rm -f "$1" && fallocate -l "$2" "$1" && mkfs.btrfs -q --nodiscard -m single "$1"',
+        [draft, `${imageBytesMin}`],
+      );
+      await rename(draft, this.#image);
+      await run(['sync', this.#image, this.#directory, dirname(this.#directory)]);
+      await this.#mount();
+    } catch (error) {
+      await rm(draft, { force: true });
+      if ((await mountAt(this.mountPoint)) === null) await rm(this.#image, { force: true });
+      throw error;
+    }
+  }
+
+  async #mount(): Promise<void> {
+    if ((await mountAt(this.mountPoint)) === null) {
+      this.#device = null;
+      await run(['mount', '-t', 'btrfs', '-o', mountOptions, this.#image, this.mountPoint]);
+    }
+    if (this.#device !== null) return;
+    const device = (await mountAt(this.mountPoint))?.source ?? '';
+    // Direct I/O avoids caching each block twice. Where the file system refuses it, flushes still reach the disk.
+    await runScript('losetup --direct-io=on "$1" || true', [device]);
+    const options = `${mountOptions},X-fstrim.notrim`;
+    await setFstabEntry(this.mountPoint, { source: this.#image, type: 'btrfs', options });
+    this.#device = device;
+  }
+
+  /** Extends the file system to the end of the image. */
+  async #fillImage(device: string): Promise<void> {
+    await runScript('losetup -c "$1" && btrfs filesystem resize max "$2"', [
+      device,
+      this.mountPoint,
+    ]);
+  }
+}
+
+/** Bytes that a pool may take from the file system of `path`. */
+async function availableOn(path: string): Promise<number> {
+  const { freeBytes, floorBytes } = await roomAt(path);
+  return Math.max(0, freeBytes - floorBytes);
+}

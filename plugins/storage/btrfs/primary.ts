@@ -1,0 +1,178 @@
+/** Snapshot replication on the primary: takes a snapshot when the data has changed, and sends snapshots to standbys. */
+import { EventEmitter, once } from 'node:events';
+import { join } from 'node:path';
+import { reasonOf } from '../../shared/reason.ts';
+import { CopyError } from '../copy-error.ts';
+import { bytesIn } from '../files.ts';
+import { Recognition } from '../recognition.ts';
+import type { IncomingRequest, StorageParts } from '../replicator.ts';
+import { intervalMsOf } from '../standing.ts';
+import { jsonPart } from '../wire.ts';
+import { snapshot } from './commands.ts';
+import type { History } from './history.ts';
+import { createSnapshot, type Snapshot, type SnapshotKind } from './snapshots.ts';
+import type { Subvolumes } from './subvolumes.ts';
+import { sendSnapshot } from './transfer.ts';
+
+/** A request for which there is nothing new is held this long, so that the next snapshot goes out at once. */
+const holdMs = 2_500;
+/** Without standbys, snapshots only serve the hourly and daily history. */
+const aloneIntervalMs = 60_000;
+/** Polls of all storage start together; within this time they share one scan. */
+const pollJitterMs = 300;
+/** Measuring the size reads every directory, and takes at most this share of the time. */
+const measureShare = 0.005;
+const measureIntervalMsMin = 5_000;
+
+export class SnapshotPrimary {
+  readonly recognition: Recognition;
+  readonly #parts: StorageParts;
+  readonly #subvolumes: Subvolumes;
+  readonly #history: History;
+  readonly #events = new EventEmitter().setMaxListeners(0);
+  #startedMs = Number.NEGATIVE_INFINITY;
+  #finishedMs = Number.NEGATIVE_INFINITY;
+  /** The live data is known to differ from the current snapshot. */
+  #isDirty = false;
+  #isMeasured = false;
+  #measureAtMs = 0;
+
+  constructor(parts: StorageParts, subvolumes: Subvolumes, history: History) {
+    this.#parts = parts;
+    this.#subvolumes = subvolumes;
+    this.#history = history;
+    this.recognition = new Recognition(parts, subvolumes.live);
+  }
+
+  /** `isFinal`: covers every write up to now, whatever the interval. */
+  async poll(isFinal = false): Promise<void> {
+    const { standing, changes } = this.#parts;
+    const { directory, pool } = this.#subvolumes;
+    await this.recognition.look();
+    standing.isLost = false;
+    this.#measure();
+    const current = this.#current();
+    if (current !== undefined && !this.#isDirty) {
+      const where = { fileSystem: pool?.mountPoint ?? directory, directory };
+      const notBeforeMs = Math.max(this.#finishedMs, this.#nowMs() - (isFinal ? 0 : pollJitterMs));
+      const { hasChanged, asOfMs } = await changes.since(
+        `${current.name}/files`,
+        where,
+        notBeforeMs,
+      );
+      if (!hasChanged) return void (standing.lookedMs = asOfMs);
+      this.#isDirty = true;
+    }
+    const isAlone = (standing.desired.hosts?.length ?? 0) <= 1;
+    const intervalMs = Math.max(intervalMsOf(standing.desired), isAlone ? aloneIntervalMs : 0);
+    const isDue = this.#nowMs() - this.#startedMs >= intervalMs - pollJitterMs;
+    if (isFinal || isDue || current === undefined) await this.take('auto');
+  }
+
+  /** Takes a snapshot of the live data as the next version. */
+  async take(kind: SnapshotKind, label = ''): Promise<Snapshot> {
+    const { standing, layout, context } = this.#parts;
+    const { id, epoch } = standing.state;
+    const version = Math.max(standing.state.version, standing.heardVersion) + 1;
+    const atMs = Math.round(context.clock.wallMs());
+    const taken = createSnapshot({ storage: id, epoch, version, atMs, kind, label });
+    const startedMs = this.#nowMs();
+    try {
+      const into = await this.#subvolumes.begin(taken.name);
+      await snapshot(this.#subvolumes.live, join(into, 'files'), 'read-only');
+      await layout.write({ ...standing.state, version, snapshot: taken.name });
+    } catch (error) {
+      await this.#subvolumes.discard(taken.name);
+      throw error;
+    }
+    await this.#subvolumes.commit(taken.name);
+    standing.state = { ...standing.state, version, snapshot: taken.name };
+    standing.lookedMs = this.#startedMs = startedMs;
+    this.#finishedMs = this.#nowMs();
+    this.#isDirty = this.#isMeasured = false;
+    this.#history.add(taken);
+    this.#events.emit('snapshot');
+    await this.#history.prune();
+    return taken;
+  }
+
+  async serve({ from, request, stream }: IncomingRequest): Promise<void> {
+    const { standing, alone, pipes } = this.#parts;
+    const theirs = new Set(request.snapshots);
+    const isUpToDate = (): boolean => (this.#current()?.version ?? 0) <= request.have;
+    if (request.isLast) await alone(() => this.#pollForMove());
+    else if (isUpToDate()) await this.#nextSnapshot(stream.ended);
+    const current = this.#current();
+    if (current === undefined || isUpToDate())
+      return await stream.send(jsonPart({ isOk: true, wallMs: Date.now() }));
+    standing.assertServable(request, current.version);
+    // A standby skips automatic snapshots when it is behind, but not those that people may ask for.
+    const isSkipped = ({ storage, epoch, version, kind }: Snapshot): boolean =>
+      kind !== 'auto' &&
+      storage === current.storage &&
+      epoch === current.epoch &&
+      version > request.have;
+    const mayCatchUp = request.have > 0 && !request.isLast;
+    const next = (mayCatchUp ? this.#history.all.find(isSkipped) : undefined) ?? current;
+    const parent = this.#history.all.findLast((one) => one !== next && theirs.has(one.name));
+    this.#history.lend(from, [next.name, ...(parent === undefined ? [] : [parent.name])]);
+    const offer = {
+      name: next.name,
+      parent: parent?.name ?? null,
+      ageMs: next === current ? Math.round(this.#nowMs() - standing.lookedMs) : null,
+    };
+    await stream.send(jsonPart({ isOk: true, wallMs: Date.now(), snapshot: offer }));
+    const files = this.#subvolumes.filesOf(next.name);
+    const base = parent === undefined ? null : this.#subvolumes.filesOf(parent.name);
+    await sendSnapshot({ files, parent: base, pipes }, stream);
+    await stream.send(jsonPart({ exit: 0, version: next.version, why: '' }));
+  }
+
+  async #pollForMove(): Promise<void> {
+    if (this.#parts.standing.state.role !== 'active')
+      throw new CopyError('STORAGE_NOT_ACTIVE', 'this host is no longer the primary');
+    await this.poll(true);
+  }
+
+  /** Resolves when there is a new snapshot, after `holdMs`, or when the standby has gone. */
+  async #nextSnapshot(ended: AbortSignal): Promise<void> {
+    const signal = AbortSignal.any([ended, AbortSignal.timeout(holdMs)]);
+    try {
+      await once(this.#events, 'snapshot', { signal });
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    }
+  }
+
+  /** Undefined until the current version has a snapshot, as after a promotion. */
+  #current(): Snapshot | undefined {
+    const { state, heardVersion } = this.#parts.standing;
+    const { current } = this.#history;
+    const isCurrent = current?.epoch === state.epoch && current.version === state.version;
+    return state.role === 'active' && isCurrent && state.version >= heardVersion
+      ? current
+      : undefined;
+  }
+
+  /** Updates the size of the data in the background. */
+  #measure(): void {
+    const { standing, context } = this.#parts;
+    const startedMs = this.#nowMs();
+    if (this.#isMeasured || startedMs < this.#measureAtMs) return;
+    this.#isMeasured = true;
+    this.#measureAtMs = Infinity;
+    void bytesIn(this.#subvolumes.live)
+      .then(
+        (bytes) => (standing.bytes = bytes),
+        (error: unknown) => context.log.debug('storage.size-unknown', { reason: reasonOf(error) }),
+      )
+      .finally(() => {
+        const waitMs = (this.#nowMs() - startedMs) / measureShare;
+        this.#measureAtMs = this.#nowMs() + Math.max(measureIntervalMsMin, waitMs);
+      });
+  }
+
+  #nowMs(): number {
+    return this.#parts.context.clock.monotonicMs();
+  }
+}

@@ -1,0 +1,199 @@
+/** Replication with btrfs snapshots: role changes, and the snapshot commands of operators. */
+import { lstat, realpath } from 'node:fs/promises';
+import type { Recognition } from '../recognition.ts';
+import type { IncomingRequest, Replicator, StorageParts } from '../replicator.ts';
+import { rootsOf } from '../roots.ts';
+import type { Active } from '../standing.ts';
+import { promoted, type StorageState } from '../state.ts';
+import { deleteSubvolumes } from './commands.ts';
+import { History } from './history.ts';
+import { importDirectory } from './import.ts';
+import { SnapshotPrimary } from './primary.ts';
+import { manualSnapshotsMax, type KeepReason, type Snapshot } from './snapshots.ts';
+import { SnapshotStandby } from './standby.ts';
+import type { Subvolumes } from './subvolumes.ts';
+
+export interface ListedSnapshot extends Snapshot {
+  readonly reason: KeepReason;
+}
+
+export class SnapshotReplicator implements Replicator {
+  readonly method = 'snapshots';
+  readonly subvolumes: Subvolumes;
+  readonly #parts: StorageParts;
+  readonly #history: History;
+  readonly #primary: SnapshotPrimary;
+  readonly #standby: SnapshotStandby;
+  #isInFstab = false;
+
+  private constructor(parts: StorageParts, subvolumes: Subvolumes, found: readonly Snapshot[]) {
+    this.#parts = parts;
+    this.subvolumes = subvolumes;
+    this.#history = new History(parts, subvolumes, found);
+    this.#primary = new SnapshotPrimary(parts, subvolumes, this.#history);
+    this.#standby = new SnapshotStandby(parts, subvolumes, this.#history);
+  }
+
+  static async open(parts: StorageParts, subvolumes: Subvolumes): Promise<SnapshotReplicator> {
+    const { role, epoch, snapshot } = parts.standing.state;
+    await subvolumes.recover(snapshot);
+    const opened = new SnapshotReplicator(parts, subvolumes, await subvolumes.list());
+    if (role === 'copy' && opened.#history.current === undefined)
+      await opened.#save({ role: 'none' });
+    // With epoch 0, live data is what a removed storage left at this path.
+    if (role !== 'active' && epoch > 0) await opened.#retireLive(`${epoch}`);
+    else if (await subvolumes.hasLive()) await subvolumes.mount('in-the-way');
+    return opened;
+  }
+
+  get recognition(): Recognition {
+    return this.#primary.recognition;
+  }
+
+  get isWaiting(): boolean {
+    return this.#standby.isWaiting;
+  }
+
+  async promote(epoch: number): Promise<void> {
+    const { standing, layout } = this.#parts;
+    const { snapshot, role } = standing.state;
+    this.#isInFstab = false;
+    if (role !== 'copy' || snapshot === undefined) {
+      await this.subvolumes.mount('in-the-way');
+      standing.state = await layout.promote(standing.state, epoch);
+      return;
+    }
+    await this.#retireLive(`before-${epoch}`);
+    await this.subvolumes.replaceLive(this.subvolumes.filesOf(snapshot));
+    const roots = await rootsOf(this.subvolumes.live, []);
+    const state = {
+      ...promoted(standing.state, epoch),
+      role: 'active',
+      roots,
+      boot: null,
+    } as const;
+    await layout.write(state);
+    standing.state = state;
+  }
+
+  async poll(): Promise<void> {
+    await this.#history.evictIfFull();
+    await this.#primary.poll();
+    await this.subvolumes.mount('in-the-way');
+    if (!this.#isInFstab) await this.subvolumes.mountAtBoot();
+    this.#isInFstab = true;
+  }
+
+  serve(incoming: IncomingRequest): Promise<void> {
+    return this.#primary.serve(incoming);
+  }
+
+  async demote(epoch: number): Promise<boolean> {
+    const { standing } = this.#parts;
+    const { subvolumes } = this;
+    const isTakenOver =
+      standing.isTakenOver(epoch) &&
+      (await subvolumes.hasLive()) &&
+      (await subvolumes.isLiveSameAs(standing.state.snapshot));
+    // The data is set aside before the state changes, and deleted after: a crash in between loses nothing.
+    if (!isTakenOver && (await subvolumes.hasLive()))
+      await subvolumes.setAside(subvolumes.live, `${standing.state.epoch}`);
+    await this.#save({ role: isTakenOver ? 'copy' : 'none' });
+    await subvolumes.removeLive(null);
+    return isTakenOver;
+  }
+
+  async pull(active: Active, isLast: boolean, signal: AbortSignal): Promise<void> {
+    await this.#history.evictIfFull();
+    await this.#standby.pull(active, isLast, signal);
+  }
+
+  async setReplicaAside(name: string): Promise<void> {
+    const { current } = this.#history;
+    if (current !== undefined)
+      await this.subvolumes.setAside(this.subvolumes.filesOf(current.name), name);
+    await this.#save({ role: 'none' });
+  }
+
+  async restore(name: string): Promise<void> {
+    const { layout } = this.#parts;
+    const aside = await layout.asides.get(name);
+    const isSnapshot = (await lstat(aside.path)).isSymbolicLink();
+    const source = isSnapshot
+      ? await realpath(aside.path)
+      : await importDirectory(this.#parts, aside.path, this.subvolumes);
+    await this.subvolumes.setAside(this.subvolumes.live, 'replaced');
+    await this.#replaceLive(source);
+    if (!isSnapshot) await deleteSubvolumes([source]);
+    await layout.asides.remove(name);
+  }
+
+  stop(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  /** Oldest first. */
+  list(): readonly ListedSnapshot[] {
+    const reasons = this.#history.reasons();
+    return this.#history.all.map((one) => ({
+      ...one,
+      reason: reasons.get(one.name) ?? 'replication',
+    }));
+  }
+
+  /** On the primary. */
+  async take(kind: 'manual' | 'before-update', label = ''): Promise<Snapshot> {
+    const manual = this.#history.all.filter((one) => one.kind === 'manual');
+    if (label !== '' && manual.some((one) => one.label === label))
+      throw new Error(`a snapshot named ${label} already exists`);
+    if (kind === 'manual' && manual.length >= manualSnapshotsMax)
+      throw new Error(`a storage can have at most ${manualSnapshotsMax} manual snapshots`);
+    await this.recognition.look();
+    return await this.#primary.take(kind, label);
+  }
+
+  /** False if this host does not have the snapshot. */
+  async remove(name: string): Promise<boolean> {
+    const found = this.#history.all.find((one) => one.name === name);
+    if (found === undefined) return false;
+    if (found === this.#history.current && this.#parts.standing.state.role === 'active')
+      await this.#primary.take('auto');
+    if (found === this.#history.current)
+      throw new Error('the snapshot is the current replica on this host; try again in a moment');
+    await this.#history.remove([found]);
+    return true;
+  }
+
+  /** On the primary, with its services stopped. Resolves to the snapshot of the data that was replaced. */
+  async rollBack(name: string): Promise<Snapshot> {
+    const target = this.#history.all.find((one) => one.name === name);
+    if (target === undefined) throw new Error(`this host has no snapshot ${name}`);
+    // Taking a snapshot deletes expired ones.
+    this.#history.lend(this.#parts.context.self.hostId, [name]);
+    const before = await this.#primary.take('before-rollback');
+    await this.#replaceLive(this.subvolumes.filesOf(name));
+    this.#history.lend(this.#parts.context.self.hostId, []);
+    return before;
+  }
+
+  async #replaceLive(source: string): Promise<void> {
+    // Without known roots, the replacement is not mistaken for a directory that somebody has recreated.
+    await this.#save({ roots: {} });
+    await this.subvolumes.replaceLive(source);
+    await this.#primary.take('auto');
+  }
+
+  /** Removes live data from a host that is not the primary. It is set aside unless the replica has the same content. */
+  async #retireLive(asideName: string): Promise<void> {
+    if (!(await this.subvolumes.hasLive())) return;
+    const { role, snapshot } = this.#parts.standing.state;
+    const isRedundant = role === 'copy' && (await this.subvolumes.isLiveSameAs(snapshot));
+    await this.subvolumes.removeLive(isRedundant ? null : asideName);
+  }
+
+  async #save(changes: Partial<StorageState>): Promise<void> {
+    const { standing, layout } = this.#parts;
+    await layout.write({ ...standing.state, ...changes });
+    standing.state = { ...standing.state, ...changes };
+  }
+}

@@ -1,0 +1,172 @@
+/** Snapshot replication on a standby: receives the primary's next snapshot, which counts as the replica once it is on disk. */
+import { sizeOf } from '../../shared/sizes.ts';
+import { CopyError } from '../copy-error.ts';
+import { limited } from '../limited.ts';
+import type { StorageParts } from '../replicator.ts';
+import { withinRoom } from '../room.ts';
+import type { Active } from '../standing.ts';
+import { copied } from '../state.ts';
+import { jsonPart, readAnswer, readEnd, readPart, type SnapshotOffer } from '../wire.ts';
+import { isSubvolume, syncFileSystem } from './commands.ts';
+import type { History } from './history.ts';
+import { parseSnapshot, type Snapshot } from './snapshots.ts';
+import type { Subvolumes } from './subvolumes.ts';
+import { ReceiveError, receiveSnapshot } from './transfer.ts';
+
+/** Names in one request; all of them must fit into one message. */
+const offeredMax = 100;
+/** After this many parents have failed in a row, the next transfer is a full one. */
+const failedParentsMax = 3;
+/** Shorter transfers show no progress. */
+const progressAfterMs = 3_000;
+
+export class SnapshotStandby {
+  isWaiting = false;
+  readonly #parts: StorageParts;
+  readonly #subvolumes: Subvolumes;
+  readonly #history: History;
+  /** Parents to which `btrfs receive` could not apply a difference. */
+  readonly #failedParents = new Set<string>();
+
+  constructor(parts: StorageParts, subvolumes: Subvolumes, history: History) {
+    this.#parts = parts;
+    this.#subvolumes = subvolumes;
+    this.#history = history;
+  }
+
+  async pull(active: Active, isLast: boolean, signal: AbortSignal): Promise<void> {
+    const { standing, ports } = this.#parts;
+    const { id, role, epoch, version } = standing.state;
+    const have = role === 'copy' && epoch === active.epoch ? version : 0;
+    const request = { id, epoch: active.epoch, isSnapshot: true, isLast, have, args: [] };
+    const stream = limited(await ports.open(active.host, signal), undefined, signal);
+    try {
+      const messages = stream.messages[Symbol.asyncIterator]();
+      this.isWaiting = !isLast;
+      await stream.send(jsonPart({ v: 1, ...request, snapshots: this.#parents() }));
+      const offer = await readOffer(messages);
+      this.isWaiting = false;
+      const offeredMs = this.#nowMs();
+      if (offer === undefined) {
+        if (isLast) standing.copied({ epoch, version }, offeredMs);
+        return;
+      }
+      const snapshot = parseSnapshot(offer.name);
+      if (snapshot?.epoch !== active.epoch)
+        throw new CopyError('STORAGE_COPY_FAILED', 'the primary offered an invalid snapshot');
+      const isNew = !this.#history.all.some(({ name }) => name === offer.name);
+      if (isNew) await this.#receive(offer, this.#chunks(messages, offer), signal);
+      await this.#adopt(snapshot, isNew);
+      if (offer.ageMs !== null) standing.copied(snapshot, offeredMs - offer.ageMs);
+    } finally {
+      this.isWaiting = false;
+      standing.progress = null;
+      stream.abort('the transfer has ended');
+    }
+    // A move does not wait for old snapshots to be deleted.
+    if (!isLast) await this.#history.prune();
+  }
+
+  #parents(): readonly string[] {
+    if (this.#failedParents.size >= failedParentsMax) return [];
+    const names = this.#history.all.map(({ name }) => name);
+    return names.filter((name) => !this.#failedParents.has(name)).slice(-offeredMax);
+  }
+
+  async #receive(
+    { name, parent }: SnapshotOffer,
+    chunks: AsyncIterable<Uint8Array>,
+    stop: AbortSignal,
+  ): Promise<void> {
+    const { standing, pipes } = this.#parts;
+    if (parent === null) await this.#subvolumes.reserve(standing.newestBytes);
+    const into = await this.#subvolumes.begin(name);
+    try {
+      await withinRoom(into, stop, (signal) => receiveSnapshot({ into, pipes, signal }, chunks));
+      if (!(await isSubvolume(`${into}/files`)))
+        throw new CopyError('STORAGE_COPY_FAILED', 'the stream contained no snapshot');
+      await syncFileSystem(into);
+      this.#failedParents.clear();
+    } catch (error) {
+      const isParentSuspect = error instanceof ReceiveError && !error.message.includes('No space');
+      if (isParentSuspect && parent !== null) this.#failedParents.add(parent);
+      await this.#subvolumes.discard(name);
+      throw error;
+    }
+  }
+
+  /** The state is saved before the snapshot gets its final name: after a crash in between, `recover` renames it. */
+  async #adopt(snapshot: Snapshot, isNew: boolean): Promise<void> {
+    const { standing, layout } = this.#parts;
+    const { epoch, version, name } = snapshot;
+    const content = copied(standing.state, { epoch, version, past: standing.pastOf(epoch) });
+    const state = { ...content, role: 'copy', snapshot: name } as const;
+    try {
+      await layout.write(state);
+    } catch (error) {
+      await this.#subvolumes.discard(name);
+      throw error;
+    }
+    if (isNew) {
+      await this.#subvolumes.commit(name);
+      this.#history.add(snapshot);
+    }
+    standing.state = state;
+    standing.bytes = standing.newestBytes;
+  }
+
+  /** The bytes of the send stream, up to the primary's confirmation that it is complete. */
+  async *#chunks(
+    messages: AsyncIterator<Uint8Array>,
+    { parent }: SnapshotOffer,
+  ): AsyncIterable<Uint8Array> {
+    const { standing } = this.#parts;
+    const startedMs = this.#nowMs();
+    for (let bytes = 0; ;) {
+      const part = await nextPart(messages);
+      if (part.kind === 'json') {
+        if (readEnd(part.value)?.exit === 0) return;
+        throw refusalOf(part.value);
+      }
+      bytes += part.bytes.length;
+      if (this.#nowMs() - startedMs > progressAfterMs)
+        standing.progress =
+          parent === null
+            ? `initial copy: ${sizeOf(bytes)} of about ${sizeOf(standing.newestBytes)}`
+            : `catching up: ${sizeOf(bytes)} received`;
+      yield part.bytes;
+    }
+  }
+
+  #nowMs(): number {
+    return this.#parts.context.clock.monotonicMs();
+  }
+}
+
+/** Undefined if the primary has nothing newer. */
+async function readOffer(messages: AsyncIterator<Uint8Array>): Promise<SnapshotOffer | undefined> {
+  const part = await nextPart(messages);
+  const value = part.kind === 'json' ? part.value : null;
+  const answer = readAnswer(value);
+  if (answer?.isOk !== true) throw refusalOf(value);
+  return answer.snapshot;
+}
+
+/** Skips the empty messages that keep the stream alive. */
+async function nextPart(
+  messages: AsyncIterator<Uint8Array>,
+): Promise<NonNullable<ReturnType<typeof readPart>>> {
+  for (;;) {
+    const next = await messages.next();
+    const part = next.done === true ? null : readPart(next.value);
+    if (part === null) throw new CopyError('STORAGE_COPY_FAILED', 'the primary ended the transfer');
+    if (part.kind === 'json' || part.bytes.length > 0) return part;
+  }
+}
+
+function refusalOf(value: unknown): CopyError {
+  const answer = readAnswer(value);
+  return answer?.isOk === false
+    ? new CopyError(answer.code, answer.why)
+    : new CopyError('STORAGE_COPY_FAILED', 'the primary sent an invalid message');
+}

@@ -1,0 +1,250 @@
+/**
+ * The subvolumes of one storage path. `.NAME.trellis/btrfs` beside the path links to their directory, which is in a pool or, on a
+ * btrfs partition, `.NAME.trellis/subvolumes`. A path uses snapshots on this host exactly while that link exists.
+ *
+ *   live                   the writable data, bind-mounted at the path; only on the primary
+ *   next                   data that is about to replace `live`
+ *   import                 files being copied in from a plain directory; the next attempt continues with them
+ *   snapshots/NAME/files   a complete read-only snapshot; `NAME.partial` while it is taken or received
+ *   aside-…                quarantined data, linked from `.NAME.trellis`
+ */
+import { createHash } from 'node:crypto';
+import { mkdir, readdir, readlink, rename, rm, stat, symlink } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { runTool } from '../../shared/tools.ts';
+import { Asides } from '../asides.ts';
+import { mountAt } from '../disks.ts';
+import { hasEntries, isThere, removeIfEmpty, workDirectory } from '../files.ts';
+import { assertRoom } from '../room.ts';
+import { deleteSubvolumes, isSubvolume, run, snapshot, snapshotsDiffer } from './commands.ts';
+import { setFstabEntry } from './fstab.ts';
+import { Pool } from './pool.ts';
+import { parseSnapshot, type Snapshot } from './snapshots.ts';
+import { locate } from './support.ts';
+
+const partialSuffix = '.partial';
+
+export class Subvolumes {
+  readonly path: string;
+  readonly directory: string;
+  readonly live: string;
+  readonly next: string;
+  readonly imported: string;
+  /** Null on a btrfs partition. */
+  readonly pool: Pool | null;
+  readonly #asides: Asides;
+
+  private constructor(path: string, directory: string) {
+    this.path = path;
+    this.directory = directory;
+    this.live = join(directory, 'live');
+    this.next = join(directory, 'next');
+    this.imported = join(directory, 'import');
+    this.pool = Pool.holding(directory);
+    this.#asides = new Asides(workDirectory(path));
+  }
+
+  /** Null if the path does not use snapshots on this host. */
+  static async find(path: string): Promise<Subvolumes | null> {
+    try {
+      return new Subvolumes(path, await readlink(linkOf(path)));
+    } catch (error) {
+      if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return null;
+      throw error;
+    }
+  }
+
+  /** Creates the directory for a path, and a pool if it needs one. The path does not use it before `link`. */
+  static async create(path: string): Promise<Subvolumes> {
+    const { pool } = await locate(path);
+    const hash = createHash('sha256').update(path).digest('hex').slice(0, 8);
+    const name = `${basename(path).slice(0, 64)}-${hash}`;
+    const directory =
+      pool === null ? join(workDirectory(path), 'subvolumes') : join(pool.mountPoint, name);
+    if (pool === null) await mkdir(join(directory, 'snapshots'), { recursive: true, mode: 0o700 });
+    else await pool.add(directory);
+    return new Subvolumes(path, directory);
+  }
+
+  async link(): Promise<void> {
+    await run(['sync', '-f', this.directory]);
+    await symlink(this.directory, linkOf(this.path));
+    await run(['sync', workDirectory(this.path)]);
+  }
+
+  async unlink(): Promise<void> {
+    await rm(linkOf(this.path), { force: true });
+    await run(['sync', workDirectory(this.path)]);
+  }
+
+  /** Mounts the pool, and completes or discards what a crash interrupted. `durable` names a snapshot that is known to be on disk. */
+  async recover(durable?: string): Promise<void> {
+    await this.pool?.open();
+    await mkdir(this.#snapshots, { recursive: true, mode: 0o700 });
+    if (!(await this.hasLive())) {
+      // systemd creates a missing source of a bind mount as a plain directory.
+      await this.unmount();
+      await removeIfEmpty(this.live);
+      if (await isSubvolume(this.next)) await rename(this.next, this.live);
+    }
+    await deleteSubvolumes([this.next, this.#old, this.#probe]);
+    for (const name of await readdir(this.#snapshots)) {
+      if (name === `${durable}${partialSuffix}`) await this.commit(durable ?? '');
+      else if (name.endsWith(partialSuffix) || !(await isSubvolume(this.filesOf(name))))
+        await this.remove([name]);
+    }
+  }
+
+  hasLive(): Promise<boolean> {
+    return isSubvolume(this.live);
+  }
+
+  /** Mounts `live` at the path. Files that are under the mount point are set aside as `name` first. */
+  async mount(name: string): Promise<void> {
+    await mkdir(this.path, { recursive: true, mode: 0o700 });
+    if (await this.#isMounted()) return;
+    await this.unmount();
+    if (await hasEntries(this.path)) {
+      await this.#asides.add(this.path, name);
+      await mkdir(this.path, { mode: 0o700 });
+    }
+    await run(['mount', '--bind', this.live, this.path]);
+  }
+
+  /** Makes the mount return at boot. Separate from `mount`, because a failover should not wait for systemd to reload. */
+  async mountAtBoot(): Promise<void> {
+    await setFstabEntry(this.path, { source: this.live, type: 'none', options: 'bind' });
+  }
+
+  /** Lazily, because a shell may have its working directory there. */
+  async unmount(): Promise<void> {
+    while ((await mountAt(this.path))?.type === 'btrfs') await run(['umount', '-l', this.path]);
+  }
+
+  /** Deletes live data that is empty and not in use. True if it did. */
+  async unmountIfEmpty(): Promise<boolean> {
+    if (!(await this.hasLive()) || (await hasEntries(this.live))) return false;
+    // Not lazily: somebody may be about to unpack a backup there.
+    const isMounted = (await mountAt(this.path)) !== null;
+    if (isMounted && (await runTool('umount', [this.path])).code !== 0) return false;
+    await this.removeLive('in-the-way');
+    return true;
+  }
+
+  /** Makes a writable snapshot of `source` the live data. The caller has saved the previous data. */
+  async replaceLive(source: string): Promise<void> {
+    await deleteSubvolumes([this.next, this.#old]);
+    await snapshot(source, this.next, 'writable');
+    await this.unmount();
+    if (await this.hasLive()) await rename(this.live, this.#old);
+    await rename(this.next, this.live);
+    await this.mount('in-the-way');
+    await deleteSubvolumes([this.#old]);
+  }
+
+  /** Whether the live data equals that of a snapshot. */
+  async isLiveSameAs(name: string | undefined): Promise<boolean> {
+    if (name === undefined || !(await isSubvolume(this.filesOf(name)))) return false;
+    await deleteSubvolumes([this.#probe]);
+    await snapshot(this.live, this.#probe, 'read-only');
+    const differs = await snapshotsDiffer(this.filesOf(name), this.#probe);
+    await deleteSubvolumes([this.#probe]);
+    return !differs;
+  }
+
+  /** Removes the live data, after setting it aside as `asideName` unless that is null. */
+  async removeLive(asideName: string | null): Promise<void> {
+    if (asideName !== null && (await hasEntries(this.live)))
+      await this.setAside(this.live, asideName);
+    await setFstabEntry(this.path, null);
+    await this.unmount();
+    await deleteSubvolumes([this.live]);
+  }
+
+  /** Keeps a writable snapshot of `source` until an operator discards it. */
+  async setAside(source: string, name: string): Promise<void> {
+    await snapshot(source, await this.#asides.addLink(this.directory, name), 'writable');
+  }
+
+  /** Rejects with NoRoomError if `bytes` of new data do not fit. */
+  async reserve(bytes: number): Promise<void> {
+    await (this.pool === null ? assertRoom(this.directory, bytes) : this.pool.reserve(bytes));
+  }
+
+  /** Complete snapshots, in no order. */
+  async list(): Promise<Snapshot[]> {
+    return (await readdir(this.#snapshots)).flatMap((name) => parseSnapshot(name) ?? []);
+  }
+
+  filesOf(name: string): string {
+    return join(this.#snapshots, name, 'files');
+  }
+
+  /** Resolves to an empty directory for a new snapshot, which is not listed before `commit`. */
+  async begin(name: string): Promise<string> {
+    await this.discard(name);
+    await mkdir(this.#partial(name), { mode: 0o700 });
+    return this.#partial(name);
+  }
+
+  async commit(name: string): Promise<void> {
+    await rename(this.#partial(name), join(this.#snapshots, name));
+  }
+
+  async discard(name: string): Promise<void> {
+    await this.remove([`${name}${partialSuffix}`]);
+  }
+
+  async remove(names: readonly string[]): Promise<void> {
+    await deleteSubvolumes(names.map((name) => this.filesOf(name)));
+    for (const name of names)
+      await rm(join(this.#snapshots, name), { recursive: true, force: true });
+  }
+
+  /**
+   * Deletes automatic snapshots and sets manual ones aside. Live data stays mounted. Without live data the path becomes a plain
+   * directory again, and a pool that is left empty is deleted.
+   */
+  async release(): Promise<void> {
+    if ((await this.pool?.isMissing()) === false) await this.pool?.open();
+    if (await isThere(this.#snapshots)) {
+      for (const { name, kind, label, epoch, version } of await this.list())
+        if (kind === 'manual')
+          await this.setAside(this.filesOf(name), `snapshot-${label || `${epoch}-${version}`}`);
+      await this.remove(await readdir(this.#snapshots));
+    }
+    if (await this.hasLive()) return;
+    await deleteSubvolumes([this.next, this.#old, this.#probe, this.imported]);
+    await setFstabEntry(this.path, null);
+    await this.unmount();
+    await this.unlink();
+    for (const directory of [this.#snapshots, this.directory]) await removeIfEmpty(directory);
+    await this.pool?.removeIfEmpty();
+  }
+
+  async #isMounted(): Promise<boolean> {
+    // Each subvolume has a device number of its own.
+    const [atPath, live] = await Promise.all([stat(this.path), stat(this.live)]);
+    return atPath.dev === live.dev;
+  }
+
+  #partial(name: string): string {
+    return join(this.#snapshots, `${name}${partialSuffix}`);
+  }
+
+  get #snapshots(): string {
+    return join(this.directory, 'snapshots');
+  }
+
+  get #old(): string {
+    return join(this.directory, 'old');
+  }
+
+  get #probe(): string {
+    return join(this.directory, 'probe');
+  }
+}
+
+function linkOf(path: string): string {
+  return join(workDirectory(path), 'btrfs');
+}

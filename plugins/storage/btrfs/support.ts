@@ -1,0 +1,96 @@
+/** Checks whether this host can keep storage in btrfs subvolumes, and keeps its pools large enough. */
+import { readFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import type { PluginContext } from '../../api.ts';
+import { installCommand } from '../../shared/packages.ts';
+import { reasonOf } from '../../shared/reason.ts';
+import { runTool } from '../../shared/tools.ts';
+import { Disks } from '../disks.ts';
+import { Pool } from './pool.ts';
+
+/** File systems in memory or on the network, which cannot hold a pool safely. */
+const unsuitableTypes = /^(tmpfs|ramfs|nfs|cifs|smb|fuse|9p|virtiofs|vfat|ceph)/;
+
+/** A fast disk takes some hundred megabytes in this time. */
+const growIntervalMs = 250;
+/** A missing program may have been installed since. */
+const recheckIntervalMs = 15_000;
+
+export class SnapshotSupport {
+  /** Why no storage of this host can use snapshots; null if it can. */
+  problem: string | null = null;
+  readonly #context: PluginContext;
+  readonly #mountProblem: string | null;
+  #timer: NodeJS.Timeout | null = null;
+  #checkedMs = 0;
+  #lastFailure = '';
+
+  private constructor(context: PluginContext, mountProblem: string | null) {
+    this.#context = context;
+    this.#mountProblem = mountProblem;
+  }
+
+  static async start(
+    context: PluginContext,
+    mountProblem: string | null,
+  ): Promise<SnapshotSupport> {
+    const support = new SnapshotSupport(context, mountProblem);
+    await support.check();
+    if (mountProblem === null) support.#schedule();
+    return support;
+  }
+
+  async check(): Promise<void> {
+    const before = this.problem;
+    this.#checkedMs = this.#context.clock.monotonicMs();
+    this.problem = this.#mountProblem ?? (await hostProblem());
+    if (before !== null && this.problem === null)
+      this.#context.requestReconcile('this host supports snapshots now');
+  }
+
+  stop(): void {
+    if (this.#timer !== null) clearTimeout(this.#timer);
+    this.#timer = null;
+  }
+
+  #schedule(): void {
+    this.#timer = setTimeout(() => void this.#tick(), growIntervalMs);
+  }
+
+  async #tick(): Promise<void> {
+    const { clock, log } = this.#context;
+    try {
+      if (this.problem !== null && clock.monotonicMs() > this.#checkedMs + recheckIntervalMs)
+        await this.check();
+      await Promise.all(Pool.known().map((pool) => pool.maintain()));
+    } catch (error) {
+      const reason = reasonOf(error);
+      if (reason !== this.#lastFailure) log.warn('storage.pool-not-grown', { reason });
+      this.#lastFailure = reason;
+    }
+    if (this.#timer !== null) this.#schedule();
+  }
+}
+
+async function hostProblem(): Promise<string | null> {
+  if ((await runTool('btrfs', ['--version'])).code !== 0)
+    return `btrfs-progs is not installed (${installCommand(['btrfs-progs'])})`;
+  const hasDriver =
+    (await readFile('/proc/filesystems', 'utf8')).includes('btrfs') ||
+    (await runTool('modprobe', ['btrfs'])).code === 0;
+  return hasDriver ? null : 'the kernel does not support btrfs';
+}
+
+/** Why the file system of `path` cannot hold subvolumes or a pool; null if it can. */
+export async function pathProblem(path: string): Promise<string | null> {
+  const { type, pool } = await locate(path);
+  if (unsuitableTypes.test(type)) return `${path} is on a file system of type ${type}`;
+  return pool === null ? null : await pool.problem();
+}
+
+/** `pool` is null if the path is on btrfs already. */
+export async function locate(path: string): Promise<{ type: string; pool: Pool | null }> {
+  const { disk } = await (await Disks.look()).find(dirname(path));
+  const [type = ''] = disk.id.split(' ');
+  return { type, pool: type === 'btrfs' ? null : await Pool.on(disk.point) };
+}

@@ -1,0 +1,82 @@
+/**
+ * Connects `btrfs send` and `btrfs receive` to a stream between two hosts. Both use a named pipe, so that they can start from a
+ * small shell: forking the daemon once a second would cost more than the transfer.
+ */
+import { randomBytes } from 'node:crypto';
+import { constants, openSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { Socket } from 'node:net';
+import { join } from 'node:path';
+import type { StorageStream } from '../ports.ts';
+import { bytesPart } from '../wire.ts';
+import { noTimeoutMs, run } from './commands.ts';
+
+/** A failure of the local `btrfs receive`, as opposed to the network or the sender. */
+export class ReceiveError extends Error {}
+
+/** Sends a snapshot, or its difference from `parent`. `pipes` is a directory for the named pipe. */
+export async function sendSnapshot(
+  { files, parent, pipes }: { files: string; parent: string | null; pipes: string },
+  stream: StorageStream,
+): Promise<void> {
+  await using pipe = await openPipe(pipes, 'read');
+  const base = parent === null ? [] : ['-p', parent];
+  const sending = run(['btrfs', 'send', '-q', ...base, '-f', pipe.path, files], {
+    signal: AbortSignal.any([stream.ended, pipe.closed]),
+    timeoutMs: noTimeoutMs,
+  });
+  const forward = async (): Promise<void> => {
+    for await (const chunk of pipe.socket) await stream.send(bytesPart(chunk as Buffer));
+  };
+  await Promise.all([sending, forward()]);
+}
+
+/** Receives one snapshot into the directory `into`, to which `btrfs receive` is confined. */
+export async function receiveSnapshot(
+  { into, pipes, signal }: { into: string; pipes: string; signal: AbortSignal },
+  chunks: AsyncIterable<Uint8Array>,
+): Promise<void> {
+  await using pipe = await openPipe(pipes, 'write');
+  const receiving = run(['btrfs', 'receive', '-e', '--chroot', '-f', pipe.path, into], {
+    signal: AbortSignal.any([signal, pipe.closed]),
+    timeoutMs: noTimeoutMs,
+  }).catch((error: unknown) => {
+    signal.throwIfAborted();
+    throw new ReceiveError((error as Error).message);
+  });
+  const forward = async (): Promise<void> => {
+    for await (const chunk of chunks)
+      await new Promise((resolve) => pipe.socket.write(chunk, resolve));
+  };
+  await Promise.all([receiving, forward()]);
+}
+
+interface Pipe extends AsyncDisposable {
+  readonly path: string;
+  readonly socket: Socket;
+  readonly closed: AbortSignal;
+}
+
+async function openPipe(directory: string, direction: 'read' | 'write'): Promise<Pipe> {
+  const path = join(directory, randomBytes(8).toString('hex'));
+  await run(['mkfifo', '-m', '600', path]);
+  const readable = direction === 'read';
+  // Opened for both directions, the writing end does not have to wait for its reader.
+  const fd = openSync(
+    path,
+    (readable ? constants.O_RDONLY : constants.O_RDWR) | constants.O_NONBLOCK,
+  );
+  const socket = new Socket({ fd, readable, writable: !readable });
+  const closed = new AbortController();
+  socket.on('error', (error) => closed.abort(error));
+  return {
+    path,
+    socket,
+    closed: closed.signal,
+    [Symbol.asyncDispose]: async () => {
+      closed.abort();
+      socket.destroy();
+      await rm(path, { force: true });
+    },
+  };
+}

@@ -1,0 +1,213 @@
+/**
+ * Chooses the replication method of one storage on this host. The first primary decides for new storage, `storage convert`
+ * changes it later, and standbys use the method of their primary.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import type { ReplicationMethod, StorageFact } from '../../crdt/facts/storage-fact.ts';
+import type { DesiredStorage } from '../api.ts';
+import { reasonOf } from '../shared/reason.ts';
+import { SnapshotReplicator } from './btrfs/replicator.ts';
+import { Subvolumes } from './btrfs/subvolumes.ts';
+import { pathProblem } from './btrfs/support.ts';
+import { toRsync, toSnapshots, type Conversion } from './conversion.ts';
+import { CopyError } from './copy-error.ts';
+import { bootId } from './files.ts';
+import { Layout } from './layout.ts';
+import type { Replicator, StorageParts } from './replicator.ts';
+import { RsyncReplicator } from './rsync/replicator.ts';
+
+/** New storage waits this long for the other hosts to report whether they support snapshots. */
+const reportsWaitMs = 3_000;
+const reportsPollMs = 50;
+/** A host that has been silent for longer is not waited for. */
+const silentMs = 5_000;
+
+export class Methods {
+  current: Replicator;
+  readonly #parts: StorageParts;
+  /** Why this host cannot use snapshots for this storage; null if it can. */
+  #problem: string | null = null;
+  /** Why new storage was started with rsync although snapshots were wanted. */
+  #fallback: string | null = null;
+  #isConverting = false;
+
+  constructor(parts: StorageParts) {
+    this.#parts = parts;
+    this.current = new RsyncReplicator(parts);
+  }
+
+  /** Continues with snapshots in these subvolumes, or with rsync if there are none. */
+  async use(subvolumes: Subvolumes | null): Promise<void> {
+    await this.current.stop();
+    this.current =
+      subvolumes === null
+        ? new RsyncReplicator(this.#parts)
+        : await SnapshotReplicator.open(this.#parts, subvolumes);
+    await this.checkSupport();
+  }
+
+  async checkSupport(): Promise<void> {
+    const { standing, layout, hostProblem } = this.#parts;
+    const isOpen = this.current.method === 'rsync' && standing.desired.replication !== undefined;
+    this.#problem = isOpen ? (hostProblem() ?? (await pathProblem(layout.path))) : null;
+  }
+
+  row(): Pick<StorageFact['storage'][number], 'method' | 'snapshotProblem'> {
+    const { method } = this.current;
+    const snapshotProblem = method === 'rsync' ? (this.#problem ?? this.#fallback) : null;
+    return { method, ...(snapshotProblem === null ? {} : { snapshotProblem }) };
+  }
+
+  /** Before the first activation of a host without a replica: moves the files at the path into a subvolume, if all hosts can use one. */
+  async chooseForNewStorage(): Promise<void> {
+    const { standing, context, layout, stopped } = this.#parts;
+    const linked = await Subvolumes.find(layout.path);
+    if (linked !== null && (await linked.hasLive())) return;
+    if (standing.desired.replication === 'snapshots' && (await this.#doAllSupport())) {
+      try {
+        return await this.#run(await toSnapshots(this.#parts), (conversion) =>
+          this.#finish(conversion),
+        );
+      } catch (error) {
+        stopped.throwIfAborted();
+        this.#fallback = reasonOf(error);
+        context.log.warn('storage.using-rsync', {
+          storage: standing.desired.name,
+          reason: this.#fallback,
+        });
+      }
+    }
+    if (linked === null) return;
+    await linked.release();
+    await this.use(null);
+  }
+
+  /** On the primary. Services keep running during the first pass, and are stopped for the last pass and the verification. */
+  async convert(to: ReplicationMethod, assertPrimary: () => void): Promise<void> {
+    const { ports, standing, alone } = this.#parts;
+    if (to === this.current.method) return;
+    if (this.#isConverting) throw new Error('a conversion is already in progress');
+    this.#isConverting = true;
+    try {
+      await this.checkSupport();
+      if (this.#problem !== null) throw new Error(this.#problem);
+      const conversion =
+        this.current instanceof SnapshotReplicator
+          ? toRsync(this.#parts, this.current.subvolumes)
+          : await toSnapshots(this.#parts);
+      await this.#run(conversion, async () => {
+        await conversion.prepare();
+        await ports.whileStopped(standing.desired.id, () =>
+          alone(async () => {
+            assertPrimary();
+            await this.#finish(conversion);
+            await this.current.poll();
+          }),
+        );
+      });
+    } finally {
+      this.#isConverting = false;
+    }
+  }
+
+  /** On a standby: changes to the primary's method. `setReplicaAside` is called once that is known to be possible. */
+  async follow(to: ReplicationMethod, setReplicaAside: () => Promise<void>): Promise<void> {
+    const { layout, standing } = this.#parts;
+    if (this.current instanceof SnapshotReplicator) {
+      await setReplicaAside();
+      await this.current.subvolumes.removeLive('unused');
+      await this.current.subvolumes.release();
+      return await this.use(null);
+    }
+    await this.checkSupport();
+    if (this.#problem !== null)
+      throw new CopyError(
+        'STORAGE_COPY_FAILED',
+        `this host cannot receive ${to}: ${this.#problem}; fix that, or run \`trellis storage convert ${standing.desired.name} --to rsync\``,
+      );
+    const subvolumes = await Subvolumes.create(layout.path);
+    await setReplicaAside();
+    await layout.dropNext();
+    await subvolumes.link();
+    await this.use(subvolumes);
+  }
+
+  async #run(
+    conversion: Conversion,
+    work: (conversion: Conversion) => Promise<void>,
+  ): Promise<void> {
+    const before = this.current;
+    try {
+      await work(conversion);
+    } catch (error) {
+      // After a restart of the daemon, the next attempt continues with the partial copy.
+      if (this.current === before && !this.#parts.stopped.aborted) await conversion.cancel();
+      throw error;
+    } finally {
+      this.#parts.standing.progress = null;
+    }
+  }
+
+  async #finish(conversion: Conversion): Promise<void> {
+    const { standing, layout } = this.#parts;
+    await this.current.stop();
+    if (standing.state.role === 'active') {
+      // The copy has other directories and time stamps. It must count as the next version, not as a recreated directory.
+      const { snapshot: _snapshot, ...rest } = standing.state;
+      standing.state = { ...rest, roots: {}, fingerprint: '', boot: await bootId() };
+      await layout.write(standing.state);
+    }
+    await this.use(await conversion.finish());
+    this.#fallback = null;
+    this.#parts.context.requestReconcile('a storage has changed its replication method');
+  }
+
+  /** Hosts that are offline are assumed to support snapshots, unless they have said otherwise. */
+  async #doAllSupport(): Promise<boolean> {
+    const { standing, ports, context, stopped } = this.#parts;
+    const { id, hosts = [] } = standing.desired;
+    await this.checkSupport();
+    if (this.#problem !== null) return false;
+    for (let waitedMs = 0; ; waitedMs += reportsPollMs) {
+      const others = ports
+        .facts()
+        .filter(({ host }) => hosts.includes(host) && host !== context.self.hostId)
+        .map(({ fact, ageMs }) => ({
+          fact,
+          ageMs,
+          row: fact.storage.find((one) => one.id === id),
+        }));
+      if (others.some(({ fact, row }) => (row ?? fact).snapshotProblem !== undefined)) return false;
+      const isComplete = others.every(({ row, ageMs }) => row !== undefined || ageMs > silentMs);
+      if (isComplete || waitedMs >= reportsWaitMs) return true;
+      await delay(reportsPollMs, undefined, { signal: stopped });
+    }
+  }
+}
+
+/**
+ * Mounts the pool of a path that uses snapshots. Rejects if the data of a primary is missing and no other host has taken over
+ * (`elsewhere` is that host's epoch), so that services never start on an empty directory.
+ */
+export async function openSubvolumes(
+  layout: Layout,
+  { id, name, driver }: DesiredStorage,
+  elsewhere: number,
+): Promise<void> {
+  const subvolumes = await Subvolumes.find(layout.path);
+  if (subvolumes === null) return;
+  const state = await Layout.find(layout.path, id);
+  const isPoolMissing = (await subvolumes.pool?.isMissing()) === true;
+  if (!isPoolMissing) await subvolumes.recover(state?.snapshot);
+  const hasLive = !isPoolMissing && (await subvolumes.hasLive());
+  if (hasLive && driver === 'local') await subvolumes.mount('in-the-way');
+  if (hasLive) return;
+  if (state?.role === 'active' && state.epoch >= elsewhere)
+    throw new Error(
+      `the data of ${layout.path} is missing from ${subvolumes.directory}; run \`trellis lease force-active ${name}\` to continue with a replica`,
+    );
+  if (driver === 'local') return await layout.purge({ isSpare: false });
+  if (!isPoolMissing) return;
+  if (state !== null) await layout.write({ ...state, role: 'none' });
+  await subvolumes.release();
+}

@@ -1,0 +1,134 @@
+/** Replication by rsync on the primary: scans the files for changes, and lets standbys copy them. */
+import { join } from 'node:path';
+import { reasonOf } from '../../shared/reason.ts';
+import { sizeOf } from '../../shared/sizes.ts';
+import { CopyError } from '../copy-error.ts';
+import type { Layout } from '../layout.ts';
+import type { StorageStream } from '../ports.ts';
+import { Recognition } from '../recognition.ts';
+import type { IncomingRequest, StorageParts } from '../replicator.ts';
+import type { Standing } from '../standing.ts';
+import { jsonPart, type CopyRequest } from '../wire.ts';
+import { serve } from './copy.ts';
+import { Flush } from './flush.ts';
+import { scanAtRest, scanFlushed, scanTree, type Scan } from './scan.ts';
+import { StagingCopy } from './staging.ts';
+
+/** Each changed file is copied in full while the services are paused, so constantly changing files have a size limit. */
+const busyBytesMax = 1_000_000_000;
+/** On a slow disk the limit is lowered, but not below this. */
+const busyBytesMin = 64_000_000;
+
+export class RsyncPrimary {
+  readonly staging: StagingCopy;
+  readonly recognition: Recognition;
+  readonly #parts: StorageParts;
+  readonly #layout: Layout;
+  readonly #standing: Standing;
+  readonly #flush: Flush;
+  #busy: Scan['busy'] = { bytes: 0, largest: '', largestBytes: 0 };
+  #busyBytesMax = busyBytesMax;
+
+  constructor(parts: StorageParts) {
+    const { context, ports, layout, standing } = parts;
+    this.#parts = parts;
+    this.#layout = layout;
+    this.#standing = standing;
+    this.#flush = new Flush(layout.path);
+    this.recognition = new Recognition(parts, layout.path);
+    this.staging = new StagingCopy({
+      from: layout.path,
+      to: layout.snapshot,
+      bytes: () => standing.bytes,
+      monotonicMs: () => context.clock.monotonicMs(),
+      pause: (maxMs) => ports.pause(standing.desired.id, maxMs),
+      flush: () => this.#flushed(),
+      count: async () => {
+        await this.recognition.look();
+        return await this.#count('');
+      },
+      onTooSlow: () => (this.#busyBytesMax = Math.max(busyBytesMin, this.#busy.bytes / 2)),
+    });
+  }
+
+  /** Files that were changed just now may change again without a trace, so they count as another version at the next look. */
+  async look(
+    scan: (root: string) => Promise<Scan> = scanTree,
+  ): Promise<Pick<Scan, 'fingerprint' | 'isSettled'> & { version: number }> {
+    // Counting what is no original would make an old copy look like a new one.
+    if (this.#standing.state.role !== 'active')
+      throw new CopyError('STORAGE_NOT_ACTIVE', 'it is not active here any more');
+    const beganMs = this.#parts.context.clock.monotonicMs();
+    await this.recognition.look();
+    const { fingerprint, isSettled, bytes, busy } = await scan(this.#layout.path);
+    this.#busy = busy;
+    this.#standing.bytes = bytes;
+    this.#standing.isLost = false;
+    if (
+      fingerprint !== this.#standing.state.fingerprint ||
+      this.#standing.state.version < this.#standing.heardVersion
+    )
+      await this.#count(isSettled ? fingerprint : '');
+    this.#standing.lookedMs = beganMs;
+    return { fingerprint, isSettled, version: this.#standing.state.version };
+  }
+
+  /** There is another version now. */
+  async #count(fingerprint: string): Promise<number> {
+    const { version } = this.#standing.counted(fingerprint);
+    await this.#layout.write(this.#standing.state);
+    return version;
+  }
+
+  async serve({ request, stream, messages }: IncomingRequest): Promise<void> {
+    if (!request.isLast) this.#assertSmallEnough();
+    if (!request.isSnapshot) return await this.#serveOpen(request, stream, messages);
+    await this.staging.lend(request.have, async (version) => {
+      await this.recognition.look();
+      this.#standing.assertServable(request, version);
+      await stream.send(jsonPart({ isOk: true, wallMs: Date.now() }));
+      const { exit, why } = await serve(request, this.#layout.snapshot, stream, messages);
+      await stream.send(jsonPart({ exit, version, why }));
+    });
+  }
+
+  #assertSmallEnough(): void {
+    const { bytes, largest, largestBytes } = this.#busy;
+    if (bytes <= this.#busyBytesMax) return;
+    const file = `${join(this.#layout.path, largest)} (${sizeOf(largestBytes)})`;
+    throw new CopyError(
+      'STORAGE_COPY_FAILED',
+      `${file} keeps changing, and rsync can replicate at most ${sizeOf(this.#busyBytesMax)} of such files; run \`trellis storage convert ${this.#standing.desired.name}\``,
+    );
+  }
+
+  async #serveOpen(
+    request: CopyRequest,
+    stream: StorageStream,
+    messages: AsyncIterator<Uint8Array>,
+  ): Promise<void> {
+    let wallMs: number | null = null;
+    const scan = async (root: string): Promise<Scan> => {
+      const found = await scanFlushed(root, () => this.#flushed());
+      wallMs = found.flushedMs;
+      return found;
+    };
+    // The last copy is not kept waiting by a flush: its workload has stopped, and a program that maps a file anew stamps it anew.
+    const before = await this.#parts.alone(() => this.look(request.isLast ? scanAtRest : scan));
+    wallMs ??= Date.now();
+    this.#standing.assertServable(request, before.version);
+    await stream.send(jsonPart({ isOk: true, wallMs }));
+    const { exit, why } = await serve(request, this.#layout.path, stream, messages);
+    const after = before.isSettled ? await scanTree(this.#layout.path) : null;
+    const isOneMoment = after?.fingerprint === before.fingerprint;
+    await stream.send(jsonPart({ exit, version: isOneMoment ? before.version : null, why }));
+  }
+
+  async #flushed(): Promise<number> {
+    try {
+      return await this.#flush.run();
+    } catch (error) {
+      throw new CopyError('STORAGE_COPY_FAILED', `it cannot be written back: ${reasonOf(error)}`);
+    }
+  }
+}

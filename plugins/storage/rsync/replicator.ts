@@ -1,0 +1,104 @@
+/** Replication of a plain directory with rsync: the fallback for hosts without btrfs, and the method of storage that predates snapshots. */
+import { reasonOf } from '../../shared/reason.ts';
+import { syncFileSystem } from '../btrfs/commands.ts';
+import type { Recognition } from '../recognition.ts';
+import type { IncomingRequest, Replicator, StorageParts } from '../replicator.ts';
+import { intervalMsOf, type Active } from '../standing.ts';
+import { RsyncPrimary } from './primary.ts';
+import { scanAtRest } from './scan.ts';
+import { RsyncStandby } from './standby.ts';
+
+/** Large trees are scanned less often, but not so rarely that their replicas count as stale. */
+const scanPauseMsMax = 4_000;
+
+export class RsyncReplicator implements Replicator {
+  readonly method = 'rsync';
+  readonly isWaiting = false;
+  readonly #parts: StorageParts;
+  readonly #primary: RsyncPrimary;
+  readonly #standby: RsyncStandby;
+  #scanAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: StorageParts) {
+    this.#parts = parts;
+    this.#primary = new RsyncPrimary(parts);
+    this.#standby = new RsyncStandby(parts);
+  }
+
+  get recognition(): Recognition {
+    return this.#primary.recognition;
+  }
+
+  async promote(epoch: number): Promise<void> {
+    const { standing, layout } = this.#parts;
+    standing.state = await layout.promote(standing.state, epoch);
+  }
+
+  async poll(): Promise<void> {
+    const { context, standing } = this.#parts;
+    const startedMs = context.clock.monotonicMs();
+    if (startedMs < this.#scanAtMs) return;
+    await this.#primary.look();
+    const endedMs = context.clock.monotonicMs();
+    this.#scanAtMs = Math.max(
+      endedMs + Math.min(scanPauseMsMax, (endedMs - startedMs) * 4),
+      startedMs + intervalMsOf(standing.desired) - 1_000,
+    );
+  }
+
+  serve(incoming: IncomingRequest): Promise<void> {
+    return this.#primary.serve(incoming);
+  }
+
+  async restore(aside: string): Promise<void> {
+    const { standing, layout } = this.#parts;
+    await this.#primary.staging.drop();
+    const roots = await layout.restore(aside);
+    // Replicas hold the data that was just set aside: the next scan counts a new version.
+    standing.state = { ...standing.state, roots, fingerprint: '' };
+    await layout.write(standing.state);
+  }
+
+  async demote(epoch: number): Promise<boolean> {
+    const { standing, layout } = this.#parts;
+    await this.#primary.staging.drop();
+    // Writes since the last scan count too: nothing is lost only if the new primary started with them.
+    const isSame = !(await this.recognition.isAnother());
+    if (isSame) await this.#primary.look(scanAtRest);
+    const isTakenOver = isSame && standing.isTakenOver(epoch);
+    standing.state = await layout.leave(standing.state);
+    standing.state = await layout.demote(standing.state, isTakenOver);
+    if (isTakenOver) void this.#writeBack(standing.state.epoch);
+    return isTakenOver;
+  }
+
+  pull(active: Active, isLast: boolean, signal: AbortSignal): Promise<void> {
+    return this.#standby.pull(active, isLast, signal);
+  }
+
+  async setReplicaAside(name: string): Promise<void> {
+    const { standing, layout } = this.#parts;
+    standing.state = await layout.giveUpCopy(standing.state, name);
+  }
+
+  stop(): Promise<void> {
+    return this.#primary.staging.drop();
+  }
+
+  /** Writes the replica of a demoted primary to disk in the background, since there may be much to write. */
+  async #writeBack(epoch: number): Promise<void> {
+    const { standing, layout, context, alone, stopped } = this.#parts;
+    try {
+      await syncFileSystem(layout.copy);
+      await alone(async () => {
+        const { role, epoch: now } = standing.state;
+        // Another replica may have replaced it by now.
+        if (stopped.aborted || role !== 'copy' || now !== epoch) return;
+        standing.state = await layout.writtenBack(standing.state);
+      });
+    } catch (error) {
+      const [storage, reason] = [standing.desired.name, reasonOf(error)];
+      context.log.warn('storage.not-written-back', { storage, reason });
+    }
+  }
+}
