@@ -60,8 +60,8 @@ export class Managed {
     const { path, desired, context } = options;
     const { id, driver } = desired;
     const layout = new Layout(path, id);
-    const elsewhere = epochElsewhere(desired, context.self.hostId);
     if (driver === 'local') await layout.clearOther();
+    const elsewhere = epochElsewhere(desired, context.self.hostId);
     await openSubvolumes(layout, desired, elsewhere);
     if (driver === 'local') await mkdir(path, { recursive: true, mode: 0o700 });
     const lost = { elsewhere, copied: copiedName(desired) };

@@ -1,6 +1,7 @@
 /** Replication of a plain directory with rsync: the fallback for hosts without btrfs, and the method of storage that predates snapshots. */
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
 import { reasonOf } from '../../shared/reason.ts';
-import { syncFileSystem } from '../btrfs/commands.ts';
 import type { Recognition } from '../recognition.ts';
 import type { IncomingRequest, Replicator, StorageParts } from '../replicator.ts';
 import { intervalMsOf, type Active } from '../standing.ts';
@@ -89,7 +90,7 @@ export class RsyncReplicator implements Replicator {
   async #writeBack(epoch: number): Promise<void> {
     const { standing, layout, context, alone, stopped } = this.#parts;
     try {
-      await syncFileSystem(layout.copy);
+      await promisify(execFile)('sync', ['-f', layout.copy]);
       await alone(async () => {
         const { role, epoch: now } = standing.state;
         // Another replica may have replaced it by now.
