@@ -74,7 +74,10 @@ async function spawnVitest(job: Job, dir: string, options: JobOptions): Promise<
   env.PATH += `${path.delimiter}${dir}`;
   const logFile = path.join(dir, 'output.log');
   const log = openSync(logFile, 'w');
-  const child = spawn('setpriv', ['--pdeathsig', 'TERM', process.execPath, ...args], {
+  // Mounts and loop devices of a killed test go away with its mount namespace.
+  const hasMounts = job.projects.includes('conformance') && process.getuid?.() === 0;
+  const command = [...(hasMounts ? ['unshare', '--mount'] : []), process.execPath, ...args];
+  const child = spawn('setpriv', ['--pdeathsig', 'TERM', ...command], {
     env,
     stdio: options.isLive ? 'inherit' : ['ignore', log, log],
     // Linux divides CPU time between sessions first, so a job that computes cannot starve another job.

@@ -59,7 +59,7 @@ export class Pool {
 
   /** The pool that holds a storage's directory; null if that is on a btrfs partition. */
   static holding(directory: string): Pool | null {
-    const isInPool = /trellis-pool\/mnt$/.test(dirname(directory));
+    const isInPool = dirname(directory).endsWith('trellis-pool/mnt');
     return isInPool ? Pool.#at(dirname(dirname(directory))) : null;
   }
 
