@@ -24,6 +24,7 @@ export const fullOnly: readonly string[] = [
   'test/sim/failover.test.ts',
   'test/sim/lease/scenarios/schedules.test.ts',
   'test/sim/membership.test.ts',
+  'test/sim/replay.test.ts',
   'test/unit/bootstrap/bundle.test.ts',
   'test/unit/bootstrap/programs.test.ts',
   'test/unit/bootstrap/run.test.ts',
@@ -44,7 +45,7 @@ const seconds: Readonly<Record<string, number>> = {
   'test/unit': 400,
   'test/page': 400,
   'test/property': 300,
-  'test/sim': 300,
+  'test/sim': 400,
   'test/model': 60,
 };
 

@@ -12,6 +12,8 @@ export class BundledCluster extends TestCluster {
   /** Leads the host to another release, from the next start of its processes on. `bundle`: unpacked. */
   async lead(index: number, bundle: string): Promise<void> {
     const command = path.join(bundle, 'bin/trellis');
+    // Fills the compile cache. A daemon that is slow to restart counts as dead, and other hosts would take over its services.
+    await this.bed.host(index).mustExec([command, 'daemon', '--help']);
     await this.bed
       .host(index)
       .mustExec(`mkdir -p /usr/local/bin && ln -sfn ${command} /usr/local/bin/trellis`);

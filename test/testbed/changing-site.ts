@@ -1,4 +1,5 @@
 /** A service of ten instances on three hosts that changes while every host sends requests to it. */
+import Docker from 'dockerode';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { EnvDetails } from '../../daemon/operations/environments/env-answers.ts';
 import type {
@@ -106,29 +107,23 @@ services:
   }
 
   /** Containers that run on these hosts, each with the time of its start. */
-  async serving(
-    indexes: readonly number[] = [0, 1, 2, 3],
-  ): Promise<Readonly<Record<string, string>>> {
+  async serving(indexes?: readonly number[]): Promise<Readonly<Record<string, string>>> {
+    const containers = await this.#containers(indexes);
+    const details = await Promise.all(containers.map((container) => container.inspect()));
+    return Object.fromEntries(details.map(({ Id, State }) => [Id, State.StartedAt]));
+  }
+
+  /** Asks the engines at their sockets: this is polled, and `docker ps` on four hosts costs more CPU time than the rollout. */
+  async #containers(indexes: readonly number[] = [0, 1, 2, 3]): Promise<Docker.Container[]> {
     const hosts = indexes.map((index) => this.cluster.bed.host(index));
-    const of = async (host: LocalHost): Promise<[string, string][]> => {
-      const ids = (
-        await host.mustExec(`docker ps -q --filter label=trellis.service=${service}`)
-      ).split('\n');
-      if (ids[0] === '') return [];
-      const format = '{{.Id}} {{.State.StartedAt}}';
-      const text = await host.mustExec([
-        'docker',
-        'inspect',
-        '-f',
-        format,
-        ...ids.filter((id) => id !== ''),
-      ]);
-      return text
-        .trim()
-        .split('\n')
-        .map((line) => line.split(' ') as [string, string]);
+    const of = async (host: LocalHost): Promise<Docker.Container[]> => {
+      const docker = new Docker({ socketPath: `${host.rootPath}/run/docker.sock` });
+      const found = await docker.listContainers({
+        filters: { label: [`trellis.service=${service}`] },
+      });
+      return found.map(({ Id }) => docker.getContainer(Id));
     };
-    return Object.fromEntries((await Promise.all(hosts.filter(({ isOn }) => isOn).map(of))).flat());
+    return (await Promise.all(hosts.filter(({ isOn }) => isOn).map(of))).flat();
   }
 
   /** So many containers on these hosts run that did not before, and none of the others is left when all are replaced. */
@@ -139,7 +134,7 @@ services:
   ): Promise<void> {
     await eventually(
       async () => {
-        const ids = Object.keys(await this.serving(indexes));
+        const ids = (await this.#containers(indexes)).map(({ id }) => id);
         const fresh = ids.filter((id) => !(id in before)).length;
         if (fresh >= count && (count < instances || ids.length === instances)) return true;
         throw new Error(`${fresh} of ${ids.length} containers are new`);

@@ -55,7 +55,10 @@ export function viewOf(
 export async function callNames(host: LocalHost, call: NamesCall): Promise<NamesResult> {
   const runner = resolve(import.meta.dirname, 'names-runner.ts');
   return JSON.parse(
-    await host.mustExec([process.execPath, runner], { input: JSON.stringify(call) }),
+    await host.mustExec([process.execPath, runner], {
+      input: JSON.stringify(call),
+      env: { NODE_COMPILE_CACHE: '/run/compile-cache' },
+    }),
   ) as NamesResult;
 }
 
