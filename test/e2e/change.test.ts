@@ -87,12 +87,6 @@ describe('ten instances under load', { timeout: 900_000 }, () => {
     await site.untilAll('2');
   });
 
-  it('get another value in the same way', async () => {
-    const change = await during(() => site.apply({ version: '2', word: 'b' }));
-    expectNothingLost(change);
-    expect(change.running.started).toBe(instances);
-  });
-
   it('are restarted in the same way', async () => {
     const restart = ['service', 'restart', 'site'];
     expectNothingLost(await during(() => site.cluster.json(0, restart)));

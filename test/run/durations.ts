@@ -20,6 +20,7 @@ export const fullOnly: readonly string[] = [
   'test/e2e/quick/joining.test.ts',
   'test/property/dry-run.test.ts',
   'test/property/file-templates.test.ts',
+  'test/property/plan/apply.test.ts',
   'test/property/plan/room.test.ts',
   'test/sim/failover.test.ts',
   'test/sim/lease/scenarios/schedules.test.ts',
