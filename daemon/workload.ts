@@ -253,7 +253,8 @@ export class Workload {
     const first = this.#firewallFirst;
     if (name === firewallName) return { name, running: first.firewall(running) };
     if (name === balancerTopic) return { name, running: first.opener(running, ['site']) };
-    if (name === dockerName) return { name, running: first.opener(running, ['fixed']) };
+    if (name === dockerName)
+      return { name, running: first.opener(this.#afterSnapshots(running), ['fixed']) };
     if (running === this.#names)
       return { name, running: first.opener(this.#afterFirstSight(running), ['number', 'fixed']) };
     return { name, running: running === this.#storage ? this.#whileMember(running) : running };
@@ -288,6 +289,14 @@ export class Workload {
     const wanted = member.node.desiredView(member.ownFact.advertise());
     const view = wanted === null ? null : onStorageAsItIs(wanted, this.#storage);
     return view === null || this.#sight.isOver() ? view : { ...view, isEarly: true };
+  }
+
+  /** A new image may migrate the data as soon as it starts. */
+  #afterSnapshots(running: RunningPlugin): RunningPlugin {
+    return withReconcile(running, async (view, signal) => {
+      await this.#storage?.beforeUpdate(view);
+      return await running.reconcile(view, signal);
+    });
   }
 
   #afterFirstSight(running: RunningPlugin): RunningPlugin {

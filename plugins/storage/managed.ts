@@ -6,8 +6,9 @@ import { mkdir } from 'node:fs/promises';
 import type { HostId } from '../../crdt/ids.ts';
 import type { ReplicationMethod, StorageVersion } from '../../crdt/facts/storage-fact.ts';
 import { copiedName } from '../../crdt/storage-path.ts';
-import type { DesiredStorage, PluginContext } from '../api.ts';
+import type { DesiredInstance, DesiredStorage, PluginContext } from '../api.ts';
 import { reasonOf } from '../shared/reason.ts';
+import { ImageRecord } from './btrfs/images.ts';
 import { SnapshotReplicator } from './btrfs/replicator.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { CopyError } from './copy-error.ts';
@@ -34,10 +35,13 @@ export class Managed {
   readonly #standing: Standing;
   readonly #methods: Methods;
   readonly #follower: Follower;
+  readonly #images: ImageRecord;
   readonly #alone = oneAtATime();
   readonly #stop = new AbortController();
   /** Places in the storage that containers mount. */
   #mounted: readonly string[] = [];
+  /** The epoch of the last primary that this host was told to follow. */
+  #followedEpoch = 0;
   /** The version that the previous primary sent after it had stopped its services. */
   #settled: StorageVersion | null = null;
 
@@ -48,6 +52,7 @@ export class Managed {
     this.#standing = new Standing({ self: context.self.hostId, desired, state });
     const own = { standing: this.#standing, alone: this.#alone, stopped: this.#stop.signal };
     this.#parts = { ...options, ...own, layout };
+    this.#images = new ImageRecord(layout.path);
     this.#methods = new Methods(this.#parts);
     this.#follower = new Follower({
       ...this.#parts,
@@ -120,10 +125,12 @@ export class Managed {
 
   /** Takes the wish, once the disk was looked at; true when something here changed. `parts`: see `roots.ts`. */
   async reconcile(desired: DesiredStorage, parts: readonly string[] = []): Promise<boolean> {
-    const hasNewPrimary = desired.active?.epoch !== this.#desired.active?.epoch;
-    // A transfer from a dead primary would block the first one from its successor until it times out.
-    if (hasNewPrimary && desired.active !== null) this.#follower.abort('the primary has changed');
-    if (hasNewPrimary && this.#state.role !== 'active') this.#standing.fault = null;
+    if ((desired.active?.epoch ?? 0) > this.#followedEpoch) {
+      this.#followedEpoch = desired.active?.epoch ?? 0;
+      // A transfer from a dead primary would block the first one from its successor until it times out.
+      this.#follower.abort('the primary has changed');
+      if (this.#state.role !== 'active') this.#standing.fault = null;
+    }
     this.#standing.desired = desired;
     this.#mounted = parts;
     this.#replicator.recognition.surveyed(parts);
@@ -206,6 +213,14 @@ export class Managed {
       if (this.snapshots === undefined) throw new Error('it does not use snapshots on this host');
       return work(this.snapshots);
     });
+  }
+
+  /** Takes a snapshot on the primary if one of its services is about to get another image. */
+  async beforeUpdate(instances: readonly DesiredInstance[]): Promise<void> {
+    if (this.snapshots === undefined) return;
+    const isUpdate = await this.#images.update(this.#desired.path, instances);
+    if (isUpdate && this.#desired.epoch !== null)
+      await this.withSnapshots('primary', (snapshots) => snapshots.take('before-update'));
   }
 
   /** Changes the primary's replication method. Standbys follow. */

@@ -19,13 +19,13 @@ import type {
   RunningPlugin,
 } from '../api.ts';
 import { Changes } from './btrfs/changes.ts';
-import { haveImagesChanged } from './btrfs/images.ts';
 import { defaultPoolDirectory } from './btrfs/pool.ts';
 import type { ListedSnapshot } from './btrfs/replicator.ts';
 import type { Snapshot } from './btrfs/snapshots.ts';
 import { SnapshotSupport } from './btrfs/support.ts';
 import { CopyRequests } from './copy-requests.ts';
 import { CopyTimes } from './copy-times.ts';
+import { oneAtATime } from './files.ts';
 import { Grounds } from './grounds.ts';
 import type { Ground } from './grounds.ts';
 import { Known } from './known.ts';
@@ -60,6 +60,8 @@ export interface RunningStorage extends RunningPlugin {
   restoreAside(id: string, name: string): Promise<void>;
   /** Deletes what was set aside beside a path, for good. False: there is none of that name. */
   removeAside(path: string, name: string): Promise<boolean>;
+  /** Takes a snapshot of each storage whose services get another image in this view. Awaited before containers change. Never rejects. */
+  beforeUpdate(view: DesiredView): Promise<void>;
   /** The snapshots on this host, oldest first; [] if the storage does not use snapshots here. */
   snapshots(id: ObjectId): readonly ListedSnapshot[];
   /** On the primary. `label` matches `labelPattern`, or is ''. Like the next three, rejects with a reason for the operator. */
@@ -77,6 +79,10 @@ export interface RunningStorage extends RunningPlugin {
 const tellEveryMs = 500;
 /** Reconciliation waits this long for one storage. A longer job, such as copying files into a pool, continues in the background. */
 const reconcileWaitMs = 3_000;
+/** Containers of all projects wait at most this long for a snapshot before an update. */
+const updateWaitMs = 15_000;
+/** Changes of several storages within this time are published together. */
+const publishDelayMs = 30;
 
 export interface StoragePlugin extends Plugin {
   start(context: PluginContext): Promise<RunningStorage>;
@@ -128,6 +134,9 @@ class Storage implements RunningStorage {
   readonly #endedMs = new Map<string, number>();
   /** Storage whose poll is in progress. Each polls independently, so that a slow one delays no other. */
   readonly #polling = new Set<string>();
+  /** Paths are not released while they are being opened. */
+  readonly #inTurn = oneAtATime();
+  #isPublishDue = false;
   #timer: NodeJS.Timeout | null = null;
   #teller: NodeJS.Timeout | null = null;
   #published = '';
@@ -146,7 +155,7 @@ class Storage implements RunningStorage {
       clock,
       ports: options.ports,
       tool: this.#tool,
-      onNews: () => this.#publish(),
+      onNews: () => this.#publishSoon(),
     });
   }
 
@@ -167,7 +176,7 @@ class Storage implements RunningStorage {
   async reconcile(view: DesiredView): Promise<ReconcileOutcome> {
     if (!this.#isReconciling) this.#reconciled = Promise.withResolvers();
     this.#isReconciling = true;
-    const outcome = await this.#reconcile(view).finally(() => {
+    const outcome = await this.#inTurn(() => this.#reconcile(view)).finally(() => {
       this.#isReconciling = false;
       this.#reconciled.resolve();
     });
@@ -220,17 +229,7 @@ class Storage implements RunningStorage {
     desired: DesiredStorage,
     view: DesiredView,
   ): Promise<boolean> {
-    const work = async (): Promise<boolean> => {
-      const realPath = this.#grounds.pathOf(desired.id) ?? desired.path;
-      const hasChanged = await managed.reconcile(desired, partsOf(desired, view.instances));
-      const isUpdate =
-        managed.method === 'snapshots' &&
-        (await haveImagesChanged({ path: desired.path, realPath }, view.instances));
-      if (isUpdate && desired.epoch !== null)
-        await managed.withSnapshots('primary', (snapshots) => snapshots.take('before-update'));
-      return hasChanged;
-    };
-    const done = work();
+    const done = managed.reconcile(desired, partsOf(desired, view.instances));
     const isLate = await Promise.race([
       done.then(() => false),
       delay(reconcileWaitMs, true, { ref: false }),
@@ -391,6 +390,18 @@ class Storage implements RunningStorage {
     this.#publish();
   }
 
+  async beforeUpdate({ instances }: DesiredView): Promise<void> {
+    const snapshots = [...this.#managed].map(([storage, managed]) =>
+      managed.beforeUpdate(instances).catch((error: unknown) => {
+        this.#context.log.warn('storage.no-snapshot-before-update', {
+          storage,
+          reason: reasonOf(error),
+        });
+      }),
+    );
+    await Promise.race([Promise.all(snapshots), delay(updateWaitMs, null, { ref: false })]);
+  }
+
   snapshots(id: ObjectId): readonly ListedSnapshot[] {
     return this.#managed.get(id)?.snapshots?.list() ?? [];
   }
@@ -481,8 +492,7 @@ class Storage implements RunningStorage {
     const startedMs = this.#context.clock.monotonicMs();
     for (const [id, managed] of this.#managed) void this.#poll(id, managed);
     try {
-      // A path may be about to get a new storage.
-      if (!this.#isReconciling) await this.#grounds.lookForLeft();
+      if (!this.#isReconciling) await this.#inTurn(() => this.#grounds.lookForLeft());
       if (await this.#grounds.isMended([...this.#desired.values()]))
         this.#context.requestReconcile('a path can be used again');
     } catch (error) {
@@ -507,7 +517,16 @@ class Storage implements RunningStorage {
       this.#context.log.warn('storage.look-failed', { storage: id, reason: String(error) });
     }
     this.#polling.delete(id);
-    if (this.#timer !== null) this.#publish();
+    this.#publishSoon();
+  }
+
+  #publishSoon(): void {
+    if (this.#isPublishDue) return;
+    this.#isPublishDue = true;
+    setTimeout(() => {
+      this.#isPublishDue = false;
+      if (this.#timer !== null) this.#publish();
+    }, publishDelayMs).unref();
   }
 
   #follow(id: string, managed: Managed): void {

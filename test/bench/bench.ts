@@ -11,7 +11,6 @@ import { runCommand } from '../../bootstrap/local-cluster/run-command.ts';
 import { budgets } from './budgets.ts';
 import { BenchContext, loadAverage, type RowFamily } from './context.ts';
 import { composeFamily } from './compose.ts';
-import { databaseFamily } from './database.ts';
 import { documentFamily } from './document.ts';
 import { engineFamily } from './engines.ts';
 import { firewallFamily } from './firewall.ts';
@@ -23,6 +22,8 @@ import { rosterFamily } from './roster.ts';
 import { nothing, type Figure, type Row } from './row.ts';
 import { simulationFamily } from './simulation.ts';
 import { siteFamily } from './sites.ts';
+import { storageDatabaseFamily } from './storage-database.ts';
+import { storageLargeFamily } from './storage-large.ts';
 import { tableOf } from './table.ts';
 import { webPageFamily } from './web-page.ts';
 
@@ -38,7 +39,8 @@ const families: readonly RowFamily[] = [
   siteFamily,
   firewallFamily,
   composeFamily,
-  databaseFamily,
+  storageDatabaseFamily,
+  storageLargeFamily,
   webPageFamily,
 ];
 

@@ -17,6 +17,8 @@ export const fullOnly: readonly string[] = [
   'test/conformance/storage/hazards.test.ts',
   'test/conformance/storage/lost.test.ts',
   'test/conformance/storage/mapped.test.ts',
+  'test/conformance/storage/pools.test.ts',
+  'test/conformance/storage/snapshot-changes.test.ts',
   'test/e2e/quick/joining.test.ts',
   'test/property/dry-run.test.ts',
   'test/property/file-templates.test.ts',

@@ -17,6 +17,8 @@ export class History {
   #inherited: readonly Snapshot[];
   /** The snapshots of each standby's latest transfer: the one sent, and its parent. */
   readonly #lent = new Map<HostId, readonly string[]>();
+  /** Snapshots that are being read, once for each reader. */
+  readonly #reading: string[] = [];
   #evictedMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: StorageParts, subvolumes: Subvolumes, found: readonly Snapshot[]) {
@@ -39,25 +41,34 @@ export class History {
     this.#all = sortSnapshots([...this.#all, snapshot], this.#parts.standing.desired.id);
   }
 
-  /** Protects these snapshots until the next call for the same host. */
-  lend(host: HostId, names: readonly string[]): void {
+  /** Protects snapshots while `work` reads them. Afterwards they expire with the next call for the same host, or on a full disk. */
+  async lend<T>(host: HostId, names: readonly string[], work: () => Promise<T>): Promise<T> {
     this.#lent.set(host, names);
+    this.#reading.push(...names);
+    try {
+      return await work();
+    } finally {
+      for (const name of names) this.#reading.splice(this.#reading.indexOf(name), 1);
+    }
   }
 
   reasons(): ReadonlyMap<string, KeepReason> {
     const { standing, ports, context } = this.#parts;
     const { id, hosts = [], retention = {} } = standing.desired;
     const facts = ports.facts();
-    const rows = hosts
-      .filter((host) => host !== context.self.hostId)
-      .map((host) =>
-        facts.find((one) => one.host === host)?.fact.storage.find((row) => row.id === id),
-      );
+    const others = hosts.filter((host) => host !== context.self.hostId);
+    const rows = others.map((host) =>
+      facts.find((one) => one.host === host)?.fact.storage.find((row) => row.id === id),
+    );
     if (!rows.includes(undefined)) this.#inherited = [];
     const peers = rows.flatMap((row) => (row === undefined ? [] : { ...row, storageId: id }));
     const kept = new Map(retain(this.#all, retention, peers));
-    for (const host of this.#lent.keys()) if (!hosts.includes(host)) this.#lent.delete(host);
-    for (const name of [...this.#inUse(), ...this.#inherited.slice(-10).map((one) => one.name)])
+    for (const host of this.#lent.keys()) if (!others.includes(host)) this.#lent.delete(host);
+    for (const name of [
+      ...this.#inUse(),
+      ...[...this.#lent.values()].flat(),
+      ...this.#inherited.slice(-10).map((one) => one.name),
+    ])
       if (!kept.has(name)) kept.set(name, 'replication');
     return kept;
   }
@@ -92,11 +103,7 @@ export class History {
     await this.#subvolumes.remove(snapshots.map(({ name }) => name));
   }
 
-  isInUse({ name }: Snapshot): boolean {
-    return this.#inUse().includes(name);
-  }
-
   #inUse(): readonly string[] {
-    return [this.#parts.standing.state.snapshot ?? '', ...[...this.#lent.values()].flat()];
+    return [this.#parts.standing.state.snapshot ?? '', ...this.#reading];
   }
 }

@@ -4,20 +4,27 @@ import type { DesiredInstance } from '../../api.ts';
 import { keepFile, readText } from '../../shared/kept-file.ts';
 import { workDirectory } from '../files.ts';
 
-/** Records the images of the services that mount part of `path`. True if one differs from the previous record. */
-export async function haveImagesChanged(
-  { path, realPath }: { readonly path: string; readonly realPath: string },
-  instances: readonly DesiredInstance[],
-): Promise<boolean> {
-  const lines = instances
-    .filter(({ mounts = [] }) => mounts.some(({ source }) => `${source}/`.startsWith(`${path}/`)))
-    .map(({ service, image, clusterImage }) => `${service} ${clusterImage?.imageId ?? image}`)
-    .toSorted();
-  const file = join(workDirectory(realPath), 'images');
-  const before = ((await readText(file)) ?? '').split('\n');
-  if (lines.length > 0) await keepFile(file, lines.join('\n'), 0o600);
-  const serviceOf = (line: string): string | undefined => line.split(' ')[0];
-  return lines.some(
-    (line) => !before.includes(line) && before.some((one) => serviceOf(one) === serviceOf(line)),
-  );
+export class ImageRecord {
+  readonly #file: string;
+  /** Lines of 'SERVICE IMAGE'; null until the file has been read. */
+  #known: readonly string[] | null = null;
+
+  /** `realPath`: the storage's path without links. */
+  constructor(realPath: string) {
+    this.#file = join(workDirectory(realPath), 'images');
+  }
+
+  /** Records the images of the services that mount part of `path`. True if one differs from the previous record. */
+  async update(path: string, instances: readonly DesiredInstance[]): Promise<boolean> {
+    const lines = instances
+      .filter(({ mounts = [] }) => mounts.some(({ source }) => `${source}/`.startsWith(`${path}/`)))
+      .map(({ service, image, clusterImage }) => `${service} ${clusterImage?.imageId ?? image}`);
+    const before = (this.#known ??= ((await readText(this.#file)) ?? '').split('\n'));
+    const added = lines.filter((line) => !before.includes(line));
+    if (added.length === 0) return false;
+    this.#known = lines;
+    await keepFile(this.#file, lines.join('\n'), 0o600);
+    const services = new Set(before.map((line) => line.split(' ')[0]));
+    return added.some((line) => services.has(line.split(' ')[0]));
+  }
 }

@@ -115,16 +115,17 @@ export class SnapshotPrimary {
     const mayCatchUp = request.have > 0 && !request.isLast;
     const next = (mayCatchUp ? this.#history.all.find(isSkipped) : undefined) ?? current;
     const parent = this.#history.all.findLast((one) => one !== next && theirs.has(one.name));
-    this.#history.lend(from, [next.name, ...(parent === undefined ? [] : [parent.name])]);
     const offer = {
       name: next.name,
       parent: parent?.name ?? null,
       ageMs: next === current ? Math.round(this.#nowMs() - standing.lookedMs) : null,
     };
-    await stream.send(jsonPart({ isOk: true, wallMs: Date.now(), snapshot: offer }));
     const files = this.#subvolumes.filesOf(next.name);
     const base = parent === undefined ? null : this.#subvolumes.filesOf(parent.name);
-    await sendSnapshot({ files, parent: base, pipes }, stream);
+    await this.#history.lend(from, [next.name, offer.parent ?? next.name], async () => {
+      await stream.send(jsonPart({ isOk: true, wallMs: Date.now(), snapshot: offer }));
+      await sendSnapshot({ files, parent: base, pipes }, stream);
+    });
     await stream.send(jsonPart({ exit: 0, version: next.version, why: '' }));
   }
 

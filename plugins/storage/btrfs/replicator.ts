@@ -169,11 +169,11 @@ export class SnapshotReplicator implements Replicator {
     const target = this.#history.all.find((one) => one.name === name);
     if (target === undefined) throw new Error(`this host has no snapshot ${name}`);
     // Taking a snapshot deletes expired ones.
-    this.#history.lend(this.#parts.context.self.hostId, [name]);
-    const before = await this.#primary.take('before-rollback');
-    await this.#replaceLive(this.subvolumes.filesOf(name));
-    this.#history.lend(this.#parts.context.self.hostId, []);
-    return before;
+    return await this.#history.lend(this.#parts.context.self.hostId, [name], async () => {
+      const before = await this.#primary.take('before-rollback');
+      await this.#replaceLive(this.subvolumes.filesOf(name));
+      return before;
+    });
   }
 
   async #replaceLive(source: string): Promise<void> {

@@ -5,7 +5,7 @@
  *   live                   the writable data, bind-mounted at the path; only on the primary
  *   next                   data that is about to replace `live`
  *   import                 files being copied in from a plain directory; the next attempt continues with them
- *   snapshots/NAME/files   a complete read-only snapshot; `NAME.partial` while it is taken or received
+ *   snapshots/NAME/files   a complete read-only snapshot; `NAME+partial` while it is taken or received
  *   aside-…                quarantined data, linked from `.NAME.trellis`
  */
 import { createHash } from 'node:crypto';
@@ -22,7 +22,8 @@ import { Pool } from './pool.ts';
 import { parseSnapshot, type Snapshot } from './snapshots.ts';
 import { locate } from './support.ts';
 
-const partialSuffix = '.partial';
+/** No label can contain this. */
+const partialSuffix = '+partial';
 
 export class Subvolumes {
   readonly path: string;

@@ -281,3 +281,16 @@ describe(
     });
   },
 );
+
+test('a changing file that is too large for rsync is named, and pauses nothing', async () => {
+  await rig.hold(a, 1);
+  put(a, 'row', 'small');
+  await until(() => expect(b.row()).toMatchObject({ isInSync: true, state: 'replica' }));
+  const large = join(a.path, 'disk.img');
+  execFileSync('fallocate', ['-l', '1100M', large]);
+  await until(() => {
+    execFileSync('touch', [large]);
+    expect(b.row()?.reason).toMatch(/disk\.img \(1\.2 GB\) keeps changing.*storage convert dbdata/);
+  });
+  expect(a.pauses).toBe(0);
+});

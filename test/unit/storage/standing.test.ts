@@ -35,3 +35,60 @@ test('a copy remembers over a boot that its original went on, also where no daem
     new Standing({ self, desired, state: withHeard(state, known) }).fitness().isFit;
   expect([afterBoot(null), afterBoot(remembered)]).toEqual([true, false]);
 });
+
+function replica(settings = {}) {
+  const id = 'ab'.repeat(8) as ObjectId;
+  const desired = {
+    id,
+    name: 's',
+    driver: 'sync',
+    path: '/s',
+    lease: 'l',
+    epoch: null,
+    active: null,
+    ...settings,
+  } as const;
+  const state = { ...freshState(id), role: 'copy', epoch: 3, version: 5 } as const;
+  const standing = new Standing({ self: 'bb'.repeat(16) as HostId, desired, state });
+  const host = 'aa'.repeat(16) as HostId;
+  const hear = (version: number, nowMs: number, ageMs = 0): void => {
+    const row = { name: 's', id, state: 'active', epoch: 3, version, reason: null, bytes: 7 };
+    standing.learn(
+      [{ host, ageMs, fact: { v: 1, storage: [row] } as unknown as StorageFact }],
+      nowMs,
+    );
+  };
+  return { standing, hear, host };
+}
+
+test('a replica that can take over is not listed as failed because its primary is unreachable', () => {
+  const { standing, hear } = replica();
+  hear(5, 0);
+  standing.fault = 'HOST_UNREACHABLE';
+  expect(standing.row(0)).toMatchObject({ state: 'replica', isInSync: true });
+  hear(9, 20_000);
+  expect(standing.row(20_000)).toMatchObject({ state: 'failed', isInSync: false });
+});
+
+test('a longer replication interval allows a replica that much more lag', () => {
+  const { standing, hear } = replica({ intervalMs: 30_000 });
+  hear(5, 0);
+  hear(6, 35_000);
+  expect(standing.fitness().isFit).toBe(true);
+  hear(7, 45_000);
+  expect(standing.fitness().isFit).toBe(false);
+});
+
+test('a failover reports the age of the data and how long the previous primary went on writing', () => {
+  const { standing, hear, host } = replica();
+  hear(5, 10_000);
+  hear(8, 13_000);
+  hear(8, 15_000, 2_000);
+  expect(standing.failover({ monotonicMs: 15_000, wallMs: 1_015_000 })).toEqual({
+    host,
+    epoch: 3,
+    atMs: 1_015_000,
+    dataAtMs: 1_009_000,
+    missingMs: 4_000,
+  });
+});

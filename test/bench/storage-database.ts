@@ -1,0 +1,291 @@
+/** PostgreSQL under pgbench on replicated storage: throughput, latency, moves and power cuts, beside the same image on a plain volume. */
+import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
+import { eventually, measureFor } from '../await.ts';
+import { serverDir } from '../testbed/database.ts';
+import { importImage } from '../testbed/debian-image.ts';
+import { postgresImage } from '../testbed/postgres-image.ts';
+import { watchLoad, type BenchContext, type RowFamily } from './context.ts';
+import { BundleCluster } from './daemons.ts';
+import { figureOf, isWithin, type Figure } from './row.ts';
+import { poolBytesWritten, primaryOf, receivedBytes, untilReplicated } from './storage-parts.ts';
+
+const image = 'postgres:15';
+const settings = ['POSTGRES_PASSWORD=bench', 'POSTGRES_INITDB_ARGS=--data-checksums'];
+const env = { PGUSER: 'postgres', PGPASSWORD: 'bench', PGCONNECT_TIMEOUT: '2', PGTZ: 'UTC' };
+const plainPort = 5440;
+/** The wrapper in /usr/bin is a Perl script, too slow to start for polling. */
+const binaries = `${serverDir()}/bin`;
+
+interface Server {
+  /** The host on which the client programs run, and the address that they connect to. */
+  readonly client: LocalHost;
+  readonly address: string;
+  readonly port: number;
+}
+
+const fileOf = (method: string, port: number): string => `apiVersion: trellis/v1
+storage:
+  ${method}: { role: db, driver: sync, exclusive: true, path: /srv/${method}, replication: ${method} }
+services:
+  db-${method}:
+    role: db
+    image: ${image}
+    exclusive: true
+    follows: ${method}
+    env: { ${settings.map((one) => one.replace('=', ': ')).join(', ')} }
+    mounts: { /var/lib/postgresql/data: data }
+    ports: [ { name: sql, container: 5432, host: ${port} } ]
+    stopSignal: SIGINT
+    stopGrace: 60s
+`;
+
+export const storageDatabaseFamily: RowFamily = {
+  ids: [
+    'storage-tps',
+    'storage-latency',
+    'storage-written',
+    'storage-move',
+    'storage-lost',
+    'storage-failover',
+  ],
+  run: async (context) => {
+    // Two hosts have the storage; the third votes and runs the clients.
+    const cluster = await BundleCluster.make(context, {
+      hosts: 3,
+      engines: true,
+      ownBundles: false,
+    });
+    try {
+      for (const host of cluster.bed.hosts.slice(1)) {
+        await importImage(host, postgresImage, image);
+        await cluster.json(0, ['role', 'add', 'db', '--host', host.name]);
+      }
+      await cluster.waitVoters(3);
+      await cluster.login(1);
+      await measure(context, cluster);
+    } finally {
+      await cluster.destroy();
+    }
+  },
+};
+
+async function measure(context: BenchContext, cluster: BundleCluster): Promise<void> {
+  context.say('PostgreSQL on a plain volume');
+  const plain = await measurePlain(context, cluster);
+  context.say('PostgreSQL with rsync');
+  const rsync = await underLoad(context, await start(cluster, 'rsync', 5441));
+  await cluster.json(0, ['service', 'stop', 'db-rsync', '--wait']);
+  await untilReplicated(cluster, 'rsync');
+
+  context.say('PostgreSQL with snapshots');
+  const server = await start(cluster, 'snapshots', 5442);
+  const { result: ours, load } = await watchLoad(() => underLoad(context, server));
+  const share = ({ tps }: typeof ours): Figure =>
+    figureOf(tps.map((one) => (100 * one) / median(plain.tps)));
+  context.report('storage-tps', {
+    ours: share(ours),
+    peers: { rsync: share(rsync) },
+    ok: median(ours.tps) >= 0.6 * median(plain.tps),
+    note: `${median(ours.tps)} transactions a second, ${median(plain.tps)} on a plain volume; ${load.words}`,
+  });
+  context.report('storage-latency', {
+    ours: ours.latency,
+    peers: { 'a plain volume': plain.latency, rsync: rsync.latency },
+    ok: isWithin(ours.latency, 100, 'p99'),
+  });
+
+  const moves = [];
+  for (let round = 0; round < 3; round++) moves.push(await move(cluster, server));
+  context.report('storage-move', {
+    ours: figureOf(moves),
+    peers: { 'docker restart': plain.restart },
+    ok: isWithin(figureOf(moves), (plain.restart.median ?? 0) + 1),
+  });
+
+  const cuts = [];
+  for (let round = 0; round < (context.cuts ?? context.pick(5, 2)); round++) {
+    cuts.push(await powerCut(cluster, server));
+    context.say(JSON.stringify(cuts.at(-1)));
+  }
+  const [lost, outage, written] = (['lost', 'outage', 'written'] as const).map((key) =>
+    figureOf(cuts.map((one) => one[key])),
+  ) as [Figure, Figure, Figure];
+  const peers = { "PostgreSQL's asynchronous replication": plain.lost };
+  context.report('storage-lost', { ours: lost, peers, ok: isWithin(lost, 2, 'p99') });
+  context.report('storage-failover', { ours: outage, ok: isWithin(outage, 5) });
+  context.report('storage-written', { ours: written, ok: isWithin(written, 3) });
+}
+
+async function measurePlain(context: BenchContext, cluster: BundleCluster) {
+  const [client, primary, standby] = cluster.bed.hosts as [LocalHost, LocalHost, LocalHost];
+  const run = [
+    'docker',
+    'run',
+    '-d',
+    '--name',
+    'plain',
+    '--stop-signal',
+    'SIGINT',
+    '--network',
+    'host',
+  ];
+  const options = [...settings, `PGPORT=${plainPort}`].flatMap((one) => ['-e', one]);
+  await primary.mustExec([...run, ...options, image]);
+  const server = { client, address: primary.ip, port: plainPort };
+  await initialize(server);
+  const loaded = await underLoad(context, server);
+  const restarts = [];
+  for (let round = 0; round < 3; round++)
+    restarts.push(
+      await outageOf(server, () =>
+        primary.mustExec('docker restart -t 60 plain', { timeoutMs: 90_000 }),
+      ),
+    );
+
+  const allow = 'echo host replication all all trust >>$PGDATA/pg_hba.conf';
+  await primary.mustExec(['docker', 'exec', 'plain', 'sh', '-c', allow]);
+  await sql(server, 'select pg_reload_conf()');
+  const follow = `pg_basebackup -h ${primary.ip} -U postgres -D $PGDATA -R -c fast && exec docker-entrypoint.sh postgres`;
+  await standby.mustExec([...run, ...options, image, 'sh', '-c', follow]);
+  const replica = { ...server, address: standby.ip };
+  await untilAnswers(replica);
+  const load = await steadyLoad(server);
+  await measureFor(10_000);
+  const cutMs = Date.now();
+  await primary.powerCut();
+  await load.signal('KILL');
+  await sql(replica, 'select pg_promote()');
+  const lost = await lostSeconds(replica, cutMs);
+  await standby.mustExec('docker rm -fv plain');
+  await cluster.powerOn(primary.index);
+  await primary.mustExec('docker rm -fv plain');
+  await cluster.waitReady(3);
+  return { ...loaded, restart: figureOf(restarts), lost: figureOf([lost]) };
+}
+
+async function start(cluster: BundleCluster, method: string, port: number): Promise<Server> {
+  await cluster.mustApply(1, fileOf(method, port), ['--source', method, '--wait']);
+  const client = cluster.bed.host(0);
+  const server = { client, address: client.ip, port };
+  await initialize(server);
+  await untilReplicated(cluster, method);
+  return server;
+}
+
+async function initialize(server: Server): Promise<void> {
+  await untilAnswers(server);
+  await pgbench(server, ['-i', '-q', '-s', '20']);
+  await sql(server, 'checkpoint');
+}
+
+/** Latencies at 200 transactions a second include the time for which a transaction waited for its turn. */
+async function underLoad(context: BenchContext, server: Server) {
+  const seconds = `${context.pick(60, 20)}`;
+  await pgbench(server, [
+    '-n',
+    '-c',
+    '8',
+    '-R',
+    '200',
+    '-T',
+    seconds,
+    '-l',
+    '--log-prefix',
+    '/run/latency',
+  ]);
+  const log = await server.client.mustExec('cut -d" " -f3 /run/latency.*; rm /run/latency.*');
+  const tps = [];
+  for (let round = 0; round < 3; round++) {
+    const report = await pgbench(server, ['-n', '-c', '8', '-T', `${context.pick(15, 7)}`]);
+    tps.push(Math.round(Number(/tps = ([\d.]+)/.exec(report)?.[1])));
+  }
+  await sql(server, 'checkpoint');
+  const latency = figureOf(
+    log
+      .trim()
+      .split('\n')
+      .map((micros) => Number(micros) / 1_000),
+  );
+  context.say(JSON.stringify({ tps, latency }));
+  return { tps, latency };
+}
+
+async function move(cluster: BundleCluster, server: Server): Promise<number> {
+  await untilReplicated(cluster, 'snapshots');
+  return await outageOf(server, () => cluster.json(0, ['lease', 'switch', 'snapshots']));
+}
+
+/** Seconds from the last commit before `interrupt` until the server answers again. Throws if a commit is lost. */
+async function outageOf(server: Server, interrupt: () => Promise<unknown>): Promise<number> {
+  const count = async (): Promise<number> =>
+    Number(await sql(server, 'select count(*) from pgbench_history'));
+  const [before, started] = [await count(), await sql(server, 'select pg_postmaster_start_time()')];
+  const load = await steadyLoad(server);
+  await measureFor(10_000);
+  const interrupted = interrupt();
+  await load.exited;
+  await untilAnswers(server, started);
+  const answeredMs = Date.now();
+  await interrupted;
+  const acknowledged = Number(/actually processed: (\d+)/.exec(load.log())?.[1]);
+  if (!((await count()) >= before + acknowledged))
+    throw new Error(`commits were lost: ${load.log()}`);
+  return await lostSeconds(server, answeredMs);
+}
+
+async function powerCut(cluster: BundleCluster, server: Server) {
+  await untilReplicated(cluster, 'snapshots');
+  const primary = await primaryOf(cluster, 'snapshots');
+  const standby = cluster.bed.host(3 - primary.index);
+  const started = await sql(server, 'select pg_postmaster_start_time()');
+  const counters = async () =>
+    [await poolBytesWritten(standby), await receivedBytes(standby)] as const;
+  const before = await counters();
+  const load = await steadyLoad(server);
+  await measureFor(60_000 + Math.random() * 1_000);
+  const after = await counters();
+  const cutMs = Date.now();
+  const cut = primary.powerCut();
+  await load.signal('KILL');
+  await untilAnswers(server, started);
+  const outage = (Date.now() - cutMs) / 1_000;
+  await cut;
+  const lost = await lostSeconds(server, cutMs);
+  await cluster.powerOn(primary.index);
+  return { lost, outage, written: (after[0] - before[0]) / (after[1] - before[1]) };
+}
+
+/** Seconds between the last transaction that the server has and `untilMs`. All hosts share one clock. */
+async function lostSeconds(server: Server, untilMs: number): Promise<number> {
+  const last = await sql(server, 'select extract(epoch from max(mtime)) from pgbench_history');
+  return Math.max(0, untilMs / 1_000 - Number(last));
+}
+
+function steadyLoad({ client, address, port }: Server): Promise<HostProcess> {
+  const options = ['-n', '-c', '8', '-R', '200', '-T', '600'];
+  return client.spawn(['pgbench', '-h', address, '-p', `${port}`, ...options], { env });
+}
+
+/** `notStarted`: the start time of a server that does not count. */
+async function untilAnswers(server: Server, notStarted = ''): Promise<void> {
+  // A connection to a dead host hangs, so attempts overlap.
+  let hasAnswered = false;
+  const attempt = async (): Promise<void> => {
+    const answer = await sql(server, 'select pg_postmaster_start_time()').catch(() => notStarted);
+    hasAnswered ||= answer !== notStarted;
+  };
+  const check = (): boolean => (void attempt(), hasAnswered);
+  await eventually(check, { withinMs: 120_000, everyMs: 150, what: 'the database answers' });
+}
+
+async function sql({ client, address, port }: Server, text: string): Promise<string> {
+  const command = [`${binaries}/psql`, '-h', address, '-p', `${port}`, '-XAtc', text];
+  return (await client.mustExec(command, { env, timeoutMs: 120_000 })).trim();
+}
+
+function pgbench({ client, address, port }: Server, options: readonly string[]): Promise<string> {
+  const command = ['pgbench', '-h', address, '-p', `${port}`, ...options];
+  return client.mustExec(command, { env, timeoutMs: 300_000 });
+}
+
+const median = (samples: readonly number[]): number => figureOf(samples).median ?? 0;

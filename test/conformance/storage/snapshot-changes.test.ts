@@ -1,0 +1,128 @@
+/** Snapshot replication through role changes, broken transfers and changes of the method. */
+import { randomBytes } from 'node:crypto';
+import { closeSync, existsSync, openSync, readFileSync, readdirSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { ObjectId } from '../../../crdt/ids.ts';
+import { asidesOf, poolOf, PoolRig, replicated, replicaOf } from './pools.ts';
+import { sh, workOf } from './pools.ts';
+import { get, put, storageId, until } from './two-hosts.ts';
+
+let rig: PoolRig;
+beforeEach(() => void (rig = new PoolRig()));
+afterEach(() => rig.dispose());
+
+const large = (): Buffer => randomBytes(16 << 20);
+
+test('hosts exchange roles incrementally and lose nothing, also while a third host is off', async () => {
+  const [a, b, c] = [
+    await rig.addHost('aaaa'),
+    await rig.addHost('bbbb'),
+    await rig.addHost('cccc'),
+  ];
+  await rig.begin(a);
+  writeFileSync(join(a.path, 'large'), large());
+  put(a, 'mark', '1');
+  await replicated([b, c], 'mark', '1');
+  await c.running?.stop();
+
+  const before = rig.sentBytes;
+  c.running = null;
+  for (const [epoch, from, to] of [
+    [2, a, b],
+    [3, b, a],
+    [4, a, b],
+    [5, b, a],
+  ] as const) {
+    sh('cp --reflink=always "$1/large" "$1/clone-$2"', from.path, `${epoch}`);
+    put(from, 'mark', `${epoch}`);
+    await rig.move(from, to, epoch);
+    expect(get(to, 'mark')).toBe(`${epoch}`);
+    expect(to.row()?.failover).toBeUndefined();
+    put(to, 'moved', `${epoch}`);
+    await replicated([from], 'moved', `${epoch}`);
+    expect(readdirSync(from.path)).toEqual([]);
+  }
+  await c.start();
+  await rig.hold(a, 5);
+  await replicated([c], 'moved', '5');
+  expect(sh('rsync -naHci "$1/" "$2/"', a.path, replicaOf(c))).toBe('');
+  expect(rig.sentBytes - before).toBeLessThan(1_000_000);
+  expect([a, b, c].flatMap(asidesOf)).toEqual([]);
+});
+
+test('a transfer that is cut leaves the previous replica, and the next one completes', async () => {
+  const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
+  await rig.begin(a);
+  put(a, 'mark', 'old');
+  await replicated([b], 'mark', 'old');
+  rig.cutAtBytes = rig.sentBytes + (4 << 20);
+  writeFileSync(join(a.path, 'large'), large());
+  put(a, 'mark', 'new');
+  await until(() => expect(b.row()?.reason).not.toBeNull());
+  expect(readFileSync(join(replicaOf(b), 'mark'), 'utf8')).toBe('old');
+  expect(readdirSync(join(workOf(b), 'btrfs', 'snapshots')).join()).not.toContain('partial');
+  rig.cutAtBytes = Infinity;
+  await replicated([b], 'mark', 'new');
+  sh('cmp "$1/large" "$2/large"', a.path, replicaOf(b));
+});
+
+test('rsync storage stays as it is until it is converted, in either direction, and its files are kept', async () => {
+  const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
+  a.settings = b.settings = {};
+  await rig.begin(a);
+  put(a, 'mark', 'one');
+  await until(() => expect(readFileSync(join(workOf(b), 'copy', 'mark'), 'utf8')).toBe('one'));
+  a.settings = b.settings = { replication: 'snapshots' };
+  await a.restart();
+  await rig.hold(a, 2);
+  expect([a.row()?.method, existsSync(poolOf(a))]).toEqual(['rsync', false]);
+
+  await a.running!.convert(storageId, 'snapshots');
+  put(a, 'second', 'two');
+  await replicated([b], 'second', 'two');
+  expect(readdirSync(join(workOf(a), 'aside-before-convert'))).toEqual(['mark']);
+  await until(() => expect(asidesOf(b)).toEqual([]));
+
+  await a.running!.convert(storageId, 'rsync');
+  put(a, 'mark', 'three');
+  await until(() => expect(readFileSync(join(workOf(b), 'copy', 'mark'), 'utf8')).toBe('three'));
+  expect(get(a, 'second')).toBe('two');
+  await until(() => expect(existsSync(poolOf(b))).toBe(false));
+  await a.running!.removeAside(a.path, 'aside-before-convert.2');
+  expect([existsSync(poolOf(a)), readFileSync(rig.fstab, 'utf8')]).toEqual([false, '']);
+});
+
+test('new storage takes over files that are there, unless a program still has them open', async () => {
+  const a = await rig.addHost('aaaa');
+  sh('mkdir "$1"; echo early > "$1/mark"', a.path);
+  const open = openSync(join(a.path, 'mark'), 'r+');
+  await rig.begin(a);
+  expect(a.row()).toMatchObject({
+    method: 'rsync',
+    snapshotProblem: expect.stringContaining('in use'),
+  });
+  await expect(a.running!.convert(storageId, 'snapshots')).rejects.toThrow('in use');
+  expect(existsSync(poolOf(a))).toBe(false);
+  closeSync(open);
+
+  a.storageId = 'cd'.repeat(16) as ObjectId;
+  await rig.begin(a);
+  expect([a.row()?.method, get(a, 'mark')]).toEqual(['snapshots', 'early\n']);
+  expect(asidesOf(a)).toEqual(['aside-before-convert']);
+});
+
+test('new storage uses rsync if one of its hosts cannot use snapshots', async () => {
+  const [a, b] = [
+    await rig.addHost('aaaa'),
+    await rig.addHost('bbbb', { type: 'ext4', megabytes: 100 }),
+  ];
+  await rig.begin(a);
+  put(a, 'mark', 'one');
+  await until(() => expect(readFileSync(join(workOf(b), 'copy', 'mark'), 'utf8')).toBe('one'));
+  expect([a.row()?.method, b.row()?.snapshotProblem]).toEqual([
+    'rsync',
+    expect.stringContaining('a pool needs'),
+  ]);
+});
