@@ -26,7 +26,7 @@ const leases = [
   'upgrade',
   'voters',
 ];
-const compose = ['change-as-written', 'compose', 'compose-projects'];
+const compose = ['change-as-written', 'compose', 'compose-hosts', 'compose-projects'];
 const commands = [
   'commands',
   'dev',
@@ -68,6 +68,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'plugins/names': [
     'addresses',
     'change',
+    'compose-hosts',
     'failures',
     'machines.guest',
     'names',

@@ -1,0 +1,98 @@
+/** A Compose project with a database and a backup job on three hosts with systemd: bind mounts, the journal and a firewall reload. */
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
+import { eventually } from '../await.ts';
+import { makeImage, webImage } from '../testbed/image.ts';
+import { SystemdCluster } from '../testbed/systemd-cluster.ts';
+
+const file = '/root/vault/compose.yaml';
+const project = `name: vault
+services:
+  db: { image: 'demo/db:1', restart: always, stop_grace_period: 1s, volumes: ['data:/www'] }
+  app: { image: 'demo/app:1', restart: always, stop_grace_period: 1s }
+  backup:
+    image: demo/app:1
+    command: [wget, -qO, /backups/dump, 'http://db/']
+    volumes: ['/mnt/backups:/backups']
+    x-trellis: { run: '0 3 1 1 *' }
+volumes: { data: }
+`;
+
+let cluster: SystemdCluster;
+
+beforeAll(async () => {
+  cluster = await SystemdCluster.install({ hosts: 3 });
+  await webImage(cluster.host(0), 'demo/db:1', 'rows');
+  await makeImage(cluster.host(0), 'demo/app:1');
+  cluster.host(0).writeFile(file, project);
+  await cluster.json(0, ['apply', '-f', file, '--wait', '--watch', '0s']);
+}, 900_000);
+
+afterAll(() => cluster?.destroy());
+
+/** What `app` gets from `db` on h1; '' if it cannot connect. */
+async function askDatabase(): Promise<string> {
+  const app = '$(docker ps -qf label=trellis.service=vault-app)';
+  const { stdout } = await cluster
+    .host(0)
+    .exec(`docker exec ${app} timeout 2 wget -qO- http://db/`);
+  return stdout.trim();
+}
+
+it("a project's containers reach each other again after nftables is restarted and ufw enabled", async () => {
+  const h1 = cluster.host(0);
+  expect(await askDatabase()).toBe('rows');
+  // Without this the firewall never sees traffic within a bridge, and the test would show nothing.
+  expect(await h1.mustExec('cat /proc/sys/net/bridge/bridge-nf-call-iptables')).toBe('1\n');
+  const peers = [1, 2].map((index) => `ufw allow from ${cluster.host(index).ip}`).join(' && ');
+  await h1.mustExec(`${peers} && systemctl restart nftables && ufw --force enable`);
+  const forward = await h1.mustExec('iptables -S FORWARD');
+  expect(forward).toContain('-P FORWARD DROP');
+  expect(forward).not.toContain('DOCKER');
+  await eventually(async () => (await askDatabase()) === 'rows', {
+    withinMs: 30_000,
+    what: 'traffic from app to db',
+  });
+  const advice = async () => (await cluster.ask<StatusAnswer>(0, 'cluster/status')).differences;
+  await eventually(async () => (await advice()).join().includes('systemctl restart docker'), {
+    withinMs: 30_000,
+    what: "advice on Docker's own rules",
+  });
+}, 120_000);
+
+it('the journal has warnings under their priority, as plain lines', async () => {
+  const journal = (flags: string) =>
+    cluster.host(0).mustExec(`journalctl -qu trellis -o cat ${flags}`);
+  expect(await journal('-p info')).toMatch(
+    /^daemon\.ready version=\S+ state=\/var\/lib\/trellis /m,
+  );
+  await eventually(async () => /^[\w.-]+ .*engine-rules/m.test(await journal('-p warning')), {
+    withinMs: 20_000,
+    what: 'a warning about the flushed rules',
+  });
+  expect(await journal('-p warning')).not.toContain('daemon.ready');
+  expect(await journal('')).not.toMatch(/^[{<]/m);
+});
+
+it('a bind mount pins the project until it is declared as the plan says; then the project fails over', async () => {
+  const { stdout, stderr } = await cluster.trellis(0, ['plan', '-f', file]);
+  const [declaration = ''] = /x-trellis: \{ paths: [^`]*/.exec(stdout + stderr) ?? [];
+  expect(declaration).toBe('x-trellis: { paths: { /mnt/backups: shared } }');
+  cluster.host(0).writeFile(file, `${project}${declaration.replace('shared', 'local')}\n`);
+  // Without `--watch 0s` this also waits until the standbys can take over.
+  await cluster.json(0, ['apply', '-f', file, '--wait']);
+  await cluster.waitVoters(3);
+  await cluster.host(0).powerCut();
+  let holder = 0;
+  const hasFailedOver = async (): Promise<boolean> => {
+    const db = (await cluster.ps(1, 'vault-db')).find(({ state }) => state === 'running');
+    holder = cluster.bed.hosts.findIndex(({ name }) => name === db?.host);
+    if (holder > 0) return true;
+    throw new Error(JSON.stringify(await cluster.ask(1, 'cluster/status')));
+  };
+  await eventually(hasFailedOver, { withinMs: 60_000, everyMs: 250, what: 'the failover' });
+  await cluster
+    .host(holder)
+    .mustExec('trellis job run vault-backup --follow', { timeoutMs: 60_000 });
+  expect(cluster.host(holder).readFile('/mnt/backups/dump')).toBe('rows\n');
+}, 240_000);

@@ -1,0 +1,23 @@
+/** Which project networks get rules from Trellis because the engine's own are gone. */
+import { expect, test } from 'vitest';
+import { bridgesWithoutRules, projectNetworkRules } from '../../plugins/names/project-networks.ts';
+
+const chain = 'TRELLIS-FWD-00000000';
+const jump = '-A FORWARD -j DOCKER-FORWARD';
+const accept = '-A DOCKER-FORWARD -i br-0a -o br-0a -j ACCEPT';
+const ours = projectNetworkRules(chain, 'br-0a');
+
+test.each([
+  ['the engine has its rules', [jump, accept], []],
+  ['the engine has restored its rules', [jump, accept, ...ours], []],
+  ['everything was flushed', [], ['br-0a']],
+  ['only FORWARD was flushed', [accept], ['br-0a']],
+  ['only the rules of Trellis are there', [jump, ...ours], ['br-0a']],
+])('when %s', (_, rules, expected) => {
+  expect(bridgesWithoutRules(['br-0a'], { rules, chain })).toEqual(expected);
+});
+
+test('a restarted daemon keeps the rules until the engine has listed its networks', () => {
+  expect(bridgesWithoutRules(null, { rules: ours, chain })).toEqual(['br-0a']);
+  expect(bridgesWithoutRules([], { rules: ours, chain })).toEqual([]);
+});
