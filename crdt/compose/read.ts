@@ -26,6 +26,7 @@ import { ServiceReading } from './reading.ts';
 import type { ProjectFiles } from './project-files.ts';
 import type { Named, Project } from './reading.ts';
 import type { ComposeWarning } from './warnings.ts';
+import { readReplication, replicationKeys } from './replication.ts';
 import { topFields } from './top.ts';
 import type { Variables } from './variables.ts';
 import { volumePart } from './volumes.ts';
@@ -134,8 +135,8 @@ export function readCompose(input: ComposeInput): ComposeResult {
   checkTwins(active, copies, errors);
   checkCircles(active, project);
   const named = withWriters(waitingForAll(copies));
-  const copied = copiesIn(top.get(ours), errors);
-  const text = JSON.stringify(desiredFile(input, { name, named, copied }), null, 1);
+  const settings = storageSettings(top.get(ours), errors);
+  const text = JSON.stringify(desiredFile(input, { name, named, ...settings }), null, 1);
   const parsed = parseDesiredFile(text, input.fileName);
   const later = 'errors' in parsed ? inComposeWords(parsed.errors, project, active) : [];
   if (errors.count > 0) return refused(withLater(errors, later));
@@ -180,14 +181,16 @@ function desiredFile(
     readonly named: readonly Named[];
     /** False: nobody wants copies of its data. */
     readonly copied: boolean;
+    readonly replication: Readonly<Record<string, unknown>>;
   },
 ): Record<string, unknown> {
-  const { name, named, copied } = project;
+  const { name, named, copied, replication } = project;
   const storage = {
     role,
     path: `${projectsDir}/${name}`,
     ...(mayMove && copied ? { driver: 'sync' } : {}),
     ...(mayMove ? { exclusive: true } : {}),
+    ...replication,
   };
   return {
     apiVersion: 'trellis/v1',
@@ -223,9 +226,14 @@ function isActive(service: FileNode, asked: readonly string[]): boolean {
 }
 
 /** `x-trellis: { copies: 0 }`: the data is on one host alone. */
-function copiesIn(entry: MapEntry | undefined, errors: FileErrors): boolean {
-  if (entry === undefined) return true;
-  fieldsOf(entry.value, ours, errors, { known: ['copies', 'paths'] });
+function storageSettings(
+  entry: MapEntry | undefined,
+  errors: FileErrors,
+): { readonly copied: boolean; readonly replication: Record<string, unknown> } {
+  if (entry === undefined) return { copied: true, replication: {} };
+  const fields = fieldsOf(entry.value, ours, errors, {
+    known: ['copies', 'paths', ...replicationKeys],
+  });
   const copies = textIn(entry.value, 'copies');
   if (copies !== undefined && copies !== '0')
     errors.add(
@@ -233,7 +241,7 @@ function copiesIn(entry: MapEntry | undefined, errors: FileErrors): boolean {
       ours,
       `${ours}.copies can only be 0: left out, every host of the role has a copy`,
     );
-  return copies !== '0';
+  return { copied: copies !== '0', replication: readReplication(fields ?? new Map(), errors) };
 }
 
 function namesIn(

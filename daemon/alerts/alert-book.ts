@@ -24,7 +24,7 @@ const holdDownMs: Readonly<Record<AlertKind, number>> = {
   'slow-change': 600_000,
   // An engine that is being started has yet to make its rules.
   'host-fault': 15_000,
-  // A host that boots has no copy for a while.
+  // An initial copy takes a while. Replicas that lag or fail are reported sooner, see `storage.ts`.
   'no-copy': 180_000,
   'removed-host': 0,
   'late-signature': 0,
@@ -42,7 +42,8 @@ const staysMs: Readonly<Partial<Record<AlertKind, number>>> = {
 
 /** Since when each alert lasts. No timers and no I/O: fed with what `findAlerts` finds, as often as one likes. */
 export class AlertBook {
-  readonly #firstMs = new Map<string, number>();
+  /** `holdSinceMs`: since when the alert has asked for this delay. */
+  readonly #first = new Map<string, { atMs: number; holdMs: number; holdSinceMs: number }>();
   readonly #lastMs = new Map<string, number>();
   #raised = new Map<string, RaisedAlert>();
 
@@ -55,7 +56,7 @@ export class AlertBook {
     const next = new Map<string, RaisedAlert>();
     const raised: RaisedAlert[] = [];
     const ids = new Set(found.map(({ id }) => id));
-    for (const id of this.#firstMs.keys()) if (!ids.has(id)) this.#firstMs.delete(id);
+    for (const id of this.#first.keys()) if (!ids.has(id)) this.#first.delete(id);
     for (const one of this.#raised.values()) {
       const awayMs = now.nowMs - (this.#lastMs.get(one.id) ?? now.nowMs);
       const stays = awayMs < (staysMs[one.kind] ?? 0) && !over.has(one.id);
@@ -64,10 +65,9 @@ export class AlertBook {
     }
     for (const one of found) {
       const known = this.#raised.get(one.id);
-      const firstMs = this.#firstMs.get(one.id) ?? now.nowMs;
-      this.#firstMs.set(one.id, firstMs);
+      const isDue = this.#isDue(one, now.nowMs);
       if (known !== undefined) next.set(one.id, { ...one, sinceWallMs: known.sinceWallMs });
-      else if (now.nowMs - firstMs >= (one.holdMs ?? holdDownMs[one.kind])) {
+      else if (isDue) {
         const fresh = { ...one, sinceWallMs: Math.round(one.sinceWallMs ?? now.wallMs) };
         next.set(one.id, fresh);
         raised.push(fresh);
@@ -77,6 +77,15 @@ export class AlertBook {
     const cleared = [...this.#raised.values()].filter(({ id }) => !next.has(id));
     this.#raised = next;
     return { raised, cleared };
+  }
+
+  /** A shorter delay starts when the alert first asks for it, but never outlasts the default of its kind. */
+  #isDue({ id, kind, holdMs = holdDownMs[kind] }: Alert, nowMs: number): boolean {
+    const before = this.#first.get(id);
+    const atMs = before?.atMs ?? nowMs;
+    const holdSinceMs = before?.holdMs === holdMs ? before.holdSinceMs : nowMs;
+    this.#first.set(id, { atMs, holdMs, holdSinceMs });
+    return nowMs >= Math.min(holdSinceMs + holdMs, atMs + Math.max(holdMs, holdDownMs[kind]));
   }
 
   current(): readonly RaisedAlert[] {

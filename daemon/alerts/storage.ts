@@ -5,9 +5,21 @@
 import type { HostId } from '../../crdt/ids.ts';
 import { isPinnedAway } from '../../crdt/kinds/placement.ts';
 import { readStorageFact } from '../../crdt/facts/storage-fact.ts';
+import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
 import type { NodeApi } from '../node-api.ts';
 import { storageTopic } from '../exclusive/storage-facts.ts';
 import { leaseNameOf, leaseSubjects } from '../plan/leases.ts';
+
+type Row = StorageFact['storage'][number];
+
+/**
+ * Why a standby cannot take over. `behind`: it lags or is offline. `stuck`: its copy has failed, or is of an earlier primary.
+ * `initial`: its initial copy has not reported progress yet. `copying`: its initial copy makes progress.
+ */
+type Obstacle = 'behind' | 'stuck' | 'initial' | 'copying';
+
+/** A replica that counts as behind has lagged for 10 s already. The other obstacles wait for the alert's default delay. */
+const holdsMs: Readonly<Partial<Record<Obstacle, number>>> = { behind: 2_000, stuck: 10_000 };
 
 /** One copied storage that is active somewhere, and who of its other hosts could take over. */
 export interface AlertCopies {
@@ -15,10 +27,16 @@ export interface AlertCopies {
   readonly active: string;
   /** The directory of the original is gone. */
   readonly isLost?: boolean;
+  /** Of a long copy on the primary, such as a conversion. */
+  readonly progress?: string | undefined;
   /** All that have, or should have, something of it. */
   readonly hosts: readonly HostId[];
   /** Of the others; why: its copy is not in sync, '' when it is. At least one. */
-  readonly others: readonly { readonly name: string; readonly why: string }[];
+  readonly others: readonly {
+    readonly name: string;
+    readonly why: string;
+    readonly obstacle?: Obstacle;
+  }[];
 }
 
 export interface CopyTrouble {
@@ -26,13 +44,15 @@ export interface CopyTrouble {
   readonly text: string;
   readonly todo: string;
   readonly seers: readonly HostId[];
+  readonly holdMs?: number;
 }
 
 /** Of storage without any copy that may take over. */
 export function copyTroubles(copies: readonly AlertCopies[]): readonly CopyTrouble[] {
   return copies
     .filter(({ others }) => others.every(({ why }) => why !== ''))
-    .map(({ storage, active, isLost, hosts, others }) => ({
+    .filter(({ others }) => others.some(({ obstacle }) => obstacle !== 'copying'))
+    .map(({ storage, active, isLost, progress, hosts, others }) => ({
       subject: storage,
       text: `${isLost === true ? `the original of ${storage} on ${active} is gone, and no copy is in sync` : `no host could take ${storage} over from ${active}`}: ${others.map(({ name, why }) => `${name} ${why}`).join('; ')}`,
       todo:
@@ -40,13 +60,36 @@ export function copyTroubles(copies: readonly AlertCopies[]): readonly CopyTroub
           ? `go on with the newest copy: \`trellis lease switch ${storage}\``
           : 'see to what is said there; `trellis storage ls` shows how far each copy is',
       seers: hosts,
+      ...(progress === undefined && holdOf(others)),
     }));
+}
+
+function holdOf(others: AlertCopies['others']): Pick<CopyTrouble, 'holdMs'> {
+  const holds = others.flatMap(({ obstacle = 'behind' }) => holdsMs[obstacle] ?? []);
+  return holds.length === 0 ? {} : { holdMs: Math.min(...holds) };
+}
+
+/** Conversions, and storage that waits for its first replica. `summary` does not change while the copy runs. */
+export function storageProgress(
+  node: NodeApi,
+): readonly { readonly name: string; readonly summary: string; readonly details: string }[] {
+  return alertCopies(node).flatMap(({ storage: name, active, progress, others }) => {
+    if (progress !== undefined)
+      return [{ name, summary: `storage ${name} is being copied on ${active}`, details: progress }];
+    const initial = others.filter(
+      ({ obstacle }) => obstacle === 'initial' || obstacle === 'copying',
+    );
+    if (initial.length === 0 || others.some(({ why }) => why === '')) return [];
+    const summary = `no host can take over storage ${name} until its initial copy is complete`;
+    return [{ name, summary, details: initial.map((one) => `${one.name} ${one.why}`).join('; ') }];
+  });
 }
 
 /** Storage that nobody has active now needs a holder before it needs copies: other alerts say so. */
 export function alertCopies(node: NodeApi): readonly AlertCopies[] {
   const hosts = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
   const copied = [...node.envView().storage.values()].filter(({ driver }) => driver === 'sync');
+  if (copied.length === 0) return [];
   const planned = node.committedPlan()?.inputs;
   const subjects = planned === undefined ? null : leaseSubjects(planned);
   return copied.flatMap(({ id, name, role, placement: own }) => {
@@ -69,22 +112,32 @@ export function alertCopies(node: NodeApi): readonly AlertCopies[] {
         storage: name,
         active: active.host.name,
         isLost: active.row?.isLost === true,
+        progress: active.row?.progress,
         hosts: rows.map(({ host }) => host.id),
         others: others.map(({ host, row }) => {
-          if (host.liveness === 'dead') return { name: host.name, why: 'does not answer' };
+          if (host.liveness === 'dead')
+            return { name: host.name, why: 'does not answer', obstacle: 'behind' };
           if (row?.isInSync === true && row.epoch >= (active.row?.epoch ?? 0))
             return { name: host.name, why: '' };
-          return { name: host.name, why: whyNot(row) };
+          return { name: host.name, why: whyNot(row), obstacle: obstacleOf(row) };
         }),
       },
     ];
   });
 }
 
-function whyNot(
-  row: { readonly reason: string | null; readonly lagMs: number | null } | undefined,
-): string {
+function obstacleOf(row: Row | undefined): Obstacle {
+  if (row === undefined || row.state === 'absent')
+    return row?.progress === undefined ? 'initial' : 'copying';
+  if (row.state !== 'active' && typeof row.lagMs === 'number') return 'behind';
+  // A failure is reported until the next attempt has succeeded.
+  return row.progress === undefined ? 'stuck' : 'initial';
+}
+
+function whyNot(row: Row | undefined): string {
   if (row === undefined) return 'has said nothing of it';
-  if (row.reason !== null) return `has no copy that is in sync: ${row.reason}`;
-  return row.lagMs === null ? 'has no copy yet' : `is ${Math.round(row.lagMs / 1_000)} s behind`;
+  const progress = row.progress === undefined ? '' : `, ${row.progress}`;
+  if (row.reason !== null) return `has no copy that is in sync: ${row.reason}${progress}`;
+  if (row.lagMs === null) return `has no copy yet${progress}`;
+  return `is ${Math.round(row.lagMs / 1_000)} s behind${progress}`;
 }

@@ -1,6 +1,7 @@
 /** Before something is lost: say what, and ask. */
 import { ClusterError } from '../errors.ts';
 import type { UndoAnswer } from '../operations/history/history-answers.ts';
+import type { RollbackAnswer } from '../operations/storage/storage-answers.ts';
 import { plainText } from './plain-text.ts';
 import type { Run, ToConfirm } from './spec.ts';
 import { makeStyle } from './terminal.ts';
@@ -56,6 +57,12 @@ export async function whatUndoChanges(run: Run): Promise<ToConfirm> {
 export async function whatDryRunSays(run: Run): Promise<ToConfirm> {
   const { plan = [], planned } = await dryRun(run);
   return { lines: plan, plan: planned?.id };
+}
+
+/** A time such as `1h` may mean another snapshot by the time that the user has answered. */
+export async function whatRollbackReplaces(run: Run): Promise<ToConfirm> {
+  const { plan = [], snapshot } = (await dryRun(run)) as RollbackAnswer;
+  return { lines: plan, params: { to: snapshot.id } };
 }
 
 /** Instances that stop here, storage that nobody else has, and the state that is wiped. */

@@ -120,13 +120,13 @@ async function runPlain(run: Run): Promise<number> {
 
 async function confirmed(
   run: Run,
-  { lines, plan }: ToConfirm,
+  { lines, plan, params }: ToConfirm,
   call: (more: Params) => Promise<unknown>,
 ): Promise<unknown> {
   const { askFirst } = await import('./confirm.ts');
   await askFirst(run, lines);
   const { doAsSeen } = await import('./as-seen.ts');
-  return await doAsSeen(plan, call);
+  return await doAsSeen(plan, (more) => call({ ...params, ...more }));
 }
 
 function showError(error: ClusterError, isJson: boolean, terminal: Terminal): number {

@@ -112,6 +112,8 @@ export interface ToConfirm {
   readonly lines: readonly string[];
   /** Id of the plan that they tell of. Absent: they tell of none. */
   readonly plan?: string | undefined;
+  /** Replace the given parameters, so that the command does exactly what the lines say. */
+  readonly params?: Params;
 }
 
 export type Section =

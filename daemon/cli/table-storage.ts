@@ -1,4 +1,5 @@
 /** Commands about storage. */
+import type { SnapshotAnswer } from '../operations/storage/storage-answers.ts';
 import type { Command, Flag, Positional } from './spec.ts';
 import { dryRunFlag, editFlags } from './table-cluster.ts';
 
@@ -16,10 +17,98 @@ export const storageCommands: readonly Command[] = [
   {
     words: ['storage', 'ls'],
     section: 'leases',
-    summary: 'storage, where it is active, how far the copies are, and what was set aside',
+    summary: 'list storage with its primary, replicas, lag and data that was set aside',
     examples: ['trellis storage ls', 'trellis storage ls --json'],
     call: 'storage/ls',
     view: 'storageLs',
+  },
+  {
+    words: ['storage', 'snapshots'],
+    section: 'leases',
+    summary: 'list the snapshots of a storage',
+    positionals: [storagePositional],
+    flags: [
+      { name: 'all', kind: 'boolean', summary: 'include snapshots kept only for replication' },
+    ],
+    examples: ['trellis storage snapshots shop'],
+    call: 'storage/snapshots',
+    view: 'storageSnapshots',
+  },
+  {
+    words: ['storage', 'snapshot'],
+    section: 'leases',
+    summary: 'take a snapshot of a storage, or delete one',
+    about:
+      'Services keep running. The snapshot is replicated to the other hosts, and is kept until you delete it with --rm.',
+    positionals: [storagePositional, { name: 'LABEL', param: 'label', isOptional: true }],
+    flags: [
+      {
+        name: 'rm',
+        kind: 'string',
+        value: 'SNAPSHOT',
+        summary: 'delete the snapshot with this ID or label',
+      },
+      dryRunFlag,
+    ],
+    examples: [
+      'trellis storage snapshot shop before-import',
+      'trellis storage snapshot shop --rm before-import',
+    ],
+    call: 'storage/snapshot',
+    view: 'storageSnapshot',
+    isFailure: (data) => (data as SnapshotAnswer).snapshot?.hosts.length === 0,
+    confirm: async (run) =>
+      run.params['rm'] === undefined
+        ? { lines: [] }
+        : (await import('./confirm.ts')).whatDryRunSays(run),
+  },
+  {
+    words: ['storage', 'rollback'],
+    section: 'leases',
+    summary: 'replace the data of a storage with a snapshot',
+    about:
+      'Stops the services of the storage, takes a snapshot of the current data, replaces the data, and starts the services. ' +
+      'A time (14:02, 2026-12-20T14:02Z, or 3h for three hours ago; UTC by default) means the newest snapshot at or before it.',
+    positionals: [storagePositional],
+    flags: [
+      {
+        name: 'to',
+        kind: 'string',
+        value: 'SNAPSHOT|TIME',
+        summary: 'ID or label of a snapshot, or a time',
+      },
+      dryRunFlag,
+    ],
+    examples: [
+      'trellis storage rollback shop --to before-import',
+      'trellis storage rollback shop --to 3h --dry-run',
+    ],
+    call: 'storage/rollback',
+    view: 'storageRollback',
+    confirm: async (run) => (await import('./confirm.ts')).whatRollbackReplaces(run),
+  },
+  {
+    words: ['storage', 'convert'],
+    section: 'leases',
+    summary: 'change the replication method of a storage',
+    about:
+      'Copies the files while the services run, then stops the services for a last pass and a checksum verification. The ' +
+      'previous files are kept until you discard them. Snapshots need level 7, and btrfs on all hosts of the role.',
+    positionals: [storagePositional],
+    flags: [
+      {
+        name: 'to',
+        kind: 'string',
+        value: 'METHOD',
+        summary: 'snapshots (default) or rsync',
+        complete: ['snapshots', 'rsync'],
+      },
+      { ...dryRunFlag, view: 'storageConvert' },
+    ],
+    examples: ['trellis storage convert shop', 'trellis storage convert shop --to rsync'],
+    call: 'storage/convert',
+    view: 'storageConvert',
+    confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
   },
   {
     words: ['storage', 'begin'],

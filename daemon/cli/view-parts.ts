@@ -7,6 +7,7 @@ import type { ApplyNotes } from '../operations/desired/apply-answers.ts';
 import type { ToldBuilds } from '../compose/told-builds.ts';
 import { fieldInFile } from '../operations/history/change-words.ts';
 import { toBuildWords, unseenImageWords } from '../operations/images/image-words.ts';
+import { replicationLines } from '../operations/storage/replication-words.ts';
 import { settledWords } from '../operations/storage/settled-words.ts';
 import { stepWords } from '../operations/planning/step-words.ts';
 import { ago, count, state, table } from './layout.ts';
@@ -47,12 +48,13 @@ export function noteLines(
     settled = [],
     unseenImages = [],
     toBuild = [],
+    replication = [],
   }: Partial<ApplyNotes & ToldBuilds>,
   style: Style,
   prune: string,
 ): string[] {
   const [are, them] = absent.length === 1 ? ['is', 'it'] : ['are', 'them'];
-  return [
+  const warnings = [
     ...(absent.length === 0
       ? []
       : [
@@ -71,7 +73,8 @@ export function noteLines(
     ...toBuild.map(toBuildWords),
     ...unseenImages.map(unseenImageWords),
     ...stopped.map((name) => `${name} is stopped: start it with \`trellis service start ${name}\``),
-  ].map((line) => style.warn(line));
+  ];
+  return [...replicationLines(replication), ...warnings.map((line) => style.warn(line))];
 }
 
 const signs = { start: '+', stop: '-', move: '>', update: '~' } as const;

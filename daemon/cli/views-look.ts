@@ -26,6 +26,7 @@ export const lookViews: Views = {
       lines.push('', ...data.differences.map((line) => style.bad(line)));
     const remarks = [
       ...data.services.filter(isRemarkable).map(({ cause }) => cause ?? ''),
+      ...(data.replication ?? []),
       ...(data.setAside ?? []),
       ...(data.drains ?? []),
       ...(data.placing ?? []),

@@ -1,7 +1,11 @@
 /** Views of storage. */
 import { sizeOf } from '../../plugins/shared/sizes.ts';
 import type {
+  ConvertAnswer,
   DiscardAnswer,
+  RollbackAnswer,
+  SnapshotAnswer,
+  SnapshotsAnswer,
   StorageCopyRow,
   StorageRow,
 } from '../operations/storage/storage-answers.ts';
@@ -33,15 +37,70 @@ export const storageViews: Views = {
             return [copy.host, style.warn('aside'), '', '', many, `${name}, since ${when(at)}`];
           }),
         ])
-        .map((line, index) => [index === 0 ? row.name : '', ...line]),
+        .map((line, index) => [
+          ...(index === 0 ? [row.name, row.method ?? ''] : ['', '']),
+          ...line,
+        ]),
     );
-    const head = ['STORAGE', 'HOST', 'STATE', 'EPOCH', 'BEHIND', 'SIZE', ''];
+    const head = ['STORAGE', 'METHOD', 'HOST', 'STATE', 'EPOCH', 'BEHIND', 'SIZE', ''];
     const left = rows.find(({ hosts }) => hosts.some(({ isLeft }) => isLeft === true));
     const hint = `what is left is used again when the file of its project is applied again; \`rm -r ${shellWord(left?.path ?? '')}\` on its host deletes it for good`;
     const text =
       table(head, lines, style) ||
       'no storage is wanted, and no host says that it has files of any';
-    return left === undefined ? text : `${text.trimEnd()}\n\n${style.dim(hint)}`;
+    const notes = [
+      ...rows.flatMap(({ name, lostWrites: lost }) =>
+        lost === undefined ? [] : style.warn(`${name} ${lost.text}; ${lost.todo}`),
+      ),
+      ...(left === undefined ? [] : [style.dim(hint)]),
+    ];
+    return notes.length === 0 ? text : [text.trimEnd(), '', ...notes].join('\n');
+  },
+  storageSnapshots: ({ name, snapshots, unreachable }: SnapshotsAnswer, { style }) => {
+    const rows = snapshots.map(({ id, label, at, reason, hosts }) => [
+      id,
+      label,
+      when(at),
+      reason,
+      hosts.join(', '),
+    ]);
+    return [
+      table(['ID', 'LABEL', 'TIME', 'KEPT AS', 'HOSTS'], rows, style).trimEnd() ||
+        `no snapshots of ${name} were found`,
+      ...unreachable.map(({ host, reason }) =>
+        style.warn(`${host} ${reason}, so its snapshots are not listed`),
+      ),
+    ].join('\n');
+  },
+  storageSnapshot: ({ name, snapshot, unreachable }: SnapshotAnswer, { style }) => {
+    const { id = '', label = '', hosts = [] } = snapshot ?? {};
+    const which = `snapshot ${id}${label === '' ? '' : ` (${label})`} of ${name}`;
+    if (unreachable === undefined) return `took ${which} on ${hosts.join(', ')}`;
+    return [
+      ...(hosts.length === 0 ? [] : [`deleted ${which} from ${hosts.join(', ')}`]),
+      ...unreachable.map(({ host, reason }) =>
+        style.warn(
+          `${host} ${reason} and may still have the snapshot; run \`trellis storage snapshot ${name} --rm ${id}\` again later`,
+        ),
+      ),
+    ].join('\n');
+  },
+  storageRollback: ({ name, host, snapshot, undo }: RollbackAnswer) =>
+    [
+      `rolled back ${name} on ${host} to ${when(snapshot.at)}; its services are starting`,
+      `undo this with \`trellis storage rollback ${name} --to ${undo}\``,
+    ].join('\n'),
+  storageConvert: ({ name, host, method, isChanged, aside, plan }: ConvertAnswer) => {
+    if (plan !== undefined) return plan.join('\n');
+    if (!isChanged) return `${name} is already replicated with ${method}`;
+    return [
+      `converted ${name} to ${method} on ${host}; \`trellis storage ls\` shows when the other hosts have a replica again`,
+      ...(aside === undefined
+        ? []
+        : [
+            `the previous files are kept as ${aside}; delete them with \`trellis storage discard ${name} ${aside} --host ${host}\``,
+          ]),
+    ].join('\n');
   },
   storageRestore: (data: DiscardAnswer) =>
     `${data.name} goes on with ${data.aside} on ${data.host}: start what uses it`,
@@ -56,7 +115,7 @@ function copyLine(row: StorageRow, copy: StorageCopyRow, style: Style): string[]
     copy.epoch === 0 ? '' : String(copy.epoch),
     lagText(row, copy),
     copy.bytes === 0 ? '' : sizeOf(copy.bytes),
-    copy.reason ?? filesText(row, copy),
+    copy.progress ?? copy.reason ?? filesText(row, copy),
   ];
 }
 

@@ -4,6 +4,7 @@ import { listed } from '../../crdt/listed.ts';
 import type { ConflictRow } from '../operations/history/history-answers.ts';
 import { fieldInFile } from '../operations/history/change-words.ts';
 import { remedyOf } from '../operations/environments/lost-majority.ts';
+import { allLostWrites } from '../operations/storage/lost-writes.ts';
 import { setAside } from '../operations/storage/set-aside.ts';
 import type { Situation } from '../operations/overview/situation.ts';
 import type { Causes } from './findings-causes.ts';
@@ -133,12 +134,19 @@ export function problemFindings({ problems }: Situation): Draft[] {
   }));
 }
 
-/** Data that was set aside is no alarm: nothing fails, and there is time to decide. */
+/** Data that was set aside, or left behind by a failover, is no alarm: nothing fails, and there is time to decide. */
 export function asideFindings({ world }: Situation): Draft[] {
-  return setAside(world).map(({ name, text, todo, since }) => ({
+  const lost = [...allLostWrites(world.node)].map(([name, { text, todo, at }]) => ({
+    kind: 'lost-writes',
+    name,
+    text,
+    todo,
+    since: at,
+  }));
+  return [...lost, ...setAside(world)].map(({ kind, name, text, todo, since }) => ({
     ...plain,
-    id: `set-aside:${name}`,
-    kind: 'set-aside',
+    id: `${kind}:${name}`,
+    kind,
     severity: 'warn',
     rank: ranks.warnings,
     subject: name,

@@ -7,6 +7,7 @@
  */
 import { hash32 } from '../../crdt/hash32.ts';
 import { listed } from '../../crdt/listed.ts';
+import { storageProgress } from '../alerts/storage.ts';
 import type { ClusterError } from '../errors.ts';
 import { moveFindings } from '../operations/overview/move-findings.ts';
 import type { Situation } from '../operations/overview/situation.ts';
@@ -99,6 +100,9 @@ function underWay(seen: Situation, causes: Causes, told: ReadonlySet<string>): D
   const hosts = seen.hosts.filter(
     ({ name, state }) => !['ready', 'drained'].includes(state) && !told.has(`host ${name}`),
   );
+  const copying = storageProgress(seen.world.node).filter(
+    ({ name }) => !told.has(`storage ${name}`),
+  );
   const said = (names: readonly string[], one: string, more: string): string | null =>
     names.length === 0 ? null : `${listed(names)} ${names.length === 1 ? one : more}`;
   const objects = [
@@ -107,6 +111,10 @@ function underWay(seen: Situation, causes: Causes, told: ReadonlySet<string>): D
       services.map(({ name }) => name),
     ),
     ...things('instance', extra),
+    ...things(
+      'storage',
+      copying.map(({ name }) => name),
+    ),
     ...things(
       'host',
       hosts.map(({ name }) => name),
@@ -136,6 +144,7 @@ function underWay(seen: Situation, causes: Causes, told: ReadonlySet<string>): D
         ...held.slice(0, heldNamedMax).map(({ row }) => row.cause),
         held.length > heldNamedMax ? `${held.length - heldNamedMax} more changes wait` : null,
         said(extra, 'ends', 'end'),
+        ...copying.map(({ summary }) => summary),
         ...[...new Set(hosts.map(({ state }) => state))].map((state) => {
           const own = hosts.filter((host) => host.state === state).map(({ name }) => name);
           return said(own, `is ${state}`, `are ${state}`);

@@ -85,7 +85,14 @@ import type {
 import type { HostLoadAnswer, ServiceLoadAnswer } from './hosts/load-answers.ts';
 import type { InitOutcome, JoinOutcome } from './cluster/lifecycle.ts';
 import type { LockTicket } from './leases/lock-ticket.ts';
-import type { DiscardAnswer, StorageRow } from './storage/storage-answers.ts';
+import type {
+  ConvertAnswer,
+  DiscardAnswer,
+  RollbackAnswer,
+  SnapshotAnswer,
+  SnapshotsAnswer,
+  StorageRow,
+} from './storage/storage-answers.ts';
 import type {
   CallLine,
   ClientLine,
@@ -216,10 +223,14 @@ export interface Answers extends FilesAnswers, FirewallAnswers, SiteAnswers {
   'service/stop': EditAnswer;
   'service/update': ApplyAnswer;
   'storage/begin': EditAnswer;
+  'storage/convert': ConvertAnswer;
   'storage/discard': DiscardAnswer;
   'storage/restore': DiscardAnswer;
   'storage/look': { readonly hasFiles: boolean; readonly full?: readonly string[] };
   'storage/ls': readonly StorageRow[];
+  'storage/rollback': RollbackAnswer;
+  'storage/snapshot': SnapshotAnswer;
+  'storage/snapshots': SnapshotsAnswer;
   'volume/ls': readonly VolumeRow[];
   'volume/rm': VolumesRemovedAnswer;
 }

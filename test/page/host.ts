@@ -17,6 +17,8 @@ import { leaseFactsByOwner, leaseFactsOf } from '../../daemon/exclusive/input.ts
 import { silentLog } from '../../daemon/logger.ts';
 import type { EditSession } from '../../daemon/node-api.ts';
 import type { TrellisNode } from '../../daemon/node.ts';
+import type { ListedSnapshot } from '../../plugins/storage/btrfs/replicator.ts';
+import { createSnapshot } from '../../plugins/storage/btrfs/snapshots.ts';
 import { balancerTopic } from '../../crdt/facts/balancer-fact.ts';
 import type { RunningBalancer } from '../../plugins/balancer/plugin.ts';
 import { allOperations } from '../../daemon/operations/all-operations.ts';
@@ -188,6 +190,7 @@ export class PageHost implements Around {
         bytes: 3 * 2 ** 30,
         reason: null,
         hasFiles: true,
+        ...(driver === 'sync' && { method: 'snapshots' as const }),
       })),
       ...(this.asides.length === 0 ? {} : { asides: this.asides }),
     };
@@ -343,6 +346,7 @@ function toolsOf({ node, roster }: PageHost, logins: Logins, load: LoadHistory):
     load: () => load,
     plugin: (name) => {
       if (name === 'firewall') return { openings: async () => [], neverClosed: () => [] } as never;
+      if (name === 'storage') return { snapshots: sampleSnapshots } as never;
       if (name !== balancerTopic) throw new Error(`plugin ${name} is not simulated`);
       const sites = [...node.envView().sites.keys()];
       return {
@@ -366,4 +370,12 @@ function notSimulated(): Promise<never> {
 
 function noBlobs(): never {
   throw new ClusterError('CONFLICT', { reason: 'this host is simulated', todo: 'try a real one' });
+}
+
+function sampleSnapshots(storage: string): readonly ListedSnapshot[] {
+  return (['daily', 'manual', 'hourly', 'latest'] as const).map((reason, version) => {
+    const [kind, label] = reason === 'manual' ? [reason, 'before-import'] : ['auto' as const, ''];
+    const atMs = Date.UTC(2026, 0, 5, 9 + version, 59, 59);
+    return { ...createSnapshot({ atMs, storage, epoch: 1, version, kind, label }), reason };
+  });
 }

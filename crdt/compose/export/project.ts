@@ -6,6 +6,7 @@ import { stringify } from 'yaml';
 import type { Service, Storage } from '../../objects.ts';
 import { ours } from '../one-file.ts';
 import { clusterName } from '../project-name.ts';
+import { printReplication } from '../replication.ts';
 import { readCompose } from '../read.ts';
 import type { Surroundings } from './data.ts';
 import { objectsIn } from './objects.ts';
@@ -39,6 +40,7 @@ export function composeText(exported: Exported): string {
   const scopes = services.flatMap(({ pathScopes = {} }) => Object.entries(pathScopes));
   const own = plain({
     copies: isCopied ? undefined : 0,
+    ...printReplication(storage),
     paths: scopes.length === 0 ? undefined : Object.fromEntries(scopes),
   });
   const file = plain({

@@ -15,6 +15,18 @@ export interface ApplyNotes {
   readonly foreign?: readonly ForeignFields[];
   /** Of a plan or a dry run. Absent: none, it is being done, or the daemon does not say. */
   readonly unseenImages?: readonly UnseenImage[];
+  /** One for each replicated storage. Absent: none, or the daemon does not say. */
+  readonly replication?: readonly ReplicationNote[];
+}
+
+export interface ReplicationNote {
+  readonly storage: string;
+  /** 'snapshots' or 'rsync'. */
+  readonly method: string;
+  /** The storage has never been active, so `method` is a prediction. */
+  readonly isNew: boolean;
+  /** Why it uses rsync, or another method than its file says; null: neither is the case. */
+  readonly reason: string | null;
 }
 
 /** An object of another file, as `apply`, `plan` and `diff` tell of it. */

@@ -21,6 +21,7 @@ import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
 import { valueParam } from '../files/file-edits.ts';
 import { findHost } from '../find-host.ts';
 import { withRoom } from '../storage/copy-room.ts';
+import { replicationNotes } from '../storage/replication-notes.ts';
 import { imageLooks, imagesOf } from '../images/apply-images.ts';
 import { expectedImages } from '../images/expected-images.ts';
 import type { Operation, OperationContext } from '../operation.ts';
@@ -145,7 +146,11 @@ export const applyOperations: readonly Operation[] = [
           '--set goes with a file; `trellis config set NAME VALUE --dry-run` needs none';
         throw new ClusterError('USAGE', { reason, command: 'plan' });
       }
-      if (text === undefined) return presentPlan(node, context.clock.wallMs());
+      if (text === undefined) {
+        const storage = [...node.envView().storage.values()];
+        const plan = withRoom(node, storage, presentPlan(node, context.clock.wallMs()));
+        return { ...plan, ...replicationNotes(node, storage) };
+      }
       const file = await parse(context, node, { ...given, text });
       const { result } = compare(context, { ...given, text }, file);
       await breathe();

@@ -20,6 +20,7 @@ import type { OperationContext } from '../operation.ts';
 import { overlay } from '../planning/overlay.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { freshWarnings, warningsNow } from '../planning/planning.ts';
+import { replicationNotes } from '../storage/replication-notes.ts';
 import { settledStorage } from '../storage/settled-storage.ts';
 import { appliedTo } from './compare-file.ts';
 
@@ -35,6 +36,7 @@ export function notesOn(
   const settled = settledStorage(node, file, beginOn);
   return {
     ...applyNotes(applied),
+    ...replicationNotes(node, storageIn(file, applied.after)),
     ...(settled.length === 0 ? {} : { settled }),
     ...(unseenImages.length === 0 ? {} : { unseenImages }),
   };

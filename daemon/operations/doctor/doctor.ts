@@ -18,6 +18,7 @@ import type { HostRow } from '../hosts/host-answers.ts';
 import { auditCheck } from './doctor-audit.ts';
 import { leaseChecks, leasePortOf } from './doctor-leases.ts';
 import { programsCheck } from './doctor-programs.ts';
+import { snapshotsCheck } from './doctor-snapshots.ts';
 import type { Found } from './doctor-found.ts';
 import { bad, good, warn } from './doctor-found.ts';
 import { define, envParam, params } from '../define.ts';
@@ -83,6 +84,7 @@ async function examine(context: OperationContext, tools: HostTools): Promise<Doc
       ['ports', () => portsCheck(context, node, tools)],
       ['members', () => membersCheck(context, node)],
       ['surroundings', () => surroundingsCheck(tools)],
+      ['snapshots', () => snapshotsCheck(node, tools)],
       ['services', () => servicesCheck(context, node)],
       ...leaseChecks(context, node, tools),
     );

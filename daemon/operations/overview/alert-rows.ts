@@ -36,6 +36,7 @@ export function alertsNow(
   const reports = alertsOfAll(node).filter(
     ({ host, alert }) =>
       (alert.kind !== serviceAlertKind || troubles.has(alert.id)) &&
+      !isForced(alert, troubles.get(alert.id)) &&
       (host.id === node.self.host || !over.has(alert.id)),
   );
   const told = new Set(reports.map(({ alert }) => alert.id));
@@ -64,6 +65,11 @@ export function alertsNow(
     })
     .toSorted((a, b) => compareText(a.since, b.since) || compareText(a.id, b.id));
   return { rows, unraised: new Set(fresh.map(({ alert }) => alert.id)) };
+}
+
+/** An alert outlasts the next start of its service. One that advises a forced takeover must not, since that has happened. */
+function isForced({ todo }: Report['alert'], now: ServiceTrouble | undefined): boolean {
+  return now?.isTrying === true && todo.includes('trellis lease force-active');
 }
 
 /** Ids of alerts that are over: others may still report them, since they were cut off or have not looked again. */

@@ -41,6 +41,8 @@ export interface StatusAnswer {
   readonly differences: readonly string[];
   /** One line for each storage of which files were set aside, which is no difference. Absent: none, or an earlier release. */
   readonly setAside?: readonly string[];
+  /** One line for each long copy in progress, and for each failover whose previous primary is away. Absent: none, or an earlier release. */
+  readonly replication?: readonly string[];
   /** One line for each drained host on which something stays, or that may have been forgotten. Absent: none, or an earlier release. */
   readonly drains?: readonly string[];
   /** One line for each move that waits for a window, and for each overbooked host. Absent: none, or an earlier release. */

@@ -1,5 +1,6 @@
 /** `trellis status`: the cluster against its desired state, from what this host knows now. Asks nobody, so it is quick. */
 import { z } from 'zod';
+import { storageProgress } from '../../alerts/storage.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import { params, envParam, define } from '../define.ts';
 import { nodeOf } from '../member-access.ts';
@@ -8,6 +9,7 @@ import type { EventRow, StatusAnswer, AlertRow } from './overview-answers.ts';
 import type { HostRow, RoleRow } from '../hosts/host-answers.ts';
 import type { ServiceRow } from '../services/service-answers.ts';
 import type { ExclusiveRow, QuorumAnswer } from '../leases/lease-answers.ts';
+import { allLostWrites } from '../storage/lost-writes.ts';
 import { setAside } from '../storage/set-aside.ts';
 import type { Operation } from '../operation.ts';
 import { serviceAlertKind } from '../services/service-troubles.ts';
@@ -46,7 +48,6 @@ export function statusOf(
 
 export function statusIn(seen: Situation): StatusAnswer {
   const differences = differencesIn(seen);
-  const aside = seen.removed === null ? setAside(seen.world) : [];
   const placing = placingRemarks(seen);
   return {
     ok: differences.length === 0,
@@ -63,11 +64,24 @@ export function statusIn(seen: Situation): StatusAnswer {
     unplaceable: seen.unplaceable.map(({ service, slot }) => `${service}-${slot}`),
     planIsStale: seen.planIsStale,
     differences: differences.map(({ text }) => text),
-    ...(aside.length > 0 && {
-      setAside: aside.map(({ name, text, todo }) => `storage ${name}: ${text}; ${todo}`),
-    }),
+    ...(seen.removed === null && storageRemarks(seen)),
     ...(seen.drains.length > 0 && { drains: seen.drains }),
     ...(placing.length > 0 && { placing }),
+  };
+}
+
+function storageRemarks({ world }: Situation): Pick<StatusAnswer, 'setAside' | 'replication'> {
+  const lost = [...allLostWrites(world.node)].map(([name, one]) => ({ name, ...one }));
+  const lineOf = ({ name, text, todo }: Record<'name' | 'text' | 'todo', string>): string =>
+    `storage ${name}: ${text}; ${todo}`;
+  const aside = [...lost.filter((one) => one.aside !== null), ...setAside(world)].map(lineOf);
+  const replication = [
+    ...lost.filter((one) => one.aside === null).map(lineOf),
+    ...storageProgress(world.node).map(({ summary, details }) => `${summary} (${details})`),
+  ];
+  return {
+    ...(aside.length > 0 && { setAside: aside }),
+    ...(replication.length > 0 && { replication }),
   };
 }
 

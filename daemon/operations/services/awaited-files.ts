@@ -3,10 +3,11 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { mayKeepData } from '../../plan/kept-data.ts';
-import { leaseOf } from '../../plan/leases.ts';
+import { leaseNameOf, leaseOf } from '../../plan/leases.ts';
 import { reportedVolumes } from '../../plan/reported.ts';
 import { volumeWords } from './bound-work.ts';
 import { copiesOf } from '../storage/storage-copies.ts';
+import type { CopyOn } from '../storage/storage-copies.ts';
 
 export interface AwaitedFiles {
   /** Null: they are in a volume of its image. */
@@ -30,13 +31,21 @@ export function awaitedFiles(
   if (storage === undefined) return awaitedData(node, service, home);
   if (storage.isShared === true) return null;
   const isCopied = storage.driver === 'sync';
-  const copies = copiesOf(node, storage).filter(({ hasFiles }) => hasFiles);
+  const all = copiesOf(node, storage);
+  const copies = all.filter(({ hasFiles }) => hasFiles);
   const isOne = leaseOf(service, storage) !== null || service.count.perRole?.max === 1;
   const newest = isOne ? copies[0] : copies.find(({ host }) => host === home?.id);
   if (newest === undefined || newest.isAlive) return null;
   const living = isCopied ? copies.filter(({ isAlive }) => isAlive) : [];
   // A living host has a copy in sync: the work goes on there as soon as the voters agree.
   if (living.some(({ isInSync }) => isInSync)) return null;
+  // After `lease force-active` a live host has the lease, or a later epoch, with or without files.
+  const holder = node
+    .leaseHolders()
+    .get(leaseNameOf(node.env, { kind: 'storage', id: storage.id }));
+  const isForced = ({ host, isAlive, age }: CopyOn): boolean =>
+    isAlive && (host === holder?.host || age[0] > newest.age[0]);
+  if (isCopied && all.some(isForced)) return null;
   const [next] = living;
   return {
     storage: storage.name,

@@ -1,63 +1,60 @@
-/** Hosts on whose disks a copy of some storage would not fit: said at `apply`, and not only once a host has died. */
+/** Warns in `plan` and `apply` about hosts whose disks are too small for replicating a storage. */
 import { freeAt } from '../../../crdt/facts/inventory-fact.ts';
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
-import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
+import { sizeOf } from '../../../plugins/shared/sizes.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { storageFactOf } from '../../exclusive/storage-facts.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
+import { reportsOn } from './replicas.ts';
+import { replicationNote } from './replication-notes.ts';
 
-/** As `plugins/storage/room.ts` leaves free. */
+/** As in `plugins/storage/room.ts` and `plugins/storage/btrfs/pool.ts`. */
 const floorShare = 0.05;
 const floorBytesMax = 1 << 30;
+const poolBytesMin = 512 << 20;
+const changesShare = 0.25;
 
-/** With a warning for each host that lacks the room for a copy of this storage, and what to do. */
 export function withRoom(
   node: NodeApi,
   storage: readonly Storage[],
   answer: PlanAnswer,
 ): PlanAnswer {
-  return { ...answer, warnings: [...answer.warnings, ...roomWarnings(node, storage)] };
+  const warnings = storage.flatMap((one) =>
+    one.driver === 'sync' ? spaceWarnings(node, one) : [],
+  );
+  return { ...answer, warnings: [...answer.warnings, ...warnings] };
 }
 
-function roomWarnings(node: NodeApi, all: readonly Storage[]): readonly string[] {
-  const hosts = node
-    .hosts()
-    .filter(({ env, liveness }) => env === node.env && liveness === 'alive');
-  return all
-    .filter(({ driver }) => driver === 'sync')
-    .flatMap((storage) => {
-      const neededBytes = Math.max(
-        0,
-        ...hosts.map((host) => rowOf(node, host, storage)?.bytes ?? 0),
-      );
-      return hosts
-        .filter(({ roles }) => roles.includes(storage.role))
-        .filter(({ name }) => !isPinnedAway(storage.placement, name))
-        .flatMap((host) => warningOf(node, host, storage, neededBytes) ?? []);
-    });
+function spaceWarnings(node: NodeApi, storage: Storage): readonly string[] {
+  const reports = reportsOn(node, storage);
+  const { method } = replicationNote(node, storage);
+  const dataBytes = Math.max(0, ...reports.map(({ row }) => row?.bytes ?? 0));
+  return reports.flatMap(({ host, row }) => {
+    if (host.liveness !== 'alive' || isPinnedAway(storage.placement, host.name)) return [];
+    const inventory = node.fact('inventory', host.node)?.value;
+    const disk = freeAt(inventory, storage.path);
+    const hasData = row?.state === 'active' || row?.state === 'replica';
+    if (disk === null || (hasData && method === 'snapshots')) return [];
+    const poolBytes = poolFreeBytes(inventory, disk.mount);
+    const withChanges = dataBytes * (1 + changesShare);
+    // rsync keeps a second copy of the files on the primary and on each standby.
+    const neededBytes =
+      method === 'rsync'
+        ? dataBytes * (hasData ? 1 : 2)
+        : poolBytes === null
+          ? Math.max(poolBytesMin, withChanges)
+          : withChanges - poolBytes;
+    const floorBytes = Math.min(floorBytesMax, disk.totalBytes * floorShare);
+    const usableBytes = Math.max(0, disk.freeBytes - floorBytes);
+    if (usableBytes > neededBytes) return [];
+    return `${host.name} has too little space to replicate ${storage.name}: ${method === 'rsync' ? 'rsync needs up to' : 'snapshots need'} ${sizeOf(neededBytes)} more in ${disk.mount}, and ${sizeOf(usableBytes)} is available; free some space there`;
+  });
 }
 
-function warningOf(
-  node: NodeApi,
-  host: HostView,
-  storage: Storage,
-  neededBytes: number,
-): string | null {
-  const free = freeAt(node.fact('inventory', host.node)?.value, storage.path);
-  // A host that has a copy already needs little more room to renew it.
-  const hasCopy = ['active', 'replica'].includes(rowOf(node, host, storage)?.state ?? '');
-  if (free === null || hasCopy) return null;
-  const floorBytes = Math.min(floorBytesMax, free.totalBytes * floorShare);
-  const usableBytes = Math.max(0, free.freeBytes - floorBytes);
-  if (usableBytes > neededBytes) return null;
-  return `${host.name} has no room for a copy of ${storage.name}, and could not take over: it needs ${gigabytes(neededBytes)}, and ${gigabytes(usableBytes)} may be used in ${free.mount}; free some there`;
-}
-
-function rowOf(node: NodeApi, host: HostView, { id }: Storage) {
-  return storageFactOf(node, host)?.storage.find((row) => row.id === id);
-}
-
-function gigabytes(bytes: number): string {
-  return `${(bytes / 1e9).toFixed(1)} GB`;
+/** Of the pool on the file system mounted at `mount`; null if the inventory lists none. */
+function poolFreeBytes(inventory: unknown, mount: string): number | null {
+  const isDefault = freeAt(inventory, '/var/lib')?.mount === mount;
+  const path = `${isDefault ? '/var/lib/' : `${mount.replace(/\/$/, '')}/.`}trellis-pool/mnt`;
+  const pool = freeAt(inventory, path);
+  return pool?.mount === path ? pool.freeBytes : null;
 }

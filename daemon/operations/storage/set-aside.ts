@@ -6,8 +6,11 @@ import { sizeOf } from '../../../plugins/shared/sizes.ts';
 import { storageFactOf } from '../../exclusive/storage-facts.ts';
 import { isoOf } from '../time-words.ts';
 import type { LeaseWorld } from '../leases/lease-world.ts';
+import { allLostWrites } from './lost-writes.ts';
 
 export interface SetAside {
+  /** `converted`: the files from before a conversion. */
+  readonly kind: 'set-aside' | 'converted';
   /** Of the storage; of one that is wanted no more its path. */
   readonly name: string;
   readonly text: string;
@@ -24,10 +27,11 @@ interface Found {
 /** Of one storage, the largest. */
 const namedMax = 3;
 
-/** By name of the storage. */
+/** By name of the storage. Leaves out the data that `lost-writes.ts` reports. */
 export function setAside({ node, view }: Pick<LeaseWorld, 'node' | 'view'>): readonly SetAside[] {
   const names = new Map([...view.storage.values()].map(({ id, name }) => [id as string, name]));
   const groups = new Map<string, Found[]>();
+  const lostWrites = allLostWrites(node);
   for (const host of node.hosts()) {
     if (host.env !== node.env || host.liveness === 'left') continue;
     const fact = storageFactOf(node, host);
@@ -36,12 +40,27 @@ export function setAside({ node, view }: Pick<LeaseWorld, 'node' | 'view'>): rea
       // Such copies go by themselves once the host has a new one, if all of them is in that.
       if (isOfFormer(aside.name) && row?.isInSync === false) continue;
       const name = names.get(aside.storage) ?? aside.path;
+      const lost = lostWrites.get(name);
+      if (lost?.host === host.name && lost.aside === aside.name) continue;
+      // A standby deletes its replica of the previous method once it has the new one.
+      if (aside.name.startsWith('aside-converted-') && names.has(aside.storage)) continue;
       groups.set(name, [...(groups.get(name) ?? []), { host: host.name, aside }]);
     }
   }
   return [...groups]
     .toSorted(([a], [b]) => compareText(a, b))
-    .map(([name, found]) => ({ name, ...wordsOf(name, found, view.storage.has(name)) }));
+    .flatMap(([name, found]) =>
+      [false, true]
+        .map((isConverted) =>
+          found.filter((one) => isBeforeConvert(one.aside.name) === isConverted),
+        )
+        .filter(({ length }) => length > 0)
+        .map((some) => ({ name, ...wordsOf(name, some, view.storage.has(name)) })),
+    );
+}
+
+export function isBeforeConvert(aside: string): boolean {
+  return aside.startsWith('aside-before-convert');
 }
 
 /** A copy of other storage that had the path before. */
@@ -63,9 +82,18 @@ function wordsOf(name: string, all: readonly Found[], isWanted: boolean): Omit<S
   const [first] = found;
   const which = `${name} ${first?.aside.name ?? ''} --host ${first?.host ?? ''}`;
   const restore = isWanted ? `go on with it: \`trellis storage restore ${which}\`; or ` : '';
+  const since = isoOf(Math.max(...found.map(({ aside }) => aside.atMs)));
+  if (isBeforeConvert(first?.aside.name ?? ''))
+    return {
+      kind: 'converted',
+      text: `the files from before its conversion are still kept: ${firstOf(named, namedMax)}`,
+      todo: `once its services work as expected, free the space with \`trellis storage discard ${which}\``,
+      since,
+    };
   return {
+    kind: 'set-aside',
     text: `files that may be nowhere else were set aside and take room: ${firstOf(named, namedMax)}`,
     todo: `${restore}delete it for good: \`trellis storage discard ${which}\``,
-    since: isoOf(Math.max(...found.map(({ aside }) => aside.atMs))),
+    since,
   };
 }

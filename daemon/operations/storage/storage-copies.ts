@@ -102,11 +102,18 @@ export function onlyHere(node: NodeApi, self: HostView): readonly string[] {
         : newer(other, own) > 0;
     return !others.some(isElsewhere);
   });
-  const asides = storageFactOf(node, self)?.asides ?? [];
+  const { asides = [], storage: rows = [] } = storageFactOf(node, self) ?? {};
+  const mounted = [...node.envView().storage.values()].filter(({ id }) =>
+    rows.some((row) => row.id === id && row.state === 'active' && row.method === 'snapshots'),
+  );
   return [
     ...alone.map(
       ({ name, path }) =>
         `no other host has storage ${name}: it stays in ${path}, and runs nowhere`,
+    ),
+    ...mounted.map(
+      (storage) =>
+        `${alone.includes(storage) ? '' : 'unless another host takes it over, '}the files of ${storage.name} stay readable in ${storage.path}, which /etc/fstab mounts from btrfs; keep the x-trellis lines there, and the pool that they name`,
     ),
     ...asides.map(({ path, name }) => `what was set aside beside ${path} stays there: ${name}`),
   ];

@@ -8,6 +8,8 @@ import { storageFactOf, storageTopic } from '../../exclusive/storage-facts.ts';
 import { isoOf } from '../time-words.ts';
 import type { LeaseWorld } from '../leases/lease-world.ts';
 import { holderOf, hostName } from '../leases/lease-world.ts';
+import { lostWrites } from './lost-writes.ts';
+import { methodIn, reportsOn, servicesOn } from './replicas.ts';
 import type { AsideRow, StorageCopyRow, StorageRow } from './storage-answers.ts';
 
 /** Storage that is wanted, by name, then what is left of other storage, by path. */
@@ -33,6 +35,8 @@ function storageRow(world: LeaseWorld, storage: Storage): StorageRow {
   const lease = world.subjects.find((subject) => subject.storage === name);
   const holder = lease === undefined ? null : holderOf(world, lease.name);
   const hosts = hostsOf(world).flatMap((host) => copyRow(world, host, storage) ?? []);
+  const method = driver === 'sync' ? methodIn(reportsOn(world.node, storage)) : null;
+  const lost = lostWrites(world.node, storage);
   return {
     name,
     id,
@@ -43,10 +47,10 @@ function storageRow(world: LeaseWorld, storage: Storage): StorageRow {
     lease: lease?.title ?? null,
     active: holder === null ? null : hostName(world, holder.host),
     epoch: holder?.epoch ?? 0,
-    services: [...world.view.services.values()]
-      .flatMap((service) => (service.follows === name ? service.name : []))
-      .toSorted(compareText),
+    services: servicesOn(world.node, storage),
     hosts: storage.isExclusive ? hosts : withUse(hosts),
+    ...(method !== null && { method }),
+    ...(lost !== null && { lostWrites: lost }),
   };
 }
 
@@ -94,6 +98,7 @@ function copyOf(node: NodeApi, host: HostView, storage: string): StorageCopyRow 
     reason: copy?.isLost === true ? 'its directory is gone' : (copy?.reason ?? null),
     hasFiles: copy?.hasFiles ?? null,
     use: copy?.use ?? 0,
+    ...(copy?.progress !== undefined && { progress: copy.progress }),
     asides: [],
   };
 }

@@ -18,9 +18,12 @@ import { nodeOf } from '../member-access.ts';
 import { leaseWorld } from '../leases/lease-commands.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan, refuseUnseen } from '../planning/planning.ts';
+import { findStorage } from './replicas.ts';
 import type { StorageRow } from './storage-answers.ts';
 import { asideOperations } from './storage-asides.ts';
+import { convertOperation } from './storage-convert.ts';
 import { storageRows } from './storage-rows.ts';
+import { snapshotOperations } from './storage-snapshots.ts';
 import type { HostTools } from '../tools.ts';
 
 const hostParam = z.string().min(1).max(64);
@@ -71,6 +74,8 @@ export function storageOperations(tools: HostTools): readonly Operation[] {
       run: (context, given) => begin(context, tools, given),
     }),
     ...asideOperations(tools),
+    ...snapshotOperations(tools),
+    convertOperation(tools),
   ];
 }
 
@@ -167,10 +172,4 @@ function beginPlan(node: NodeApi, storage: Storage, host: HostView): readonly st
     .filter((one) => one.id !== host.id && said(one)?.hasFiles === true)
     .map((one) => `what ${one.name} has in ${path} stays there, and is not used`);
   return [`${who} begins on ${host.name}, in ${path}, with ${with_}`, ...others];
-}
-
-function findStorage(node: NodeApi, name: string): Storage {
-  const storage = node.envView().storage.get(name);
-  if (storage !== undefined) return storage;
-  throw new ClusterError('NOT_FOUND', { kind: 'storage', name, list: 'trellis storage ls' });
 }

@@ -2,11 +2,19 @@
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { apartGroups } from '../../operations/desired/apart-words.ts';
 import { unseenImageWords } from '../../operations/images/image-words.ts';
+import { replicationLines } from '../../operations/storage/replication-words.ts';
 import { settledWords } from '../../operations/storage/settled-words.ts';
 
 type Noted = Pick<
   ApplyAnswer,
-  'stopped' | 'unused' | 'apart' | 'settled' | 'foreign' | 'madeRole' | 'unseenImages'
+  | 'stopped'
+  | 'unused'
+  | 'apart'
+  | 'settled'
+  | 'foreign'
+  | 'madeRole'
+  | 'unseenImages'
+  | 'replication'
 >;
 
 export function notesOf({
@@ -17,6 +25,7 @@ export function notesOf({
   foreign,
   madeRole,
   unseenImages = [],
+  replication = [],
 }: Noted): readonly string[] {
   return [
     ...(madeRole === undefined
@@ -31,6 +40,7 @@ export function notesOf({
       ({ services, networks }) => `${services} share ${networks} only while they run on one host`,
     ),
     ...settled.map(settledWords),
+    ...replicationLines(replication),
     ...unseenImages.map(unseenImageWords),
     ...stopped.map((name) => `${name} is stopped, and stays so until somebody starts it`),
     ...foreign.map(

@@ -151,6 +151,8 @@ export interface PlanAnswer {
   readonly foreign?: readonly ForeignFields[];
   /** Of a plan or a dry run. Absent: none, it is being done, or the daemon does not say. */
   readonly unseenImages?: readonly UnseenImage[];
+  /** One for each replicated storage. Absent: none, or the daemon does not say. */
+  readonly replication?: readonly ReplicationNote[];
   /** First 12 digits of the hash of the inputs: `plan apply` takes it. */
   readonly id: string;
   readonly inputHash: string;
@@ -224,6 +226,16 @@ export interface WaitingService {
   readonly service: string;
   /** One of those that its file names. */
   readonly waitsFor: string;
+}
+
+export interface ReplicationNote {
+  readonly storage: string;
+  /** 'snapshots' or 'rsync'. */
+  readonly method: string;
+  /** The storage has never been active, so `method` is a prediction. */
+  readonly isNew: boolean;
+  /** Why it uses rsync, or another method than its file says; null: neither is the case. */
+  readonly reason: string | null;
 }
 
 export interface PlanStep {
@@ -916,6 +928,8 @@ export interface StatusAnswer {
   readonly differences: readonly string[];
   /** One line for each storage of which files were set aside, which is no difference. Absent: none, or an earlier release. */
   readonly setAside?: readonly string[];
+  /** One line for each long copy in progress, and for each failover whose previous primary is away. Absent: none, or an earlier release. */
+  readonly replication?: readonly string[];
   /** One line for each drained host on which something stays, or that may have been forgotten. Absent: none, or an earlier release. */
   readonly drains?: readonly string[];
   /** One line for each move that waits for a window, and for each overbooked host. Absent: none, or an earlier release. */
@@ -1055,6 +1069,8 @@ export interface ApplyAnswer {
   readonly foreign: readonly ForeignFields[];
   /** Of a plan or a dry run. Absent: none, it is being done, or the daemon does not say. */
   readonly unseenImages?: readonly UnseenImage[];
+  /** One for each replicated storage. Absent: none, or the daemon does not say. */
+  readonly replication?: readonly ReplicationNote[];
   readonly hash: string | null;
   readonly changed: number;
   /** Made because there was none, and given to these hosts. Absent: it was not needed. */
@@ -2202,6 +2218,20 @@ export interface ServiceDetails {
   readonly change?: ChangeAnswer;
 }
 
+export interface ConvertAnswer {
+  readonly name: string;
+  /** The primary. */
+  readonly host: string;
+  /** 'snapshots' or 'rsync'. */
+  readonly method: string;
+  /** False in a dry run, and if the storage already uses the method. */
+  readonly isChanged: boolean;
+  /** Holds the previous files on `host`. Absent: there were none. */
+  readonly aside?: string;
+  /** With `dryRun`: what would be done, one line each. Absent: nothing. */
+  readonly plan?: readonly string[];
+}
+
 /** Of `restore`, too. */
 export interface DiscardAnswer {
   readonly host: string;
@@ -2231,6 +2261,10 @@ export interface StorageRow {
   readonly services: readonly string[];
   /** Hosts of its role, by name. */
   readonly hosts: readonly StorageCopyRow[];
+  /** 'snapshots' or 'rsync'. Absent: it is not replicated, or has never been active. */
+  readonly method?: string;
+  /** Absent: no host has writes that the last failover left behind. */
+  readonly lostWrites?: LostWrites;
 }
 
 export interface StorageCopyRow {
@@ -2256,6 +2290,8 @@ export interface StorageCopyRow {
   readonly use: number;
   /** Files remain under the path of a storage that was removed. Absent: there are none, or the host does not say. */
   readonly isLeft?: true;
+  /** Describes a long copy that is in progress. Absent: there is none. */
+  readonly progress?: string;
   /** Newest first. */
   readonly asides: readonly AsideRow[];
 }
@@ -2267,6 +2303,62 @@ export interface AsideRow {
   readonly at: string;
   /** Null: not counted yet. */
   readonly bytes: number | null;
+}
+
+export interface LostWrites {
+  /** The previous primary, which has the writes. */
+  readonly host: string;
+  /** Holds the data of that host; null until the host has returned. */
+  readonly aside: string | null;
+  /** When the failover happened, ISO 8601. */
+  readonly at: string;
+  /** The storage continued with the data of this time; null: not known. */
+  readonly dataAt: string | null;
+  /** An estimate of the period whose writes are missing; null: not known. */
+  readonly missingMs: number | null;
+  readonly text: string;
+  readonly todo: string;
+}
+
+export interface RollbackAnswer {
+  readonly name: string;
+  /** The primary. */
+  readonly host: string;
+  readonly snapshot: SnapshotRow;
+  /** ID of the snapshot that holds the replaced data. Absent in a dry run. */
+  readonly undo?: string;
+  /** With `dryRun`: what would be done, one line each. */
+  readonly plan?: readonly string[];
+}
+
+export interface SnapshotRow {
+  /** The same on every host: '20261226T165820.123Z'. */
+  readonly id: string;
+  /** '' if it has none. */
+  readonly label: string;
+  /** ISO 8601, by the clock of the host that took it. */
+  readonly at: string;
+  /** Why it is kept: 'manual', 'before-update', 'before-rollback', 'hourly', 'daily', 'latest' or 'replication'. */
+  readonly reason: string;
+  readonly hosts: readonly string[];
+}
+
+export interface SnapshotAnswer {
+  readonly name: string;
+  /** With the hosts on which it was taken or deleted. Absent in the dry run of taking one. */
+  readonly snapshot?: SnapshotRow;
+  /** After a deletion: hosts that may still have the snapshot. */
+  readonly unreachable?: readonly UnheardHost[];
+  /** With `dryRun`: what would be done, one line each. */
+  readonly plan?: readonly string[];
+}
+
+export interface SnapshotsAnswer {
+  readonly name: string;
+  /** Oldest first. */
+  readonly snapshots: readonly SnapshotRow[];
+  /** Hosts whose snapshots are not listed. */
+  readonly unreachable: readonly UnheardHost[];
 }
 
 export interface VolumeRow {
@@ -4642,6 +4734,21 @@ export interface Operations {
     readonly answer: EditAnswer;
     readonly message: never;
   };
+  /** change the replication method of a storage */
+  'storage/convert': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      readonly name: string;
+      /** snapshots (default) or rsync */
+      readonly to?: 'snapshots' | 'rsync' | undefined;
+      readonly here?: boolean | undefined;
+      /** say what would happen and touch nothing */
+      readonly dryRun?: boolean | undefined;
+    };
+    readonly answer: ConvertAnswer;
+    readonly message: never;
+  };
   /** delete what was set aside beside a storage, for good */
   'storage/discard': {
     readonly params: {
@@ -4694,6 +4801,50 @@ export interface Operations {
       readonly dryRun?: boolean | undefined;
     };
     readonly answer: DiscardAnswer;
+    readonly message: never;
+  };
+  /** replace the data of a storage with a snapshot */
+  'storage/rollback': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      readonly name: string;
+      readonly here?: boolean | undefined;
+      /** ID or label of a snapshot, or a time */
+      readonly to: string;
+      /** say what would happen and touch nothing */
+      readonly dryRun?: boolean | undefined;
+    };
+    readonly answer: RollbackAnswer;
+    readonly message: never;
+  };
+  /** take a snapshot of a storage, or delete one */
+  'storage/snapshot': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      readonly name: string;
+      readonly here?: boolean | undefined;
+      readonly label?: string | undefined;
+      /** delete the snapshot with this ID or label */
+      readonly rm?: string | undefined;
+      /** say what would happen and touch nothing */
+      readonly dryRun?: boolean | undefined;
+    };
+    readonly answer: SnapshotAnswer;
+    readonly message: never;
+  };
+  /** list the snapshots of a storage */
+  'storage/snapshots': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      readonly name: string;
+      readonly here?: boolean | undefined;
+      /** include snapshots kept only for replication */
+      readonly all?: boolean | undefined;
+    };
+    readonly answer: SnapshotsAnswer;
     readonly message: never;
   };
   /** data of images that hosts keep, also of services that are gone */

@@ -24,6 +24,7 @@ export function copyWords(row: Row, copy: StorageCopyRow): CopyWords {
 function stateWords(row: Row, copy: StorageCopyRow): CopyWords {
   const { state, reason, hasFiles } = copy;
   if (state === 'unknown') return { tone: 'unknown', text: 'has not said what it has' };
+  if (copy.progress !== undefined) return { tone: 'warn', text: copy.progress };
   if (state === 'failed') return { tone: 'bad', text: reason ?? 'cannot be copied' };
   if (reason !== null) return { tone: 'warn', text: reason };
   if (row.shared) return { tone: 'ok', text: 'the same directory on all hosts' };

@@ -10,7 +10,7 @@ import { nowMs } from '../data/clock.ts';
 import { whyNot } from '../data/rights.ts';
 import { size } from '../data/size.ts';
 import { store } from '../data/store.ts';
-import { consider } from '../deeds/deed.ts';
+import { consider, notice } from '../deeds/deed.ts';
 import { Age } from '../parts/age.tsx';
 import { Filter } from '../parts/filter.tsx';
 import { matches } from '../parts/matches.ts';
@@ -18,14 +18,17 @@ import { Menu } from '../parts/menu.tsx';
 import { Problem } from '../parts/problem.tsx';
 import { RightButton } from '../parts/right-button.tsx';
 import { Sign } from '../parts/sign.tsx';
+import { Words } from '../parts/words.tsx';
 import { at, route } from '../route.ts';
 import { copyWords, whyNotBegin } from '../storage/copy-words.ts';
+import { Snapshots } from '../storage/snapshots.tsx';
 
 /** Copies go on all the time, and the stream does not tell of them. */
 const lookEveryMs = 10_000;
 
 export default function Storage() {
-  const turn = useComputed(() => String(Math.floor(nowMs.value / lookEveryMs)));
+  // A finished action sets the notice.
+  const turn = useComputed(() => `${Math.floor(nowMs.value / lookEveryMs)} ${notice.value?.text}`);
   const { answer, problem } = useAnswer<readonly StorageRow[]>('storage/ls', {}, turn.value);
   const rows = answer.value;
   const wanted = route.value.query.get('find') ?? '';
@@ -42,7 +45,7 @@ export default function Storage() {
       {rows === null && problem.value === null && <p class="muted">Reading…</p>}
       {rows?.length === 0 && <None />}
       {shown.map((row) => (
-        <Card key={row.id === '' ? row.path : row.id} row={row} />
+        <Card key={row.id === '' ? row.path : row.id} row={row} refresh={turn.value} />
       ))}
       {rows !== null && rows.length > 0 && shown.length === 0 && (
         <p class="muted">No storage is like that.</p>
@@ -71,8 +74,8 @@ function None() {
   );
 }
 
-function Card({ row }: { readonly row: StorageRow }) {
-  const { name, id, path, role, services, hosts } = row;
+function Card({ row, refresh }: { readonly row: StorageRow; readonly refresh: string }) {
+  const { name, id, path, role, services, hosts, method, lostWrites } = row;
   const isWanted = id !== '';
   const heading = `storage-${id === '' ? path : id}`;
   return (
@@ -83,6 +86,7 @@ function Card({ row }: { readonly row: StorageRow }) {
           {isWanted ? (
             <>
               <code>{path}</code> · role {role}
+              {method !== undefined && ` · replicated with ${method}`}
             </>
           ) : (
             'is wanted no more'
@@ -91,11 +95,20 @@ function Card({ row }: { readonly row: StorageRow }) {
         {isWanted && <Deeds row={row} />}
       </div>
       {isWanted && <UsedBy services={services} />}
+      {lostWrites !== undefined && (
+        <p class="warning">
+          <Sign tone="warn" word="Warning" />{' '}
+          <span>
+            <Words text={`${name} ${lostWrites.text}; ${lostWrites.todo}.`} />
+          </span>
+        </p>
+      )}
       <ul class="choices">
         {hosts.map((copy) => (
           <Copy key={copy.host} row={row} copy={copy} />
         ))}
       </ul>
+      {method === 'snapshots' && <Snapshots name={name} refresh={refresh} />}
     </section>
   );
 }
@@ -127,6 +140,7 @@ function Deeds({ row }: { readonly row: StorageRow }) {
           Lease
         </a>
       )}
+      {row.method !== undefined && <Convert name={name} method={row.method} />}
       {not === undefined && hosts.length > 0 ? (
         <Menu
           label={`Begin ${name} on a host`}
@@ -150,6 +164,19 @@ function Deeds({ row }: { readonly row: StorageRow }) {
       )}
     </div>
   );
+}
+
+function Convert({ name, method }: { readonly name: string; readonly method: string }) {
+  const to = method === 'rsync' ? 'snapshots' : 'rsync';
+  const ask = (): void =>
+    consider({
+      title: `Convert ${name} to ${to}`,
+      call: 'storage/convert',
+      params: { name, to },
+      word: `Convert to ${to}`,
+      done: `Converted ${name} to ${to}`,
+    });
+  return <RightButton onClick={ask}>Convert to {to}…</RightButton>;
 }
 
 function Copy({ row, copy }: { readonly row: StorageRow; readonly copy: StorageCopyRow }) {

@@ -103,6 +103,17 @@ volumes:
 `);
 });
 
+test('replication settings reach the storage, are exported, and are validated', () => {
+  const compose = (settings: string): string =>
+    `x-trellis: { ${settings} }\nservices: { app: { image: x } }`;
+  const { file, before, after } = exported(
+    compose('replication: rsync, interval: 10s, keepHourly: 0, keepDaily: 30'),
+  );
+  expect(after).toBe(before);
+  expect(file).toContain('replication: rsync\n  interval: 10s\n  keepHourly: 0\n  keepDaily: 30');
+  expect(JSON.stringify(read(compose('keepDaily: 900')).errors)).toContain('x-trellis.keepDaily');
+});
+
 describe('services that were not made from a Compose file', () => {
   const service = { role: 'web', image: 'demo/web:1', ports: [{ name: 'http', container: 80 }] };
   const written = (more: object, storage = {}) => {

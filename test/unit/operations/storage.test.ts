@@ -91,10 +91,10 @@ test('apply says where a copy would not fit, before a host dies', async () => {
   };
   expect(await apply()).toEqual([]);
   const id = node.envView().storage.get('dbdata')?.id;
-  const row = { name: 'dbdata', id, epoch: 1, version: 1, bytes: 6e10, reason: null };
+  const row = { name: 'dbdata', id, epoch: 1, version: 1, bytes: 4e10, reason: null };
   node.setFact('storage', 'h1', { v: 1, storage: [{ ...row, state: 'active' }] });
   expect(await apply()).toEqual([
-    'h2 has no room for a copy of dbdata, and could not take over: it needs 60.0 GB, and 3.9 GB may be used in /srv; free some there',
+    'h2 has too little space to replicate dbdata: rsync needs up to 80 GB more in /srv, and 3.9 GB is available; free some space there',
   ]);
 });
 

@@ -1,0 +1,48 @@
+/** The replication settings of a project's storage, which a Compose file has in its top-level `x-trellis`. */
+import { FieldReader } from '../file/field-reader.ts';
+import type { FileErrors, MapEntry } from '../file/file-tree.ts';
+import type { Form } from '../kinds/field.ts';
+import { storageKind } from '../kinds/storage.ts';
+import type { Storage } from '../objects.ts';
+import { ours } from './one-file.ts';
+
+/** Fields of a storage by their names in a file. */
+const fields = {
+  replication: 'replication',
+  interval: 'intervalMs',
+  keepHourly: 'keepHourly',
+  keepDaily: 'keepDaily',
+} as const;
+
+export const replicationKeys = Object.keys(fields);
+
+/** As a desired-state file has them. */
+export function readReplication(
+  entries: ReadonlyMap<string, MapEntry>,
+  errors: FileErrors,
+): Record<string, unknown> {
+  const beside = new FieldReader(entries, ours, errors);
+  return printed((key, field) => {
+    const node = entries.get(key)?.value;
+    return node && formOf(field).read(node, `${ours}.${key}`, errors, beside);
+  });
+}
+
+export function printReplication(storage: Partial<Storage> = {}): Record<string, unknown> {
+  return printed((_key, field) => storage[field]);
+}
+
+type Field = (typeof fields)[keyof typeof fields];
+
+function formOf(field: Field): Form {
+  return storageKind.fields[field].form;
+}
+
+function printed(valueOf: (key: string, field: Field) => unknown): Record<string, unknown> {
+  return Object.fromEntries(
+    Object.entries(fields).flatMap(([key, field]) => {
+      const value = valueOf(key, field);
+      return value === undefined ? [] : [[key, formOf(field).print(value, {})]];
+    }),
+  );
+}

@@ -1,0 +1,60 @@
+/** The writes that a failover has left behind on the previous primary, for as long as that host may have them. */
+import type { Failover } from '../../../crdt/facts/storage-fact.ts';
+import type { Storage } from '../../../crdt/objects.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { isoOf } from '../time-words.ts';
+import { newestReport, reportsOn } from './replicas.ts';
+import type { HostReport } from './replicas.ts';
+import type { LostWrites } from './storage-answers.ts';
+import { spanOf } from './storage-copies.ts';
+
+/** By name of the storage. */
+export function allLostWrites(node: NodeApi): ReadonlyMap<string, LostWrites> {
+  const found = new Map<string, LostWrites>();
+  for (const storage of node.envView().storage.values()) {
+    const lost = storage.driver === 'sync' ? lostWrites(node, storage) : null;
+    if (lost !== null) found.set(storage.name, lost);
+  }
+  return found;
+}
+
+export function lostWrites(node: NodeApi, storage: Storage): LostWrites | null {
+  const reports = reportsOn(node, storage);
+  const primary = newestReport(reports);
+  const failover = primary?.row?.failover;
+  if (primary === undefined || failover === undefined) return null;
+  const asideOn = ({ fact }: HostReport): string | undefined =>
+    fact?.asides?.find(
+      (one) => one.storage === storage.id && one.name.split('.')[0] === `aside-${failover.epoch}`,
+    )?.name;
+  const previous = reports.find((one) => asideOn(one) !== undefined || isAway(one, failover));
+  if (previous === undefined) return null;
+  const [host, aside] = [previous.host.name, asideOn(previous)];
+  const { atMs, dataAtMs, missingMs } = failover;
+  const data = dataAtMs === null ? 'a replica of unknown age' : `data from ${timeOf(dataAtMs)}`;
+  const writes = missingMs === null ? 'the last writes' : `about ${spanOf(missingMs)} of writes`;
+  const which = `${storage.name} ${aside} --host ${host}`;
+  return {
+    host,
+    aside: aside ?? null,
+    at: isoOf(atMs),
+    dataAt: dataAtMs === null ? null : isoOf(dataAtMs),
+    missingMs,
+    text: `failed over to ${primary.host.name} with ${data}; ${writes} ${aside === undefined ? `may be missing, which only ${host} has` : `are missing, which ${host} has in ${aside}`}`,
+    todo:
+      aside === undefined
+        ? `bring ${host} back, which keeps those writes for you to inspect`
+        : `return to that data with \`trellis storage restore ${which}\`, or delete it with \`trellis storage discard ${which}\``,
+  };
+}
+
+/** Whether this is the previous primary, and has not compared its data with the new primary's yet. */
+function isAway({ host, row }: HostReport, failover: Failover): boolean {
+  return row === undefined
+    ? host.id === failover.host && host.liveness === 'dead'
+    : row.state === 'active' && row.epoch === failover.epoch;
+}
+
+function timeOf(wallMs: number): string {
+  return `${isoOf(wallMs).slice(0, 19).replace('T', ' ')} UTC`;
+}

@@ -1,0 +1,85 @@
+/** Reads the reports of all hosts on one replicated storage, and finds its primary. */
+import type { ReplicationMethod, StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import type { Storage } from '../../../crdt/objects.ts';
+import { ClusterError } from '../../errors.ts';
+import { storageFactOf } from '../../exclusive/storage-facts.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { holderOf } from '../leases/lease-world.ts';
+import type { LeaseWorld } from '../leases/lease-world.ts';
+
+export interface HostReport {
+  readonly host: HostView;
+  readonly fact: StorageFact | null;
+  readonly row: StorageFact['storage'][number] | undefined;
+}
+
+export function findStorage(node: NodeApi, name: string): Storage {
+  const storage = node.envView().storage.get(name);
+  if (storage !== undefined) return storage;
+  throw new ClusterError('NOT_FOUND', { kind: 'storage', name, list: 'trellis storage ls' });
+}
+
+/** Of the members that have the storage's role or report on the storage. */
+export function reportsOn(node: NodeApi, { id, role }: Storage): readonly HostReport[] {
+  return node.hosts().flatMap((host) => {
+    if (host.env !== node.env || host.liveness === 'left') return [];
+    const fact = storageFactOf(node, host);
+    const row = fact?.storage.find((one) => one.id === id);
+    return row !== undefined || host.roles.includes(role) ? [{ host, fact, row }] : [];
+  });
+}
+
+/** The report of the latest primary, or else of the newest replica; undefined if the storage has never been active. */
+export function newestReport(reports: readonly HostReport[]): HostReport | undefined {
+  const rank = ({ row }: HostReport): number =>
+    2 * (row?.epoch ?? 0) + Number(row?.state === 'active');
+  return reports
+    .filter(({ row }) => (row?.epoch ?? 0) > 0)
+    .toSorted((a, b) => rank(b) - rank(a))[0];
+}
+
+/** Null if the storage has never been active. */
+export function methodIn(reports: readonly HostReport[]): ReplicationMethod | null {
+  const newest = newestReport(reports);
+  return newest === undefined ? null : (newest.row?.method ?? 'rsync');
+}
+
+/** One 'HOST: problem' for each host that cannot use snapshots. */
+export function snapshotProblems(reports: readonly HostReport[]): readonly string[] {
+  return reports.flatMap(({ host, fact, row }) => {
+    const problem = row?.snapshotProblem ?? fact?.snapshotProblem;
+    return problem === undefined ? [] : [`${host.name}: ${problem}`];
+  });
+}
+
+/** The host that holds the storage's lease. */
+export function primaryOf(world: LeaseWorld, { name }: Storage): HostView | undefined {
+  const subject = world.subjects.find(({ storage }) => storage === name);
+  const holder = subject === undefined ? null : holderOf(world, subject.name);
+  return holder === null ? undefined : world.hosts.get(holder.host);
+}
+
+export function requirePrimary(world: LeaseWorld, storage: Storage): HostView {
+  const primary = primaryOf(world, storage);
+  if (primary !== undefined) return primary;
+  throw new ClusterError('CONFLICT', {
+    reason: `storage ${storage.name} is not active on any host`,
+    todo: `see \`trellis lease show storage ${storage.name}\``,
+  });
+}
+
+export function assertReplicated({ name, driver }: Storage): void {
+  if (driver === 'sync') return;
+  throw new ClusterError('CONFLICT', {
+    reason: `storage ${name} is not replicated`,
+    todo: 'snapshots and conversion need `driver: sync`',
+  });
+}
+
+/** Names of the services that follow the storage. */
+export function servicesOn(node: NodeApi, { name }: Storage): readonly string[] {
+  return [...node.envView().services.values()]
+    .flatMap((service) => (service.follows === name ? service.name : []))
+    .toSorted();
+}

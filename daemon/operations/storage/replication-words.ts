@@ -1,0 +1,24 @@
+/** Formats the replication methods in a plan, for the CLI and the web UI. */
+import { listed } from '../../../crdt/listed.ts';
+import type { ReplicationNote } from '../desired/apply-answers.ts';
+
+const rsyncLimits =
+  'rsync is limited to 200,000 files and 1 GB of constantly changing files, and pauses services to copy those';
+
+/** Storage with the same method and reason shares a line. */
+export function replicationLines(notes: readonly ReplicationNote[]): readonly string[] {
+  const groups = new Map<string, string[]>();
+  for (const { storage, method, isNew, reason } of notes) {
+    const isImport = isNew && method === 'snapshots';
+    const text = [
+      `${isNew ? 'will be ' : ''}replicated with ${method}`,
+      ...(reason === null ? [] : [reason]),
+      ...(isImport ? ['existing files are copied once, which needs space for them'] : []),
+    ].join('; ');
+    groups.set(text, [...(groups.get(text) ?? []), storage]);
+  }
+  return [
+    ...[...groups].map(([text, names]) => `storage ${listed(names)}: ${text}`),
+    ...(notes.some(({ method }) => method === 'rsync') ? [rsyncLimits] : []),
+  ];
+}

@@ -1,0 +1,131 @@
+/** `trellis storage convert`: changes the replication method of existing storage. */
+import { z } from 'zod';
+import type { ReplicationMethod } from '../../../crdt/facts/storage-fact.ts';
+import { firstLevel, snapshotsLevel } from '../../../crdt/levels.ts';
+import { listed } from '../../../crdt/listed.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import type { Storage } from '../../../crdt/objects.ts';
+import { ClusterError } from '../../errors.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { define, envParam, params } from '../define.ts';
+import { runOn, selfHost } from '../find-host.ts';
+import { leaseWorld } from '../leases/lease-commands.ts';
+import type { Operation, OperationContext } from '../operation.ts';
+import type { HostTools } from '../tools.ts';
+import {
+  assertReplicated,
+  findStorage,
+  methodIn,
+  reportsOn,
+  requirePrimary,
+  servicesOn,
+  snapshotProblems,
+} from './replicas.ts';
+import { isBeforeConvert } from './set-aside.ts';
+import type { ConvertAnswer } from './storage-answers.ts';
+import { explained, storagePluginOf } from './storage-plugin.ts';
+
+/** All data is copied, and read again for the verification. */
+const timeLimitMs = 24 * 3_600_000;
+const progressIntervalMs = 500;
+
+export function convertOperation(tools: HostTools): Operation {
+  return define({
+    group: 'storage',
+    command: 'convert',
+    summary: 'change the replication method of a storage',
+    access: 'operator',
+    isMutation: true,
+    timeLimitMs,
+    params: params({
+      ...envParam,
+      name: z.string().min(1).max(512),
+      to: z.enum(['snapshots', 'rsync']).default('snapshots'),
+      here: z.boolean().default(false),
+      dryRun: z.boolean().default(false),
+    }),
+    run: async (context, given): Promise<ConvertAnswer> => {
+      const world = leaseWorld(context, given);
+      const { node } = world;
+      const { name, to } = given;
+      const storage = findStorage(node, name);
+      assertReplicated(storage);
+      const primary = given.here ? selfHost(node) : requirePrimary(world, storage);
+      const answer = { name, host: primary.name, method: to, isChanged: false };
+      if (methodIn(reportsOn(node, storage)) === to) return answer;
+      if (to === 'snapshots') assertSupported(node, storage, primary);
+      if (given.dryRun) return { ...answer, plan: planOf(node, storage, primary, to) };
+      if (primary.id === node.self.host)
+        return { ...answer, isChanged: true, ...(await convert(context, tools, storage, to)) };
+      const call = { group: 'storage', command: 'convert', params: { name, to, here: true } };
+      return (await runOn(context, primary, call)) as ConvertAnswer;
+    },
+  });
+}
+
+function assertSupported(node: NodeApi, storage: Storage, primary: HostView): void {
+  const { needs: level = firstLevel } = node.envView();
+  if (level < snapshotsLevel) {
+    const details = { needs: snapshotsLevel, env: node.env, level };
+    throw new ClusterError('LEVEL_TOO_LOW', { field: 'replication with snapshots', ...details });
+  }
+  // The primary's row may still say why an earlier attempt failed. It checks its path again itself.
+  const problems = snapshotProblems(
+    reportsOn(node, storage).map((one) =>
+      one.host.id === primary.id ? { ...one, row: undefined } : one,
+    ),
+  );
+  if (problems.length === 0) return;
+  throw new ClusterError('CONFLICT', {
+    reason: `not all hosts of role ${storage.role} can use snapshots (${problems.join('; ')})`,
+    todo: `see \`trellis doctor --host HOST\`, fix that, and run \`trellis storage convert ${storage.name}\` again`,
+  });
+}
+
+function planOf(
+  node: NodeApi,
+  storage: Storage,
+  primary: HostView,
+  to: ReplicationMethod,
+): readonly string[] {
+  const services = servicesOn(node, storage);
+  const target = to === 'snapshots' ? 'a btrfs subvolume' : 'a plain directory';
+  return [
+    `copy ${storage.path} on ${primary.name} into ${target}, and keep the previous files`,
+    ...(services.length === 0
+      ? []
+      : [`stop ${listed(services)} for the last pass and the checksum verification`]),
+    ...(to === 'rsync' ? ['delete the automatic snapshots, and set the manual ones aside'] : []),
+    'copy all data to the other hosts again; they cannot take over until that is done',
+  ];
+}
+
+/** On the primary. */
+async function convert(
+  context: OperationContext,
+  tools: HostTools,
+  { id, name }: Storage,
+  to: ReplicationMethod,
+): Promise<Pick<ConvertAnswer, 'aside'>> {
+  const plugin = storagePluginOf(tools);
+  const asides = (): string[] =>
+    (plugin.facts().asides ?? []).flatMap((one) =>
+      one.storage === id && isBeforeConvert(one.name) ? one.name : [],
+    );
+  const before = asides();
+  let shown: string | undefined;
+  const report = (): void => {
+    const { progress } = plugin.facts().storage.find((row) => row.id === id) ?? {};
+    if (progress !== undefined && progress !== shown) context.progress(progress);
+    shown = progress;
+    timer = context.clock.setTimer(progressIntervalMs, report);
+  };
+  let timer = context.clock.setTimer(0, report);
+  try {
+    await explained(`convert ${name}`, plugin.convert(id, to));
+  } finally {
+    timer.cancel();
+  }
+  const aside = asides().find((one) => !before.includes(one));
+  return aside === undefined ? {} : { aside };
+}

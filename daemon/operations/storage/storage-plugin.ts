@@ -1,0 +1,19 @@
+/** Calls of this host's storage plugin on behalf of an operator. */
+import type { RunningStorage } from '../../../plugins/storage/plugin.ts';
+import { ClusterError, reasonOf } from '../../errors.ts';
+import type { HostTools } from '../tools.ts';
+
+export function storagePluginOf(tools: Pick<HostTools, 'plugin'>): RunningStorage {
+  return tools.plugin('storage') as RunningStorage;
+}
+
+/** The plugin rejects with a reason for the operator. `action` completes 'cannot …'. */
+export async function explained<T>(action: string, work: Promise<T>): Promise<T> {
+  try {
+    return await work;
+  } catch (error) {
+    if (error instanceof ClusterError) throw error;
+    const reason = `cannot ${action}: ${reasonOf(error)}`;
+    throw new ClusterError('CONFLICT', { reason, todo: 'see `trellis storage ls`' }, error);
+  }
+}

@@ -1,0 +1,145 @@
+import { beforeEach, describe, expect, test } from 'vitest';
+import { AlertWatch } from '../../../daemon/alerts/watch.ts';
+import { findingsIn } from '../../../daemon/live/findings.ts';
+import type { Finding } from '../../../daemon/live/topics.ts';
+import { statusIn } from '../../../daemon/operations/overview/status.ts';
+import { Trouble } from './troubled.ts';
+
+const file = `apiVersion: trellis/v1
+roles: { db: {} }
+services: { pg: { role: db, image: demo/pg:1, follows: shop } }
+storage: { shop: { role: db, driver: sync, exclusive: true, path: /srv/shop } }
+`;
+
+let world: Trouble;
+let primary: string;
+let standbys: string[];
+
+function say(host: string, row: object, ...asides: string[]): void {
+  const id = world.node.envView().storage.get('shop')?.id;
+  const usual = { id, name: 'shop', state: 'replica', epoch: 4, version: 9, bytes: 7, lagMs: 0 };
+  world.node.setFact('storage', host, {
+    v: 1,
+    storage: [{ ...usual, isInSync: true, reason: null, ...row }],
+    asides: asides.map((name) => ({ storage: id, path: '/srv/shop', name, atMs: 5, bytes: 9 })),
+  });
+}
+
+const findings = (): readonly Finding[] => findingsIn(world.look());
+const ofStorage = (): readonly Finding[] => findings().filter(({ subject }) => subject === 'shop');
+
+beforeEach(async () => {
+  world = await Trouble.make(file);
+  primary = world.homeOf('pg-0');
+  standbys = ['h2', 'h3', 'h4', 'h5'].filter((name) => name !== primary);
+  say(primary, { state: 'active' });
+  for (const host of standbys) say(host, {});
+});
+
+describe('no replica could take over', () => {
+  const absent = { state: 'absent', epoch: 0, lagMs: null, isInSync: false };
+  const behind = { lagMs: 10_100, isInSync: false };
+  /** Lets all standbys report `row` for some seconds. Returns whether `status` was fine throughout. */
+  let isOkFor: (seconds: number, row: object) => boolean;
+
+  beforeEach(() => {
+    const { node, leases } = world;
+    node.publishFact = (topic?: string, value?: unknown) => node.setFact(topic ?? '', 'h1', value);
+    const now = (): number => node.wallMs;
+    const clock = { monotonicMs: now, wallMs: now, setTimer: () => ({ cancel: () => undefined }) };
+    const watch = new AlertWatch({ node, leases, clock, version: '', faults: () => [] });
+    isOkFor = (seconds, row) => {
+      for (const host of standbys) say(host, row);
+      let isOk = true;
+      for (let second = 0; second < seconds; second++) {
+        watch.look();
+        isOk &&= !statusIn(world.look()).differences.some((line) => line.includes('no-copy'));
+        node.pass(1_000);
+      }
+      return isOk;
+    };
+  });
+
+  test('is reported 2 s after the last replica has fallen 10 s behind', () => {
+    expect([isOkFor(2, behind), isOkFor(1, behind)]).toEqual([true, false]);
+    expect(ofStorage()).toMatchObject([{ id: 'no-copy:shop' }]);
+    expect(isOkFor(1, {})).toBe(true);
+  });
+
+  test('is reported within 15 s if the initial copy fails', () => {
+    expect(isOkFor(14, { ...absent, state: 'failed', reason: 'DISK_FULL' })).toBe(false);
+  });
+
+  test('reads as progress during an initial copy, however long that takes', () => {
+    const copying = { ...absent, progress: 'initial copy: 1 GB of about 9 GB' };
+    expect([isOkFor(30, absent), isOkFor(200, copying)]).toEqual([true, true]);
+    expect(statusIn(world.look()).replication?.join()).toContain(copying.progress);
+    expect(findings().filter(({ text }) => text.includes('shop'))).toMatchObject([
+      { kind: 'under-way' },
+    ]);
+    expect([isOkFor(30, absent), isOkFor(2, behind), isOkFor(1, {})]).toEqual([true, true, true]);
+    expect(statusIn(world.look()).replication).toBeUndefined();
+  });
+});
+
+describe('after a failover', () => {
+  let next: string;
+
+  beforeEach(() => {
+    [next = ''] = standbys;
+    const host = world.node.host(primary).id;
+    const failover = { host, epoch: 4, atMs: 70_000, dataAtMs: 61_000, missingMs: 3_200 };
+    say(next, { state: 'active', epoch: 5, failover });
+    world.node.kill(primary);
+  });
+
+  test('one finding reports the lost writes until their aside is gone', () => {
+    expect(ofStorage()).toMatchObject([
+      {
+        id: 'lost-writes:shop',
+        since: '1970-01-01T00:01:10.000Z',
+        text: `failed over to ${next} with data from 1970-01-01 00:01:01 UTC; about 3 s of writes may be missing, which only ${primary} has`,
+      },
+    ]);
+    expect(statusIn(world.look()).replication).toHaveLength(1);
+    world.node.host(primary).liveness = 'alive';
+    say(primary, { epoch: 5 }, 'aside-4');
+    expect(ofStorage()).toMatchObject([{ id: 'lost-writes:shop' }]);
+    expect(ofStorage()[0]?.todo).toContain(`storage restore shop aside-4 --host ${primary}`);
+    expect(statusIn(world.look()).setAside).toHaveLength(1);
+    say(primary, { epoch: 5 });
+    expect(ofStorage()).toEqual([]);
+  });
+
+  test('the finding ends when the previous primary is removed', () => {
+    world.node.host(primary).liveness = 'left';
+    expect(ofStorage()).toEqual([]);
+  });
+});
+
+test('a conversion leaves one calm finding, about the previous files of the primary', () => {
+  say(primary, { state: 'active' }, 'aside-before-convert');
+  for (const host of standbys) say(host, {}, 'aside-converted-4-8');
+  expect(findings()).toMatchObject([
+    {
+      id: 'converted:shop',
+      text: `the files from before its conversion are still kept: aside-before-convert (${primary}, 9 B)`,
+    },
+  ]);
+});
+
+test('force-active is no longer advised once it has been run', () => {
+  const [next = ''] = standbys;
+  const advice = (): string => JSON.stringify([findings(), statusIn(world.look()).differences]);
+  for (const host of standbys) say(host, { version: 2, lagMs: 60_000, isInSync: false });
+  world.node.kill(primary);
+  world.hold('shop', null);
+  expect(advice()).toContain('force-active');
+  const todo = `go on with that copy: \`trellis lease force-active shop --host ${next}\``;
+  const alert = { id: 'service-down:pg', kind: 'service-down', severity: 'alarm', subject: 'pg' };
+  const alerts = [{ ...alert, text: 'pg-0 waits', todo, sinceWallMs: 1 }];
+  world.node.setFact('alerts', 'h1', { v: 1, alerts });
+  world.hold('shop', next);
+  world.node.setInstances(next, [{ instance: 'pg-0', state: 'created' }], 1_500);
+  expect(advice()).not.toContain('force-active');
+});

@@ -1,0 +1,308 @@
+import { beforeEach, describe, expect, test } from 'vitest';
+import { levelPut } from '../../../crdt/levels.ts';
+import { whatRollbackReplaces } from '../../../daemon/cli/confirm.ts';
+import type { Run } from '../../../daemon/cli/spec.ts';
+import { makeStyle } from '../../../daemon/cli/terminal.ts';
+import { noteLines } from '../../../daemon/cli/view-parts.ts';
+import { storageViews } from '../../../daemon/cli/views-storage.ts';
+import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
+import { snapshotsCheck } from '../../../daemon/operations/doctor/doctor-snapshots.ts';
+import type { PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type {
+  RollbackAnswer,
+  SnapshotsAnswer,
+} from '../../../daemon/operations/storage/storage-answers.ts';
+import { onlyHere } from '../../../daemon/operations/storage/storage-copies.ts';
+import { storageOperations } from '../../../daemon/operations/storage/storage.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import type { ListedSnapshot } from '../../../plugins/storage/btrfs/replicator.ts';
+import { createSnapshot } from '../../../plugins/storage/btrfs/snapshots.ts';
+import type { KeepReason } from '../../../plugins/storage/btrfs/snapshots.ts';
+import type { RunningStorage } from '../../../plugins/storage/plugin.ts';
+import { assertDescribed } from '../api/described.ts';
+import { FakeLeases } from './fake-leases.ts';
+import { FakeNode, runOperation, session } from './fake-node.ts';
+
+const text = `apiVersion: trellis/v1
+roles: { db: {} }
+services: { pg: { role: db, image: x, follows: shop } }
+storage: { shop: { role: db, driver: sync, exclusive: true, path: /srv/shop } }
+`;
+const hosts = ['h1', 'h2', 'h3'];
+const style = makeStyle(false);
+
+let node: FakeNode;
+let leases: FakeLeases;
+let id: string;
+let stored: Record<string, ListedSnapshot[]>;
+/** Changes that the plugins were asked for, in order. */
+let calls: string[];
+let progress: string[];
+let convert: () => Promise<void>;
+
+function snapshot(time: string, reason: KeepReason, label = ''): ListedSnapshot {
+  const atMs = Date.parse(`2026-01-05T${time}Z`);
+  const kind = label === '' ? 'auto' : 'manual';
+  return { ...createSnapshot({ atMs, storage: id, epoch: 3, version: 1, kind, label }), reason };
+}
+
+function say(host: string, row: object, fact: object = {}): void {
+  const state = host === 'h2' ? 'active' : 'replica';
+  const usual = { name: 'shop', id, state, epoch: 3, version: 9, bytes: 4e9, lagMs: 0 };
+  const storage = [{ ...usual, isInSync: true, reason: null, method: 'snapshots', ...row }];
+  node.setFact('storage', host, { v: 1, storage, ...fact });
+}
+
+function pluginOn(host: string): Partial<RunningStorage> {
+  return {
+    facts: () => node.fact('storage', node.host(host).node)?.value as never,
+    snapshots: () => stored[host] ?? [],
+    takeSnapshot: async (_id, label) => {
+      if (label === 'twice') throw new Error('a snapshot named twice already exists');
+      return snapshot('15:00:00', 'manual', label);
+    },
+    removeSnapshot: async (_id, name) => {
+      if (host !== 'h2' && stored[host]?.at(-1)?.name === name)
+        throw new Error('it is the replica');
+      calls.push(`${host} remove ${name.slice(9, 15)}`);
+      return true;
+    },
+    rollBack: async (_id, name) => {
+      calls.push(`${host} roll back ${name.slice(9, 15)}`);
+      return snapshot('15:30:00', 'before-rollback');
+    },
+    convert: (_id, to) => {
+      calls.push(`${host} convert ${to}`);
+      return convert();
+    },
+  };
+}
+
+/** Runs an operation as `host`, which cannot pass it on unless the operator is logged in there. */
+async function runAs(host: string, name: string, given: unknown): Promise<unknown> {
+  const self = { node: node.host(host).node, host: node.host(host).id };
+  const tools = { plugin: () => pluginOn(host) } as unknown as HostTools;
+  const answer = await runOperation(
+    [...storageOperations(tools), ...applyOperations],
+    name,
+    given,
+    {
+      node: new Proxy(node, { get: (_, key) => (key === 'self' ? self : bound(key)) }),
+      leases,
+      onProgress: (line) => progress.push(line),
+      remote: (target, { group, command, params }) => {
+        if (host !== 'h1') throw new Error('a remote call cannot be passed on');
+        const other = node.hostList.find((one) => one.id === target)?.name ?? '';
+        return runAs(other, `${group}/${command}`, JSON.parse(JSON.stringify(params)));
+      },
+    },
+  );
+  assertDescribed(name, answer);
+  return answer;
+}
+
+function bound(key: string | symbol): unknown {
+  const value: unknown = Reflect.get(node, key);
+  return typeof value === 'function' ? value.bind(node) : value;
+}
+
+const run = <T>(command: string, given: object = {}): Promise<T> =>
+  runAs('h1', `storage/${command}`, { name: 'shop', ...given }) as Promise<T>;
+const shown = (view: string, data: unknown): string =>
+  storageViews[view]?.(data as never, { style, params: {} }) ?? '';
+
+/** h2 is the primary, and the commands run on h1. */
+beforeEach(async () => {
+  [calls, progress] = [[], []];
+  node = new FakeNode(hosts);
+  for (const host of node.hostList) host.roles = ['db'];
+  leases = new FakeLeases(node, hosts);
+  await runOperation(applyOperations, 'desired/apply', { text }, { node, leases });
+  id = node.envView().storage.get('shop')?.id ?? '';
+  leases.setFact('h2', { held: [{ name: `storage/prod/${id}`, epoch: 3, state: 'active' }] });
+  for (const host of hosts) say(host, {});
+  const [manual, latest] = [snapshot('12:30:00', 'manual', 'v1'), snapshot('14:10:00', 'latest')];
+  stored = {
+    h1: [manual, snapshot('13:59:59', 'latest')],
+    h2: [manual, snapshot('13:59:59', 'hourly'), snapshot('14:09:59', 'replication'), latest],
+    h3: [snapshot('10:59:59', 'hourly'), manual, latest],
+  };
+});
+
+describe('storage snapshots', () => {
+  test('merges the lists of all hosts, and hides transfer bases', async () => {
+    expect(shown('storageSnapshots', await run('snapshots')).split('\n')).toEqual([
+      'ID                    LABEL  TIME                  KEPT AS  HOSTS',
+      '20260105T105959.000Z         2026-01-05 10:59:59Z  hourly   h3',
+      '20260105T123000.000Z  v1     2026-01-05 12:30:00Z  manual   h1, h2, h3',
+      '20260105T135959.000Z         2026-01-05 13:59:59Z  hourly   h1, h2',
+      '20260105T141000.000Z         2026-01-05 14:10:00Z  latest   h2, h3',
+    ]);
+    expect((await run<SnapshotsAnswer>('snapshots', { all: true })).snapshots).toHaveLength(5);
+  });
+
+  test.each([
+    ['snapshots', {}],
+    ['snapshot', {}],
+    ['snapshot', { rm: 'v1' }],
+    ['rollback', { to: 'v1' }],
+  ])('%s %o refuses rsync storage and names the conversion', async (command, given) => {
+    say('h2', { method: undefined });
+    await expect(run(command, given)).rejects.toThrow('run `trellis storage convert shop`');
+  });
+});
+
+describe('storage snapshot', () => {
+  test('takes it on the primary, and passes on a refusal', async () => {
+    expect(shown('storageSnapshot', await run('snapshot', { label: 'v2' }))).toBe(
+      'took snapshot 20260105T150000.000Z (v2) of shop on h2',
+    );
+    await expect(run('snapshot', { label: 'twice' })).rejects.toThrow('already exists');
+    await expect(run('snapshot', { label: '../x' })).rejects.toThrow('letters');
+  });
+
+  test('--rm deletes on the primary first, and names unreachable hosts', async () => {
+    node.host('h3').liveness = 'dead';
+    await run('snapshot', { rm: 'v1', dryRun: true });
+    expect(calls).toEqual([]);
+    const answer = await run('snapshot', { rm: 'v1' });
+    expect(calls).toEqual(['h2 remove 123000', 'h1 remove 123000']);
+    expect(shown('storageSnapshot', answer)).toMatch(/from h2, h1\nh3 does not answer and may/);
+  });
+
+  test('--rm waits until a standby has a newer replica', async () => {
+    stored['h3']?.pop();
+    const removing = run('snapshot', { rm: 'v1' });
+    await expect.poll(() => calls).toHaveLength(2);
+    stored['h3']?.push(snapshot('15:00:00', 'latest'));
+    expect(await removing).toMatchObject({ unreachable: [] });
+    expect(calls.at(-1)).toBe('h3 remove 123000');
+  });
+});
+
+describe('storage rollback', () => {
+  test.each([
+    ['v1', '123000'],
+    ['20260105T135959.000Z', '135959'],
+    ['2026-01-05T13:59:59Z', '135959'],
+    ['2026-01-05T13:59:58Z', '123000'],
+  ])('--to %s', async (to, time) => {
+    const answer = await run('rollback', { to });
+    expect(calls).toEqual([`h2 roll back ${time}`]);
+    expect(shown('storageRollback', answer)).toContain(
+      '`trellis storage rollback shop --to 20260105T153000.000Z`',
+    );
+  });
+
+  test('confirms one snapshot, and then uses exactly that one', async () => {
+    const client = { call: (_call: string, params: object) => run('rollback', params) };
+    const cli = { client, command: {}, params: { to: '2026-01-05T13:00Z' } } as unknown as Run;
+    const { lines, params } = await whatRollbackReplaces(cli);
+    expect(lines.join('\n')).toMatch(/snapshot v1 \(2026-01-05 12:30:00 UTC\)[^]*stop pg/);
+    expect([params, calls]).toEqual([{ to: '20260105T123000.000Z' }, []]);
+  });
+
+  test.each([
+    ['2026-01-05T11:30Z', 'run `trellis lease switch shop --to h3` first'],
+    ['2026-01-05T09:00Z', 'no snapshot from 2026-01-05T09:00:00.000Z or earlier'],
+    ['v7', 'no snapshot named v7'],
+    // The ID of an expired snapshot is not read as a time.
+    ['20260105T140000.000Z', 'no snapshot named'],
+  ])('refuses --to %s', async (to, message) => {
+    await expect(run<RollbackAnswer>('rollback', { to })).rejects.toThrow(message);
+    expect(calls).toEqual([]);
+  });
+});
+
+describe('storage convert', () => {
+  beforeEach(() => {
+    for (const host of hosts) say(host, { method: 'rsync' });
+  });
+
+  test('forwards progress, and names the previous files', async () => {
+    // An earlier failure on the primary must not block the next attempt.
+    say('h2', { method: 'rsync', snapshotProblem: 'the disk was full' });
+    convert = async () => {
+      say('h2', { method: 'rsync', progress: 'verifying the copied files' });
+      await expect.poll(() => progress).toEqual(['verifying the copied files']);
+      const aside = { storage: id, path: '/srv/shop', atMs: 1, bytes: 1 };
+      say('h2', {}, { asides: [{ ...aside, name: 'aside-before-convert' }] });
+    };
+    expect(shown('storageConvert', await run('convert', { dryRun: true }))).toContain('stop pg');
+    expect(shown('storageConvert', await run('convert'))).toContain(
+      '`trellis storage discard shop aside-before-convert --host h2`',
+    );
+    expect(shown('storageConvert', await run('convert'))).toContain('already');
+    expect(calls).toEqual(['h2 convert snapshots']);
+  });
+
+  test('refuses if a host cannot use snapshots, or the level is too low', async () => {
+    say('h3', { method: 'rsync', snapshotProblem: 'the kernel has no loop devices' });
+    await expect(run('convert')).rejects.toThrow('h3: the kernel has no loop devices');
+    node.doc.edit(session.id, 'level', [levelPut(6)]);
+    await expect(run('convert')).rejects.toThrow('`trellis env set level 7`');
+    expect(calls).toEqual([]);
+  });
+});
+
+test('storage ls shows the method and the progress of a copy', async () => {
+  say('h3', { state: 'absent', epoch: 0, progress: 'initial copy: 1 GB of about 4 GB' });
+  const table = shown('storageLs', await runAs('h1', 'storage/ls', {}));
+  expect(table).toMatch(/shop +snapshots +h1[^]*h3 .*initial copy: 1 GB of about 4 GB/);
+});
+
+describe('plan', () => {
+  const plan = (given: object = { text }): Promise<PlanAnswer> =>
+    runAs('h1', 'plan/show', given) as Promise<PlanAnswer>;
+  const notes = async (given?: object): Promise<string> =>
+    noteLines(await plan(given), style, '').join('\n');
+  const fresh = { text: text.replaceAll('shop', 'wiki').replace('pg', 'web') };
+
+  test('names the method, and why it is not snapshots', async () => {
+    expect(await notes({})).toBe('storage shop: replicated with snapshots');
+    expect(await notes(fresh)).toMatch(
+      /^storage wiki: will be replicated with snapshots; existing/,
+    );
+    say('h2', { method: 'rsync' });
+    expect(await notes()).toMatch(/rsync; .*`trellis storage convert shop`\n.*200,000 files/);
+    say('h3', {}, { snapshotProblem: 'no btrfs' });
+    expect(await notes(fresh)).toMatch(/will be replicated with rsync; .*\(h3: no btrfs\)/);
+    node.doc.edit(session.id, 'level', [levelPut(6)]);
+    expect(await notes(fresh)).toContain('`trellis env set level 7`');
+  });
+
+  test('checks the space that the method needs', async () => {
+    const warnings = async (gigabytes: number, poolGigabytes?: number): Promise<string> => {
+      const root = { mount: '/', freeBytes: gigabytes * 1e9 + 2 ** 30, totalBytes: 1e11 };
+      const freeBytes = (poolGigabytes ?? 0) * 1e9;
+      const pool = { mount: '/var/lib/trellis-pool/mnt', freeBytes, totalBytes: 1e10 };
+      const filesystems = poolGigabytes === undefined ? [root] : [root, pool];
+      node.setFact('inventory', 'h3', { filesystems });
+      return (await plan()).warnings.join('\n');
+    };
+    expect(await warnings(1)).toBe('');
+    say('h3', { state: 'absent', epoch: 0, bytes: 0 });
+    expect(await warnings(4.5)).toContain('snapshots need 5 GB more in /, and 4.5 GB is available');
+    expect([await warnings(6), await warnings(4.5, 2)]).toEqual(['', '']);
+    say('h2', { method: 'rsync' });
+    expect(await warnings(6)).toContain('rsync needs up to 8 GB more');
+    say('h3', { method: 'rsync' });
+    expect(await warnings(3)).toContain('rsync needs up to 4 GB more');
+  });
+});
+
+test('doctor reports why this host cannot use snapshots, with the fix', () => {
+  const check = () =>
+    snapshotsCheck(node, { installCommand: (names) => `apt install ${names.join(' ')}` });
+  expect(check().result).toBe('ok');
+  say('h1', { method: 'rsync' }, { snapshotProblem: 'btrfs-progs is not installed' });
+  expect(check()).toMatchObject({ result: 'warn', detail: 'btrfs-progs is not installed' });
+  expect(check().todo).toMatch(/^apt install btrfs-progs; .*storage convert/);
+});
+
+test('leave says where the files of a primary stay', () => {
+  expect(onlyHere(node, node.host('h1'))).toEqual([]);
+  expect(onlyHere(node, node.host('h2')).join()).toMatch(
+    /in \/srv\/shop, which \/etc\/fstab mounts/,
+  );
+});
