@@ -191,7 +191,8 @@ class PluginLoop {
     this.#attempt = outcome.failures.some((failure) => failure.isTransient) ? this.#attempt + 1 : 0;
     // Must be set before the outcome is told: its listener asks whether this loop is still busy.
     this.#current = null;
-    this.#options.onOutcome(this.name, outcome);
+    // A run that the daemon's own stop has aborted did not fail.
+    this.#options.onOutcome(this.name, this.#isStopped ? { ...outcome, failures: [] } : outcome);
     if (this.#current !== null) return;
     this.#scheduleNext();
     this.#pump();

@@ -57,6 +57,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   'machines.guest': 900,
   change: 450,
   releases: 420,
+  systemd: 420,
   jobs: 380,
   'exclusive-processes': 300,
   database: 400,

@@ -1,9 +1,9 @@
 /** Scripts of the installers for service managers, and the check of a member where only an old openssl is there. */
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 
 const textOf = (name: string): string =>
   readFileSync(path.resolve(import.meta.dirname, '../../../bootstrap', name), 'utf8');
@@ -23,6 +23,30 @@ test('the script for OpenRC starts the daemon with the flags that the installer 
   } finally {
     rmSync(dir, { recursive: true });
   }
+});
+
+test('a failed upgrade restores the systemd units of the previous release', () => {
+  const dir = mkdtempSync(path.join(os.tmpdir(), 'trellis-units-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const units = path.join(dir, 'units');
+  mkdirSync(units);
+  writeFileSync(path.join(units, 'trellis.service'), 'previous\n');
+  const script = `
+    (
+      set -eu
+      ${textOf('install-common.sh')}
+      ${textOf('install-service.sh')}
+      units=$1/units state=$1/state etc=$1/etc run=$1/run daemon_flags=
+      service_kind() { echo systemd; }
+      systemctl() { :; }
+      wait_until() { ls "$units"; exit 1; }
+      begin
+      start_service
+    ) 2>&1 || :`;
+  const printed = execFileSync('sh', ['-c', script, 'sh', dir]).toString();
+  expect(printed).toContain('trellis-containers.service');
+  expect(readdirSync(units)).toEqual(['trellis.service']);
+  expect(readFileSync(path.join(units, 'trellis.service'), 'utf8')).toBe('previous\n');
 });
 
 test('openssl is told to verify in words that those before 1.1.1b understand', () => {
