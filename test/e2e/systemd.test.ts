@@ -34,7 +34,7 @@ beforeAll(async () => {
   // In that release, a daemon can miss the port of a guard that was started before the host joined.
   await Promise.all(all.map((index) => run(index, 'systemctl restart trellis')));
   await cluster.waitVoters(3);
-  counter = await CounterProject.apply(cluster);
+  [counter] = await Promise.all([CounterProject.apply(cluster), cluster.checkoutBundle()]);
 }, 20 * 60_000);
 
 afterAll(() => cluster?.destroy());

@@ -65,10 +65,16 @@ export class SystemdCluster extends TestCluster {
     return this.bed.host(index) as SystemdHost;
   }
 
+  /** Builds the bundle of this checkout on the first call, and returns its path. */
+  checkoutBundle(): Promise<string> {
+    this.#bundle ??= buildBundle(`${this.bed.dir}/bundle`).then(({ file }) => file);
+    return this.#bundle;
+  }
+
   /** Unpacks a bundle, by default this checkout's, into /root/trellis and runs its `install.sh`. */
   async runInstaller(index: number, args: readonly string[], bundle?: string): Promise<void> {
     const host = this.host(index);
-    copyFileSync(bundle ?? (await this.#checkoutBundle()), `${host.rootPath}/root/trellis.tar.gz`);
+    copyFileSync(bundle ?? (await this.checkoutBundle()), `${host.rootPath}/root/trellis.tar.gz`);
     await host.mustExec('cd /root && rm -rf trellis && tar -xzf trellis.tar.gz', slow);
     await host.mustExec(['sh', '/root/trellis/share/install.sh', ...args], slow);
   }
@@ -108,11 +114,6 @@ export class SystemdCluster extends TestCluster {
   override async powerOn(index: number): Promise<void> {
     await this.host(index).boot();
     await this.#loginAfterBoot(index);
-  }
-
-  #checkoutBundle(): Promise<string> {
-    this.#bundle ??= buildBundle(`${this.bed.dir}/bundle`).then(({ file }) => file);
-    return this.#bundle;
   }
 
   async #loginAfterBoot(index: number): Promise<void> {
