@@ -20,6 +20,8 @@ const holdMs = 2_500;
 const aloneIntervalMs = 60_000;
 /** Polls of all storage start together; within this time they share one scan. */
 const pollJitterMs = 300;
+/** Checking for changes costs a commit, so data that keeps changing is checked only every so many snapshots. */
+const busyCheckEvery = 5;
 /** Measuring the size reads every directory, and takes at most this share of the time. */
 const measureShare = 0.005;
 const measureIntervalMsMin = 5_000;
@@ -34,6 +36,8 @@ export class SnapshotPrimary {
   #finishedMs = Number.NEGATIVE_INFINITY;
   /** The live data is known to differ from the current snapshot. */
   #isDirty = false;
+  /** Snapshots taken since a check last found no change. */
+  #busyRounds = 0;
   #isMeasured = false;
   #measureAtMs = 0;
 
@@ -52,7 +56,8 @@ export class SnapshotPrimary {
     standing.isLost = false;
     this.#measure();
     const current = this.#current();
-    if (current !== undefined && !this.#isDirty) {
+    const isBusy = this.#busyRounds > busyCheckEvery && this.#busyRounds % busyCheckEvery !== 0;
+    if (current !== undefined && !this.#isDirty && !isBusy) {
       const where = { fileSystem: pool?.mountPoint ?? directory, directory };
       const notBeforeMs = Math.max(this.#finishedMs, this.#nowMs() - (isFinal ? 0 : pollJitterMs));
       const { hasChanged, asOfMs } = await changes.since(
@@ -60,7 +65,11 @@ export class SnapshotPrimary {
         where,
         notBeforeMs,
       );
-      if (!hasChanged) return void (standing.lookedMs = asOfMs);
+      if (!hasChanged) {
+        standing.lookedMs = asOfMs;
+        this.#busyRounds = 0;
+        return;
+      }
       this.#isDirty = true;
     }
     const isAlone = (standing.desired.hosts?.length ?? 0) <= 1;
@@ -90,6 +99,7 @@ export class SnapshotPrimary {
     standing.lookedMs = this.#startedMs = startedMs;
     this.#finishedMs = this.#nowMs();
     this.#isDirty = this.#isMeasured = false;
+    this.#busyRounds++;
     this.#history.add(taken);
     this.#events.emit('snapshot');
     await this.#history.prune();
