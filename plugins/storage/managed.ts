@@ -230,9 +230,9 @@ export class Managed {
     this.#replicator.recognition.surveyed(this.#mounted);
   }
 
+  /** Goes by the state, because the desired epoch is null while the services are stopped for a rollback or a conversion. */
   #assertPrimary(): void {
-    if (this.#state.role !== 'active' || this.#desired.epoch === null)
-      throw new Error('it is not active here');
+    if (this.#state.role !== 'active') throw new Error('it is not active here');
   }
 
   /** On the active host: has anything been written since the last look? Elsewhere: is what is here stale by now? */

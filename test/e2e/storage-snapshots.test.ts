@@ -1,7 +1,11 @@
 /** A Compose project through the storage commands: conversion from rsync, snapshots, rollback, and what a failover reports. */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { RollbackAnswer, SnapshotsAnswer, StorageRow } from '../../daemon/operations/storage/storage-answers.ts';
+import type {
+  RollbackAnswer,
+  SnapshotsAnswer,
+  StorageRow,
+} from '../../daemon/operations/storage/storage-answers.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';
@@ -23,7 +27,8 @@ let cluster: TestCluster;
 beforeAll(async () => {
   cluster = await TestCluster.create({ hosts: 3 });
   for (const index of [1, 2]) await cluster.login(index);
-  for (const tag of [1, 2]) await makeImage(cluster.bed.host(0), `notes:${tag}`, { files: { '/tag': `${tag}` } });
+  for (const tag of [1, 2])
+    await makeImage(cluster.bed.host(0), `notes:${tag}`, { files: { '/tag': `${tag}` } });
   await cluster.waitVoters(3);
   await apply('notes:1');
 }, 300_000);
@@ -35,15 +40,20 @@ async function apply(image: string): Promise<void> {
   await cluster.json(0, ['apply', '-f', '/root/compose.yaml', '--wait']);
 }
 
-const row = async (from = 0): Promise<StorageRow> => (await cluster.ask<StorageRow[]>(from, 'storage/ls'))[0]!;
-const read = (index: number, name: string): string => cluster.bed.host(index).readFile(`${data}/${name}`);
-const said = async (index: number, command: string): Promise<string> => (await cluster.trellis(index, [command])).stdout;
+const row = async (from = 0): Promise<StorageRow> =>
+  (await cluster.ask<StorageRow[]>(from, 'storage/ls'))[0]!;
+const read = (index: number, name: string): string =>
+  cluster.bed.host(index).readFile(`${data}/${name}`);
+const said = async (index: number, command: string): Promise<string> =>
+  (await cluster.trellis(index, [command])).stdout;
 
 async function untilReplicated(method: string, from = 0): Promise<void> {
   await eventually(
     async () => {
       const { hosts, epoch, method: found } = await row(from);
-      const replicas = hosts.filter((one) => one.state === 'replica' && one.isInSync && one.epoch === epoch);
+      const replicas = hosts.filter(
+        (one) => one.state === 'replica' && one.isInSync && one.epoch === epoch,
+      );
       expect([found, replicas.length], JSON.stringify(hosts)).toEqual([method, 2]);
       return true;
     },
@@ -53,17 +63,25 @@ async function untilReplicated(method: string, from = 0): Promise<void> {
 
 async function untilWriting(index: number): Promise<void> {
   const before = read(index, 'log').length;
-  await eventually(() => read(index, 'log').length > before, { withinMs: 30_000, what: 'the service writes' });
+  await eventually(() => read(index, 'log').length > before, {
+    withinMs: 30_000,
+    what: 'the service writes',
+  });
 }
 
 it('a running project is converted from rsync without losing a write, and keeps its old files until they are discarded', async () => {
   await untilReplicated('rsync');
   const refused = await cluster.trellis(1, ['storage', 'snapshot', 'notes']);
-  expect([refused.code === 0, refused.stderr]).toEqual([false, expect.stringContaining('storage convert notes')]);
+  expect([refused.code === 0, refused.stderr]).toEqual([
+    false,
+    expect.stringContaining('storage convert notes'),
+  ]);
 
   await cluster.json(1, ['storage', 'convert', 'notes', '--yes']);
   await untilWriting(0);
-  const old = cluster.bed.host(0).readFile('/srv/trellis/.notes.trellis/aside-before-convert/volumes/data/log');
+  const old = cluster.bed
+    .host(0)
+    .readFile('/srv/trellis/.notes.trellis/aside-before-convert/volumes/data/log');
   expect([old.length > 0, read(0, 'log').startsWith(old)]).toEqual([true, true]);
   await cluster.json(1, ['storage', 'discard', 'notes', 'aside-before-convert', '--yes']);
   await untilReplicated('snapshots');
@@ -75,22 +93,36 @@ it('a rollback restores a snapshot, restarts the service, and can be undone', as
   primary.writeFile(`${data}/note`, 'good');
   await cluster.json(2, ['storage', 'snapshot', 'notes', 'good']);
   primary.writeFile(`${data}/note`, 'bad');
-  const { undo } = await cluster.json<RollbackAnswer>(2, ['storage', 'rollback', 'notes', '--to', 'good', '--yes']);
+  const { undo } = await cluster.json<RollbackAnswer>(2, [
+    'storage',
+    'rollback',
+    'notes',
+    '--to',
+    'good',
+    '--yes',
+  ]);
   expect(read(0, 'note')).toBe('good');
   await untilWriting(0);
   await cluster.json(1, ['storage', 'rollback', 'notes', '--to', undo!, '--yes']);
   expect(read(0, 'note')).toBe('bad');
-  await eventually(async () => {
-    const { snapshots } = await cluster.ask<SnapshotsAnswer>(1, 'storage/snapshots', { name: 'notes' });
-    return snapshots.find(({ label }) => label === 'good')?.hosts.length === 3;
-  }, { withinMs: 30_000, everyMs: 200, what: 'all hosts have the snapshot' });
+  await eventually(
+    async () => {
+      const { snapshots } = await cluster.ask<SnapshotsAnswer>(1, 'storage/snapshots', {
+        name: 'notes',
+      });
+      return snapshots.find(({ label }) => label === 'good')?.hosts.length === 3;
+    },
+    { withinMs: 30_000, everyMs: 200, what: 'all hosts have the snapshot' },
+  );
 });
 
 it('the snapshot before an update has nothing that the new image wrote', async () => {
   await apply('notes:2');
   expect(read(0, 'schema')).toBe('notes:2\n');
   const snapshot = '/srv/trellis/.notes.trellis/btrfs/snapshots/*_before-update/files';
-  expect(await cluster.bed.host(0).mustExec(`cat ${snapshot}/volumes/data/schema`)).toBe('notes:1\n');
+  expect(await cluster.bed.host(0).mustExec(`cat ${snapshot}/volumes/data/schema`)).toBe(
+    'notes:1\n',
+  );
 });
 
 it('status and findings say when no replica could take over', async () => {
@@ -99,7 +131,11 @@ it('status and findings say when no replica could take over', async () => {
   const failing = 'mount --bind /bin/false "$(command -v btrfs)"';
   for (const host of standbys) await host.mustExec(failing);
   for (const command of ['status', 'findings'])
-    await eventually(async () => /no host could take|no replica/.test(await said(0, command)), { withinMs: 30_000, everyMs: 500, what: command });
+    await eventually(async () => /no host could take|no replica/.test(await said(0, command)), {
+      withinMs: 30_000,
+      everyMs: 500,
+      what: command,
+    });
   for (const host of standbys) await host.mustExec('umount -l "$(command -v btrfs)"');
   await untilReplicated('snapshots');
   await cluster.waitAsDesired(0);
@@ -107,7 +143,10 @@ it('status and findings say when no replica could take over', async () => {
 
 it('a failover reports the missing writes and their host, which keeps them when it returns', async () => {
   await cluster.bed.host(0).powerCut();
-  await eventually(async () => (await row(1)).lostWrites?.host === 'h1', { withinMs: 60_000, everyMs: 200 });
+  await eventually(async () => (await row(1)).lostWrites?.host === 'h1', {
+    withinMs: 60_000,
+    everyMs: 200,
+  });
   const { lostWrites, hosts } = await row(1);
   expect(lostWrites).toMatchObject({ dataAt: expect.any(String), missingMs: expect.any(Number) });
   expect(hosts.map(({ state }) => state)).not.toContain('failed');
@@ -117,16 +156,25 @@ it('a failover reports the missing writes and their host, which keeps them when 
   await untilReplicated('snapshots', 1);
   const aside = (await row(1)).hosts.find(({ host }) => host === 'h1')?.asides[0]?.name;
   // Without writes after its last snapshot the host has nothing to keep.
-  if (aside !== undefined) await cluster.json(1, ['storage', 'discard', 'notes', aside, '--host', 'h1', '--yes']);
-  await eventually(async () => (await row(1)).lostWrites === undefined, { withinMs: 30_000, everyMs: 200 });
+  if (aside !== undefined)
+    await cluster.json(1, ['storage', 'discard', 'notes', aside, '--host', 'h1', '--yes']);
+  await eventually(async () => (await row(1)).lostWrites === undefined, {
+    withinMs: 30_000,
+    everyMs: 200,
+  });
 });
 
 it('the loop devices of pools are released with their hosts', async () => {
   const source = 'basename $(findmnt -nfo SOURCE /var/lib/trellis-pool/mnt)';
-  const devices = await Promise.all(cluster.bed.hosts.map(async (host) => (await host.mustExec(source)).trim()));
+  const devices = await Promise.all(
+    cluster.bed.hosts.map(async (host) => (await host.mustExec(source)).trim()),
+  );
   // The kernel counts up when a device gets or loses its file; another test may take the device at once.
-  const attachment = (device: string): string => readFileSync(`/sys/block/${device}/diskseq`, 'utf8');
+  const attachment = (device: string): string =>
+    readFileSync(`/sys/block/${device}/diskseq`, 'utf8');
   const before = devices.map(attachment);
   await cluster.destroy();
-  await eventually(() => devices.every((device, index) => attachment(device) !== before[index]), { withinMs: 30_000 });
+  await eventually(() => devices.every((device, index) => attachment(device) !== before[index]), {
+    withinMs: 30_000,
+  });
 });
