@@ -54,7 +54,8 @@ export class Methods {
 
   row(): Pick<StorageFact['storage'][number], 'method' | 'snapshotProblem'> {
     const { method } = this.current;
-    const snapshotProblem = method === 'rsync' ? (this.#problem ?? this.#fallback) : null;
+    const fallback = this.#parts.standing.state.role === 'active' ? this.#fallback : null;
+    const snapshotProblem = method === 'rsync' ? (this.#problem ?? fallback) : null;
     return { method, ...(snapshotProblem === null ? {} : { snapshotProblem }) };
   }
 

@@ -129,11 +129,14 @@ export class SnapshotStandby {
         throw refusalOf(part.value);
       }
       bytes += part.bytes.length;
-      if (this.#nowMs() - startedMs > progressAfterMs)
+      if (this.#nowMs() - startedMs > progressAfterMs) {
+        // A long transfer that makes progress has overcome the previous failure.
+        standing.fault = null;
         standing.progress =
           parent === null
             ? `initial copy: ${sizeOf(bytes)} of about ${sizeOf(standing.newestBytes)}`
             : `catching up: ${sizeOf(bytes)} received`;
+      }
       yield part.bytes;
     }
   }
