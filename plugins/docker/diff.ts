@@ -53,7 +53,7 @@ export interface Wanted {
   readonly isRefused?: true;
   /** The container that it has was such a try: nobody loses anything when that ends. */
   readonly isBroken?: true;
-  /** Its container lacks a network, or has another setting that can be restored in place: see `drift.ts`. */
+  /** The container lacks a network, or has another setting that can be restored in place: see `drift.ts`. */
   readonly hasDrifted?: true;
 }
 

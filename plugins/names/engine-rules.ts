@@ -1,6 +1,5 @@
 /** Rules that the container engine made for itself. What is ours is put right at once; those only the engine can bring back. */
 import type { ItemFailure } from '../api.ts';
-import type { Tables } from './iptables.ts';
 import { runTool } from '../shared/tools.ts';
 
 /** Into a chain of the engine, but not into the one that it keeps for operators. */
@@ -11,13 +10,15 @@ export function hasEngineJump(rules: string): boolean {
   return jump.test(rules);
 }
 
+type Table = { readonly rules: readonly string[] };
+
 /** Translation and permission: whoever flushes one table alone cuts containers off, too. */
-export function hasEngineRules({ nat, filter }: Tables): boolean {
+export function hasEngineRules({ nat, filter }: Record<'nat' | 'filter', Table>): boolean {
   return [
     ['-A PREROUTING ', nat],
     ['-A FORWARD ', filter],
   ].every(([chain, table]) =>
-    (table as Tables['nat']).rules.some(
+    (table as Table).rules.some(
       (rule) => rule.startsWith(chain as string) && hasEngineJump(rule),
     ),
   );

@@ -30,7 +30,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.destroy());
 
-/** What `app` gets from `db` on h1; '' if it cannot connect. */
+/** The response that `app` gets from `db` on h1; '' if it cannot connect. */
 async function askDatabase(): Promise<string> {
   const app = '$(docker ps -qf label=trellis.service=vault-app)';
   const { stdout } = await cluster

@@ -12,7 +12,7 @@ const replica = (version: number) => ({ ...storage, state: 'replica', epoch: 4, 
 const primary = { ...replica(7), state: 'active' };
 
 interface World {
-  /** What each host reports. h1 is the host that decides. */
+  /** The report of each host. h1 is the host that decides. */
   readonly copies: Readonly<Record<string, object>>;
   readonly dead?: readonly string[];
   readonly holder?: string;
