@@ -94,7 +94,9 @@ export class GuardWish {
     const hasHeard = this.#hearing.look(hasQuorum, clock.monotonicMs());
     const unheard = hasHeard ? [] : unheardLeases(outlooks, known);
     const now = { hasHeard, nowMs: clock.monotonicMs() };
-    const awaited = this.#primaryWait.refusals(outlooks, known, now);
+    const voters = link.status()?.voters ?? [];
+    const reachable = voters.filter(({ isReachable }) => isReachable).map(({ host }) => host);
+    const awaited = this.#primaryWait.refusals(outlooks, { ...known, reachable }, now);
     const input: LeaseDesiredInput = {
       ...known,
       unready: new Map([...this.#unready(outlooks), ...unheard, ...awaited]),

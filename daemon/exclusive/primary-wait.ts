@@ -19,7 +19,10 @@ export const silentPrimaryWaitMs = 20_000;
 type Input = Pick<
   LeaseDesiredInput,
   'self' | 'hosts' | 'holders' | 'inputs' | 'storageFacts' | 'storageEpochs'
->;
+> & {
+  /** Hosts whose guard responds. After a boot, the guard is up well before Docker and the daemon. */
+  readonly reachable: readonly HostId[];
+};
 
 export class PrimaryWait {
   /** Null while there is no quorum. */
@@ -56,7 +59,7 @@ export class PrimaryWait {
 
 function reasonToWait(
   { subject, candidates }: LeaseOutlook,
-  { self, hosts, inputs, storageFacts, storageEpochs }: Input,
+  { self, hosts, inputs, storageFacts, storageEpochs, reachable }: Input,
   waitedMs: number,
 ): string | null {
   if (subject.storage?.driver !== 'sync' || inputs === null) return null;
@@ -68,7 +71,9 @@ function reasonToWait(
     return copy?.state === 'active' && copy.epoch >= epoch;
   };
   if (isPrimary(self)) return null;
-  const others = hosts.filter(({ id, liveness }) => id !== self && liveness === 'alive');
+  const others = hosts.filter(
+    ({ id, liveness }) => id !== self && (liveness === 'alive' || reachable.includes(id)),
+  );
   const isNewer = (host: HostId): boolean => {
     const copy = copies.get(host);
     if (copy === undefined || copy.isLost === true) return false;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { LeaseDesiredInput, LeaseOutlook } from '../../../daemon/exclusive/desired.ts';
+import type { LeaseOutlook } from '../../../daemon/exclusive/desired.ts';
 import {
   liveHostWaitMs,
   PrimaryWait,
@@ -15,6 +15,7 @@ interface World {
   /** The report of each host. h1 is the host that decides. */
   readonly copies: Readonly<Record<string, object>>;
   readonly dead?: readonly string[];
+  readonly reachable?: readonly string[];
   readonly holder?: string;
   readonly hasHeard?: boolean;
 }
@@ -25,6 +26,7 @@ function reasonAt(wait: PrimaryWait, nowMs: number, world: World): string | unde
   const input = {
     self: 'h1',
     inputs: {},
+    reachable: world.reachable ?? [],
     hosts: ['h1', 'h2', 'h3'].map((id) => ({
       id,
       name: id,
@@ -36,7 +38,10 @@ function reasonAt(wait: PrimaryWait, nowMs: number, world: World): string | unde
   };
   const outlooks = [outlook as unknown as LeaseOutlook];
   return wait
-    .refusals(outlooks, input as unknown as LeaseDesiredInput, { hasHeard, nowMs })
+    .refusals(outlooks, input as unknown as Parameters<PrimaryWait['refusals']>[1], {
+      hasHeard,
+      nowMs,
+    })
     .get(lease);
 }
 
@@ -64,6 +69,11 @@ describe('after an outage, a host with a replica', () => {
     expect(reasonAt(new PrimaryWait(), 0, world)).toBeUndefined();
     const copies = { ...world.copies, h1: replica(6) };
     expect(reasonAt(new PrimaryWait(), 0, { ...world, copies })).toContain('h2');
+  });
+
+  test('counts a host as alive as soon as its guard responds', () => {
+    const world = { ...allBack, dead: ['h3'], reachable: ['h3'] };
+    expect(reasonAt(new PrimaryWait(), 0, world)).toContain('h3');
   });
 
   test('stops waiting once the lease was held, and waits again after the next outage', () => {
