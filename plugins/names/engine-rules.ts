@@ -18,9 +18,7 @@ export function hasEngineRules({ nat, filter }: Record<'nat' | 'filter', Table>)
     ['-A PREROUTING ', nat],
     ['-A FORWARD ', filter],
   ].every(([chain, table]) =>
-    (table as Table).rules.some(
-      (rule) => rule.startsWith(chain as string) && hasEngineJump(rule),
-    ),
+    (table as Table).rules.some((rule) => rule.startsWith(chain as string) && hasEngineJump(rule)),
   );
 }
 

@@ -59,7 +59,8 @@ export class Asides {
   /** Rejects if there is none of that name. */
   async get(name: string): Promise<Aside> {
     const aside = (await this.list()).find((one) => one.name === name);
-    if (aside === undefined) throw new Error(`there is no ${name} beside the storage, in ${this.#work}`);
+    if (aside === undefined)
+      throw new Error(`there is no ${name} beside the storage, in ${this.#work}`);
     return aside;
   }
 

@@ -102,7 +102,7 @@ async function measure(context: BenchContext, cluster: BundleCluster): Promise<v
     ok: isWithin(figureOf(moves), (plain.restart.median ?? 0) + 1),
   });
 
-  const cuts = [];
+  const cuts: Awaited<ReturnType<typeof powerCut>>[] = [];
   for (let round = 0; round < (context.cuts ?? context.pick(5, 2)); round++) {
     cuts.push(await powerCut(cluster, server));
     context.say(JSON.stringify(cuts.at(-1)));
