@@ -211,9 +211,10 @@ export class ImagePulls {
     try {
       const stream = await this.#engine.call(
         `pull ${withoutSecret(reference)}`,
-        (callSignal) =>
+        () =>
           this.#engine.docker.pull(reference, {
-            abortSignal: callSignal,
+            // The signal of the call would abort the stream after its time limit, despite progress.
+            abortSignal: signal,
             ...(login === null ? {} : { authconfig: login }),
             ...(platform === undefined ? {} : { platform }),
           }),
