@@ -78,5 +78,5 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
     'three-hosts',
     ...journeys,
   ],
-  'plugins/storage': ['database', 'durability', ...journeys],
+  'plugins/storage': ['database', 'durability', 'power-cut.guest', ...journeys],
 };
