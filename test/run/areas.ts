@@ -20,6 +20,7 @@ const leases = [
   'lost-holders',
   'never-two',
   'quick/joining',
+  'real-databases',
   'releases',
   'singletons',
   'systemd',
@@ -78,5 +79,5 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
     'three-hosts',
     ...journeys,
   ],
-  'plugins/storage': ['database', 'durability', 'power-cut.guest', ...journeys],
+  'plugins/storage': ['database', 'durability', 'power-cut.guest', 'real-databases', ...journeys],
 };

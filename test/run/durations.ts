@@ -55,6 +55,7 @@ const seconds: Readonly<Record<string, number>> = {
 /** End-to-end files, by their names in test/e2e. */
 const e2eSeconds: Readonly<Record<string, number>> = {
   'machines.guest': 900,
+  'real-databases': 800,
   'power-cut.guest': 300,
   change: 450,
   releases: 420,

@@ -1,0 +1,121 @@
+/** An ordinary Compose project with PostgreSQL, under load from pgbench. The clients are the machine's programs, run on the LAN. */
+import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
+import { createInterface } from 'node:readline';
+import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
+import { eventually } from '../await.ts';
+import { serverDir } from './database.ts';
+import { importImage } from './debian-image.ts';
+import { postgresImage } from './postgres-image.ts';
+import type { SystemdCluster } from './systemd-cluster.ts';
+import type { DatabaseProject } from './write-load.ts';
+
+const compose = `
+name: bank
+services:
+  db:
+    image: postgres:15
+    restart: always
+    stop_signal: SIGINT # the public image declares this
+    environment:
+      POSTGRES_USER: bank
+      POSTGRES_PASSWORD: bank
+      POSTGRES_INITDB_ARGS: --data-checksums
+    ports: ['5432:5432']
+    volumes: ['data:/var/lib/postgresql/data']
+volumes:
+  data:
+`;
+
+const scale = 20;
+const transactionsPerSecond = 200;
+
+/** A server that has lost power closes no connection. */
+const timeouts = 'connect_timeout=2 keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=2000';
+
+/** Each pgbench transaction adds the same amount to four tables. */
+const distinctTotals = `
+  SELECT sum(abalance) FROM pgbench_accounts UNION SELECT sum(tbalance) FROM pgbench_tellers UNION
+  SELECT sum(bbalance) FROM pgbench_branches UNION SELECT sum(delta) FROM pgbench_history`;
+
+export class BankProject implements DatabaseProject {
+  readonly name = 'bank';
+  readonly intervalMs = 20;
+  readonly #cluster: SystemdCluster;
+  readonly #address: () => string;
+  #session: { psql: ChildProcessWithoutNullStreams; lines: AsyncIterator<string> } | null = null;
+  #pgbench: ChildProcessWithoutNullStreams | null = null;
+
+  /** `address`: the host through whose published port new connections go. */
+  constructor(cluster: SystemdCluster, address: () => string) {
+    this.#cluster = cluster;
+    this.#address = address;
+  }
+
+  async deploy(): Promise<void> {
+    const host = this.#cluster.host(0);
+    await importImage(host, postgresImage, 'postgres:15');
+    host.writeFile('/root/bank/compose.yaml', compose);
+    // Includes copying the images to the other hosts.
+    const apply = ['apply', '-f', '/root/bank/compose.yaml', '--wait', '--timeout', '10m'];
+    await this.#cluster.json(0, apply, 15 * 60_000);
+    await eventually(() => this.#query('SELECT 1'), { withinMs: 120_000, everyMs: 500 });
+    await this.#run('pgbench', ['--initialize', '--init-steps=dtGvp', `--scale=${scale}`]);
+    await this.#query('CREATE TABLE written (number integer PRIMARY KEY)');
+  }
+
+  /** Also starts pgbench if it is not running: it exits when it loses its connections. */
+  async write(number: number): Promise<boolean> {
+    if (this.#session === null) {
+      const psql = this.#spawn('psql', ['-XAtq', '--set=ON_ERROR_STOP=1']);
+      this.#session = { psql, lines: createInterface(psql.stdout)[Symbol.asyncIterator]() };
+    }
+    this.#session.psql.stdin.write(`INSERT INTO written VALUES (${number}) RETURNING number;\n`);
+    const line = await this.#session.lines.next();
+    if (line.done === true) {
+      this.#session = null;
+      return false;
+    }
+    if (this.#pgbench?.exitCode !== null) {
+      const load = ['--no-vacuum', '--client=4', `--rate=${transactionsPerSecond}`, '--time=3600'];
+      this.#pgbench = this.#spawn('pgbench', load);
+    }
+    return line.value === String(number);
+  }
+
+  async stored(): Promise<ReadonlySet<number>> {
+    return new Set((await this.#query('SELECT number FROM written')).map(Number));
+  }
+
+  async checkIntegrity(): Promise<void> {
+    await this.#run('pg_amcheck', ['--install-missing']);
+    const totals = await this.#query(distinctTotals);
+    if (totals.length !== 1) throw new Error(`pgbench's totals differ: ${totals.join(', ')}`);
+  }
+
+  disconnect(): void {
+    this.#session?.psql.kill();
+    this.#pgbench?.kill();
+  }
+
+  async #query(sql: string): Promise<string[]> {
+    return (await this.#run('psql', ['-XAtq', '--command', sql])).split('\n').slice(0, -1);
+  }
+
+  #run(program: string, args: readonly string[]): Promise<string> {
+    const [command, ...rest] = this.#command(program, args, '');
+    return mustRun(command, rest, { timeoutMs: 300_000 });
+  }
+
+  #spawn(program: string, args: readonly string[]): ChildProcessWithoutNullStreams {
+    const [command, ...rest] = this.#command(program, args, timeouts);
+    const child = spawn(command, rest);
+    // A client that could not connect has closed its input. `write` notices the end of its output.
+    child.stdin.on('error', () => undefined);
+    return child;
+  }
+
+  #command(program: string, args: readonly string[], settings: string): [string, ...string[]] {
+    const server = `host=${this.#address()} dbname=bank user=bank password=bank ${settings}`;
+    return this.#cluster.lanCommand([`${serverDir()}/bin/${program}`, ...args, server]);
+  }
+}
