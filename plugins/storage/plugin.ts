@@ -79,6 +79,9 @@ export interface RunningStorage extends RunningPlugin {
 const tellEveryMs = 500;
 /** Reconciliation waits this long for one storage. A longer job, such as copying files into a pool, continues in the background. */
 const reconcileWaitMs = 3_000;
+/** An activation waits this long for the plugin to learn of its storage. */
+const expectedWaitMs = 30_000;
+const expectedPollMs = 50;
 /** Containers of all projects wait at most this long for a snapshot before an update. */
 const updateWaitMs = 15_000;
 /** Changes of several storages within this time are published together. */
@@ -195,8 +198,8 @@ class Storage implements RunningStorage {
     const unopened = new Map<string, string>();
     const lost = new Map<string, StorageRow>();
     this.#desired.clear();
-    for (const [id, desired] of wanted) {
-      this.#desired.set(id, desired);
+    for (const [id, desired] of wanted) this.#desired.set(id, desired);
+    const reconcileOne = async ([id, desired]: [string, DesiredStorage]): Promise<void> => {
       const problem = this.#pathProblem(id);
       if (problem !== null) {
         failures.push({ ...failureOf(desired, new Error(problem)), isTransient: false });
@@ -205,17 +208,18 @@ class Storage implements RunningStorage {
           const row = await this.#lostRow(desired);
           if (row !== null) lost.set(id, row);
         }
-        continue;
+        return;
       }
       try {
         const managed = await this.#manage(desired, former.get(id) ?? null);
-        if (await this.#reconcileOne(managed, desired, view))
+        if (await this.#reconcileBriefly(managed, desired, view))
           changes.push(`storage ${desired.name}`);
       } catch (error) {
         failures.push(failureOf(desired, error));
         if (!this.#managed.has(id)) unopened.set(id, reasonOf(error));
       }
-    }
+    };
+    await Promise.all([...wanted].map(reconcileOne));
     await this.#grounds.note([...wanted.values()], view);
     this.#unopened = unopened;
     this.#lost = lost;
@@ -224,7 +228,7 @@ class Storage implements RunningStorage {
     return { changes, failures };
   }
 
-  async #reconcileOne(
+  async #reconcileBriefly(
     managed: Managed,
     desired: DesiredStorage,
     view: DesiredView,
@@ -294,8 +298,7 @@ class Storage implements RunningStorage {
   async activate(id: ObjectId, epoch: number): Promise<void> {
     this.#endedMs.delete(id);
     try {
-      const managed = await this.#ready(id);
-      await managed?.activate(epoch);
+      await (await this.#expected(id)).activate(epoch);
     } catch (error) {
       // Programs that run on the storage already are not ended because the daemon was started anew, whatever is wrong by now.
       if (!(await this.#isActive(id, epoch))) throw error;
@@ -326,6 +329,18 @@ class Storage implements RunningStorage {
     const problem = this.#pathProblem(id) ?? this.#unopened.get(id) ?? null;
     if (problem !== null) throw new Error(problem);
     return this.#managed.get(id);
+  }
+
+  /** A lease can arrive before the view that has its storage. Rejects if the storage does not turn up. */
+  async #expected(id: string): Promise<Managed> {
+    const untilMs = this.#context.clock.monotonicMs() + expectedWaitMs;
+    for (;;) {
+      const managed = await this.#ready(id);
+      if (managed !== undefined) return managed;
+      if (this.#timer === null || this.#context.clock.monotonicMs() > untilMs)
+        throw new Error('this host has not opened the storage yet');
+      await delay(expectedPollMs);
+    }
   }
 
   problemOf(id: ObjectId): string | null {

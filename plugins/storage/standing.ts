@@ -115,7 +115,10 @@ export class Standing {
       return { isFit: false, why: `its copy is of epoch ${epoch}, the newest is ${newest.epoch}` };
     const lagMs = this.#known.lagMs(this.state);
     return lagMs === null || lagMs > lagMsMax + intervalMsOf(this.desired) - pollIntervalMs
-      ? { isFit: false, why: `its copy is ${lagMs ?? 'unknown'} ms behind` }
+      ? {
+          isFit: false,
+          why: `its copy is ${lagMs === null ? 'unknown' : Math.round(lagMs)} ms behind`,
+        }
       : { isFit: true, why: '' };
   }
 

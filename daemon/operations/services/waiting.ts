@@ -2,6 +2,7 @@
  * Waiting until what is desired runs, and has gone on running for a while. It ends as soon as it is certain that it will not,
  * with the reason and the last lines that the program has written.
  */
+import { storageProgress } from '../../alerts/storage.ts';
 import { withMore } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { alertsOfAll } from '../../alerts/watch.ts';
@@ -122,7 +123,7 @@ class Waiting {
     const isNews = nowMs - this.#beganMs >= alertAfterMs;
     const hindrance = isNews ? whatHinders(this.#node, seen.missing, this.#wanted.services) : null;
     if (hindrance !== null) this.#tell(`it ${hindrance}`);
-    for (const words of isNews ? seen.waits : []) this.#tell(words);
+    for (const words of isNews ? [...seen.waits, ...this.#copies()] : []) this.#tell(words);
     for (const { name } of seen.onPlan)
       this.#planSeenMs.set(name, this.#planSeenMs.get(name) ?? nowMs);
     const certain = new Set(
@@ -133,6 +134,17 @@ class Waiting {
       .filter((one) => !isOnTrial(one) && !isBeingCorrected(this.#node, one));
     const found = this.#failures.look(settled, nowMs);
     return found.length > 0 || (seen.missing.length === 0 && seen.isSteady) ? found : null;
+  }
+
+  /** Long copies of the storage that the awaited services use. */
+  #copies(): readonly string[] {
+    const { services } = this.#node.envView();
+    const used = (this.#wanted.services ?? [...services.keys()]).map(
+      (name) => services.get(name)?.follows,
+    );
+    return storageProgress(this.#node).flatMap(({ name, summary }) =>
+      used.includes(name) ? summary : [],
+    );
   }
 
   #tell(line: string): void {
@@ -155,6 +167,7 @@ class Waiting {
       seconds: roundedSeconds(this.#wanted.timeoutMs),
       todo: [
         ...this.#tried.slice(0, failuresNamedMax),
+        ...this.#copies(),
         `the change is made, and ${hindrance ?? 'it goes on by itself; look with `trellis status`'}`,
       ].join('; '),
       missing,

@@ -31,13 +31,18 @@ export class Changes {
 
   /**
    * Whether the subvolume from which a snapshot was taken has changed since. `snapshot` is the end of the snapshot's path. A scan
-   * that started after `notBeforeMs` is reused. `asOfMs` is the time up to which the answer covers all writes.
+   * that started after `notBeforeMs` is reused. `asOfMs` is the time up to which the answer covers all writes. `nested` is a
+   * subvolume inside that subvolume, which snapshots leave out.
    */
   async since(
     snapshot: string,
     where: { readonly fileSystem: string; readonly directory: string },
     notBeforeMs: number,
-  ): Promise<{ readonly hasChanged: boolean; readonly asOfMs: number }> {
+  ): Promise<{
+    readonly hasChanged: boolean;
+    readonly asOfMs: number;
+    readonly nested: string | undefined;
+  }> {
     let scan = this.#scans.get(where.fileSystem);
     if (scan === undefined || scan.startedMs <= notBeforeMs) {
       scan = { startedMs: this.#nowMs(), subvolumes: listSubvolumes(where.directory) };
@@ -48,7 +53,9 @@ export class Changes {
     const source = all.find(({ uuid }) => uuid === taken?.parentUuid);
     const isSame =
       taken !== undefined && source !== undefined && source.generation <= taken.created;
-    return { hasChanged: !isSame, asOfMs: scan.startedMs };
+    const inside = `${source?.path}/`;
+    const nested = all.find(({ path }) => path.startsWith(inside))?.path.slice(inside.length);
+    return { hasChanged: !isSame, asOfMs: scan.startedMs, nested };
   }
 }
 

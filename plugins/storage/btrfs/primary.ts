@@ -57,17 +57,22 @@ export class SnapshotPrimary {
     this.#measure();
     const current = this.#current();
     const isBusy = this.#busyRounds > busyCheckEvery && this.#busyRounds % busyCheckEvery !== 0;
-    if (current !== undefined && !this.#isDirty && !isBusy) {
+    if (current !== undefined && (isFinal || (!this.#isDirty && !isBusy))) {
       const where = { fileSystem: pool?.mountPoint ?? directory, directory };
       const notBeforeMs = Math.max(this.#finishedMs, this.#nowMs() - (isFinal ? 0 : pollJitterMs));
-      const { hasChanged, asOfMs } = await changes.since(
+      const { hasChanged, asOfMs, nested } = await changes.since(
         `${current.name}/files`,
         where,
         notBeforeMs,
       );
+      if (nested !== undefined)
+        throw new Error(
+          `${join(this.#subvolumes.path, nested)} is a nested subvolume, which snapshots leave out; replace it with a directory, or run \`trellis storage convert ${standing.desired.name} --to rsync\``,
+        );
       if (!hasChanged) {
         standing.lookedMs = asOfMs;
         this.#busyRounds = 0;
+        this.#isDirty = false;
         return;
       }
       this.#isDirty = true;

@@ -57,7 +57,9 @@ export class SnapshotStandby {
       const isNew = !this.#history.all.some(({ name }) => name === offer.name);
       if (isNew) await this.#receive(offer, this.#chunks(messages, offer), signal);
       await this.#adopt(snapshot, isNew);
-      if (offer.ageMs !== null) standing.copied(snapshot, offeredMs - offer.ageMs);
+      // Nothing is written during the final transfer, however long that takes.
+      if (isLast) standing.copied(snapshot, this.#nowMs());
+      else if (offer.ageMs !== null) standing.copied(snapshot, offeredMs - offer.ageMs);
     } finally {
       this.isWaiting = false;
       standing.progress = null;

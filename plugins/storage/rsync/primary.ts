@@ -114,7 +114,11 @@ export class RsyncPrimary {
       return found;
     };
     // The last copy is not kept waiting by a flush: its workload has stopped, and a program that maps a file anew stamps it anew.
-    const before = await this.#parts.alone(() => this.look(request.isLast ? scanAtRest : scan));
+    const before = await this.#parts.alone(() => {
+      // A standby that has given up waiting must not keep the others waiting for its scan.
+      stream.ended.throwIfAborted();
+      return this.look(request.isLast ? scanAtRest : scan);
+    });
     wallMs ??= Date.now();
     this.#standing.assertServable(request, before.version);
     await stream.send(jsonPart({ isOk: true, wallMs }));

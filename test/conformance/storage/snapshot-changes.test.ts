@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
-import { asidesOf, poolOf, PoolRig, replicated, replicaOf } from './pools.ts';
+import { asidesOf, diskOf, poolOf, PoolRig, replicated, replicaOf } from './pools.ts';
 import { sh, workOf } from './pools.ts';
 import { get, put, storageId, until } from './two-hosts.ts';
 
@@ -125,4 +125,64 @@ test('new storage uses rsync if one of its hosts cannot use snapshots', async ()
     'rsync',
     expect.stringContaining('a pool needs'),
   ]);
+});
+
+test('a lease that arrives before its storage starts nothing until the storage is active', async () => {
+  const a = await rig.addHost('aaaa');
+  await a.drop();
+  const activated = a.running!.activate(storageId, 1).then(() => a.row());
+  await a.desire({ epoch: null, active: a.id, activeEpoch: 0 });
+  expect(await activated).toMatchObject({ state: 'active', method: 'snapshots' });
+});
+
+test('a move succeeds however long its final transfer takes', async () => {
+  const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
+  await rig.begin(a);
+  put(a, 'mark', 'one');
+  await replicated([b], 'mark', 'one');
+  // The services have stopped, the primary keeps its lease, and half a minute passes once the stream has begun.
+  await a.desire({ epoch: null, active: a.id, activeEpoch: 1 });
+  b.heldAgoMs = 0;
+  writeFileSync(join(a.path, 'large'), large());
+  const slowAtBytes = rig.sentBytes + (1 << 20);
+  rig.onSend = () => {
+    if (rig.sentBytes < slowAtBytes) return;
+    a.aheadMs = b.aheadMs = 30_000;
+    rig.cut.add(a.id);
+  };
+  expect(await b.running!.settle(storageId, a.id)).toEqual({ isFit: true, why: '' });
+});
+
+test('a nested subvolume is named, and a move that would leave it behind is refused', async () => {
+  const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
+  await rig.begin(a);
+  put(a, 'mark', 'one');
+  await replicated([b], 'mark', 'one');
+  sh('btrfs subvolume create "$1/inner"', a.path);
+  const refusal = expect.stringContaining(`${a.path}/inner is a nested subvolume`);
+  await until(() => expect(a.row()?.reason).toEqual(refusal));
+  expect(await b.running!.settle(storageId, a.id)).toEqual({ isFit: false, why: refusal });
+  sh('btrfs subvolume delete "$1/inner"', a.path);
+  await until(() => expect(a.row()?.reason).toBeNull());
+});
+
+test('unusual files arrive unchanged after renames, links and a move', async () => {
+  const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
+  await rig.begin(a);
+  sh(
+    'cd "$1"; mkdir x y; echo 1 >x/f; echo 2 >y/f; mkfifo pipe; truncate -s 1G sparse; chmod 4755 x/f',
+    a.path,
+  );
+  sh(
+    'cd "$1"; touch "$(printf "new\\nline\\377")" ./-rf; mkdir cow; chattr +C cow; echo 3 >cow/f',
+    a.path,
+  );
+  put(a, 'mark', 'one');
+  await replicated([b], 'mark', 'one');
+  sh('cd "$1"; mv x z; mv y x; mv z x/y; ln x/f hard; echo 4 >>cow/f; echo 5 >>sparse', a.path);
+  const expected = join(diskOf(a), 'expected');
+  sh('cp -a "$1" "$2"', a.path, expected);
+  await rig.move(a, b, 2);
+  expect(sh('rsync -naHAXci --delete "$1/" "$2/"', expected, b.path)).toBe('');
+  expect(Number(sh('stat -c %b "$1/sparse"', b.path))).toBeLessThan(1_000);
 });

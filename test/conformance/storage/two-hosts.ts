@@ -24,6 +24,8 @@ export class StorageRig {
   /** A host asks another one for a copy. */
   onOpen: () => void = () => undefined;
 
+  /** A host serves a message to another one. */
+  onSend: () => void = () => undefined;
   /** Bytes that hosts have served to each other. */
   sentBytes = 0;
   /** Streams break once `sentBytes` is above this. */
@@ -195,6 +197,7 @@ export class RigHost {
     const [near, far] = streamPair();
     const send = (message: Uint8Array): Promise<void> => {
       this.#rig.sentBytes += message.length;
+      this.#rig.onSend();
       if (this.#rig.sentBytes > this.#rig.cutAtBytes) far.abort('cut');
       return far.send(message);
     };
