@@ -157,9 +157,11 @@ export class Pool {
     const draft = `${this.#image}.new`;
     await mkdir(this.mountPoint, { recursive: true, mode: 0o700 });
     try {
-      // A second copy of the metadata in the same file would only double its writes.
+      // A second copy of the metadata in the same file would only double its writes. After a snapshot, changing a tree node
+      // updates a reference for each of its entries, so nodes are as small as possible.
       await runScript(
-        'umask 077 && rm -f "$1" && fallocate -l "$2" "$1" && mkfs.btrfs -q --nodiscard -m single "$1"',
+        `umask 077 && rm -f "$1" && fallocate -l "$2" "$1" && page=$(getconf PAGESIZE) &&
+          mkfs.btrfs -q --nodiscard --metadata single --sectorsize $page --nodesize $page "$1"`,
         [draft, `${imageBytesMin}`],
       );
       await rename(draft, this.#image);
