@@ -34,7 +34,7 @@ services:
     follows: ${method}
     env: { ${settings.map((one) => one.replace('=', ': ')).join(', ')} }
     mounts: { /var/lib/postgresql/data: data }
-    ports: [ { name: sql, container: 5432, host: ${port} } ]
+    ports: [ { name: sql, container: 5432, host: ${port}, reach: cluster } ]
     stopSignal: SIGINT
     stopGrace: 60s
 `;
