@@ -72,27 +72,10 @@ export const storageDatabaseFamily: RowFamily = {
 async function measure(context: BenchContext, cluster: BundleCluster): Promise<void> {
   context.say('PostgreSQL on a plain volume');
   const plain = await measurePlain(context, cluster);
-  context.say('PostgreSQL with rsync');
-  const rsync = await underLoad(context, await start(cluster, 'rsync', 5441));
-  await cluster.json(0, ['service', 'stop', 'db-rsync', '--wait']);
-  await untilReplicated(cluster, 'rsync');
-
-  context.say('PostgreSQL with snapshots');
-  const server = await start(cluster, 'snapshots', 5442);
-  const { result: ours, load } = await watchLoad(() => underLoad(context, server));
-  const share = ({ tps }: typeof ours): Figure =>
-    figureOf(tps.map((one) => (100 * one) / median(plain.tps)));
-  context.report('storage-tps', {
-    ours: share(ours),
-    peers: { rsync: share(rsync) },
-    ok: median(ours.tps) >= 0.6 * median(plain.tps),
-    note: `${median(ours.tps)} transactions a second, ${median(plain.tps)} on a plain volume; ${load.words}`,
-  });
-  context.report('storage-latency', {
-    ours: ours.latency,
-    peers: { 'a plain volume': plain.latency, rsync: rsync.latency },
-    ok: isWithin(ours.latency, 100, 'p99'),
-  });
+  const server =
+    plain.loaded === null
+      ? await start(cluster, 'snapshots', 5442)
+      : await measureSpeed(context, cluster, plain.loaded);
 
   const moves = [];
   for (let round = 0; round < 3; round++) moves.push(await move(cluster, server));
@@ -116,6 +99,35 @@ async function measure(context: BenchContext, cluster: BundleCluster): Promise<v
   context.report('storage-written', { ours: written, ok: isWithin(written, 3) });
 }
 
+async function measureSpeed(
+  context: BenchContext,
+  cluster: BundleCluster,
+  plain: Awaited<ReturnType<typeof underLoad>>,
+): Promise<Server> {
+  context.say('PostgreSQL with rsync');
+  const rsync = await underLoad(context, await start(cluster, 'rsync', 5441));
+  await cluster.json(0, ['service', 'stop', 'db-rsync', '--wait']);
+  await untilReplicated(cluster, 'rsync');
+
+  context.say('PostgreSQL with snapshots');
+  const server = await start(cluster, 'snapshots', 5442);
+  const { result: ours, load } = await watchLoad(() => underLoad(context, server));
+  const share = ({ tps }: typeof ours): Figure =>
+    figureOf(tps.map((one) => (100 * one) / median(plain.tps)));
+  context.report('storage-tps', {
+    ours: share(ours),
+    peers: { rsync: share(rsync) },
+    ok: median(ours.tps) >= 0.6 * median(plain.tps),
+    note: `${median(ours.tps)} transactions a second, ${median(plain.tps)} on a plain volume; ${load.words}`,
+  });
+  context.report('storage-latency', {
+    ours: ours.latency,
+    peers: { 'a plain volume': plain.latency, rsync: rsync.latency },
+    ok: isWithin(ours.latency, 100, 'p99'),
+  });
+  return server;
+}
+
 async function measurePlain(context: BenchContext, cluster: BundleCluster) {
   const [client, primary, standby] = cluster.bed.hosts as [LocalHost, LocalHost, LocalHost];
   const run = [
@@ -133,7 +145,8 @@ async function measurePlain(context: BenchContext, cluster: BundleCluster) {
   await primary.mustExec([...run, ...options, image]);
   const server = { client, address: primary.ip, port: plainPort };
   await initialize(server);
-  const loaded = await underLoad(context, server);
+  const wantsSpeed = context.wants('storage-tps') || context.wants('storage-latency');
+  const loaded = wantsSpeed ? await underLoad(context, server) : null;
   const restarts = [];
   for (let round = 0; round < 3; round++)
     restarts.push(
@@ -160,7 +173,7 @@ async function measurePlain(context: BenchContext, cluster: BundleCluster) {
   await cluster.powerOn(primary.index);
   await primary.mustExec('docker rm -fv plain');
   await cluster.waitReady(3);
-  return { ...loaded, restart: figureOf(restarts), lost: figureOf([lost]) };
+  return { loaded, restart: figureOf(restarts), lost: figureOf([lost]) };
 }
 
 async function start(cluster: BundleCluster, method: string, port: number): Promise<Server> {
@@ -212,7 +225,7 @@ async function underLoad(context: BenchContext, server: Server) {
 
 async function move(cluster: BundleCluster, server: Server): Promise<number> {
   await untilReplicated(cluster, 'snapshots');
-  return await outageOf(server, () => cluster.json(0, ['lease', 'switch', 'snapshots']));
+  return await outageOf(server, () => cluster.json(0, ['lease', 'switch', 'snapshots', '--yes']));
 }
 
 /** Seconds from the last commit before `interrupt` until the server answers again. Throws if a commit is lost. */
@@ -223,7 +236,7 @@ async function outageOf(server: Server, interrupt: () => Promise<unknown>): Prom
   const load = await steadyLoad(server);
   await measureFor(10_000);
   const interrupted = interrupt();
-  await load.exited;
+  await Promise.race([load.exited, interrupted.then(() => load.exited)]);
   await untilAnswers(server, started);
   const answeredMs = Date.now();
   await interrupted;
