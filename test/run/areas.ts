@@ -79,5 +79,15 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
     'three-hosts',
     ...journeys,
   ],
-  'plugins/storage': ['database', 'durability', 'power-cut.guest', 'real-databases', ...journeys],
+  'plugins/storage': [
+    'compose',
+    'database',
+    'durability',
+    'power-cut.guest',
+    'real-databases',
+    'storage-snapshots',
+    'storage-stays',
+    'systemd',
+    ...journeys,
+  ],
 };

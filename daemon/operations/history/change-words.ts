@@ -99,6 +99,7 @@ const fileWords: Readonly<
   blob: ['content'],
   timeoutMs: ['timeout', formatDuration],
   stopGraceMs: ['stopGrace', formatDuration],
+  intervalMs: ['interval', formatDuration],
   shmSize: ['shmSize', formatSize],
   logSize: ['logSize', formatSize],
   'resources/memoryBytes': ['resources/memory', formatSize],
