@@ -6,8 +6,8 @@
  *
  * The image is fully allocated, because a write to a sparse image on a full disk is an I/O error. It grows online.
  */
-import { mkdir, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { mkdir, readFile, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { sizeOf } from '../../shared/sizes.ts';
 import { Disks, mountAt } from '../disks.ts';
 import { isThere, oneAtATime } from '../files.ts';
@@ -37,6 +37,8 @@ export class Pool {
   readonly #inTurn = oneAtATime();
   /** The loop device, once this process has opened the pool. */
   #device: string | null = null;
+  /** The pool's directory in /sys/fs/btrfs; null where sysfs is not available. */
+  #sysfs: string | null = null;
   #usedBytes = Number.POSITIVE_INFINITY;
 
   private constructor(directory: string) {
@@ -133,9 +135,10 @@ export class Pool {
       // `fstrim` punches holes into the image.
       if (blocks * 512 < size - growthBytesMin)
         await run(['fallocate', '-l', `${size}`, this.#image]);
-      const { freeBytes, totalBytes } = await roomAt(this.mountPoint);
-      const usedBytes = totalBytes - freeBytes;
-      // Writes in the page cache are not counted yet, so a burst gets room for several more of its size.
+      const room = await roomAt(this.mountPoint);
+      const freeBytes = room.freeBytes - (await this.#cachedBytes());
+      const usedBytes = room.totalBytes - freeBytes;
+      // Growing takes time, so a burst of writes gets room for several more of its size.
       const burstBytes = 4 * Math.max(0, usedBytes - this.#usedBytes);
       this.#usedBytes = usedBytes;
       const disk = await roomAt(this.#directory);
@@ -148,6 +151,12 @@ export class Pool {
       await run(['fallocate', '-l', `${bytes}`, this.#image]);
       await this.#fillImage(device);
     });
+  }
+
+  /** Data in the page cache has reserved its space, but still counts as free. Programs can write gigabytes of it in a second. */
+  async #cachedBytes(): Promise<number> {
+    if (this.#sysfs === null) return 0;
+    return Number(await readFile(join(this.#sysfs, 'allocation/data/bytes_may_use'), 'utf8'));
   }
 
   async #create(): Promise<void> {
@@ -185,6 +194,7 @@ export class Pool {
     await runScript('losetup --direct-io=on "$1" || true', [device]);
     const options = `${mountOptions},X-fstrim.notrim`;
     await setFstabEntry(this.mountPoint, { source: this.#image, type: 'btrfs', options });
+    this.#sysfs = await sysfsOf(device);
     this.#device = device;
   }
 
@@ -195,6 +205,13 @@ export class Pool {
       this.mountPoint,
     ]);
   }
+}
+
+async function sysfsOf(device: string): Promise<string | null> {
+  const root = '/sys/fs/btrfs';
+  for (const name of (await isThere(root)) ? await readdir(root) : [])
+    if (await isThere(join(root, name, 'devices', basename(device)))) return join(root, name);
+  return null;
 }
 
 /** Bytes that a pool may take from the file system of `path`. */

@@ -1,8 +1,10 @@
 /** Pools and their mounts: growth, full disks, boots, and the end of a storage. */
+import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { asidesOf, diskOf, poolOf, PoolRig, replicated, replicaOf } from './pools.ts';
@@ -119,4 +121,11 @@ test('a pool grows with its data, and on a full disk old snapshots give way and 
     () => expect(readFileSync(join(replicaOf(b), 'mark'), 'utf8')).toBe('recovered'),
     60_000,
   );
+}, 180_000);
+
+test('a pool grows ahead of a burst of writes that is still in the page cache', async () => {
+  const a = await rig.addHost('aaaa', { type: 'ext4', megabytes: 30_000 });
+  await rig.begin(a);
+  await promisify(execFile)('dd', ['if=/dev/zero', `of=${a.path}/burst`, 'bs=1M', 'count=4000']);
+  expect(statSync(join(a.path, 'burst')).size).toBe(4_000 * 2 ** 20);
 }, 180_000);
