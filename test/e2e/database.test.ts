@@ -55,7 +55,8 @@ const lookMsMax = 4_500;
 const partitionMs = 6_000;
 /** Longer than a takeover takes. */
 const staleMs = 6_000;
-const noRsync = '#!/bin/sh\n[ "$1" = --version ] || exit 1\n';
+const wrapBtrfs = 'cp /usr/bin/btrfs /usr/bin/btrfs.real && mount --bind /run/btrfs /usr/bin/btrfs';
+const failingReceive = '#!/bin/sh\n[ "$1" != receive ] && exec btrfs.real "$@"\n';
 
 beforeAll(async () => {
   cluster = await TestCluster.create({ hosts: 4, roles: indexes.map(() => ['db']) });
@@ -344,8 +345,9 @@ describe('a database on storage that follows its lease', { timeout: 240_000 }, (
     const others = indexes.filter((index) => index !== before.index);
     const stale = others.find((index) => index !== client) ?? 0;
     const rest = others.filter((index) => index !== stale);
-    // Without rsync this host cannot copy any more, and the others are drained: nobody may take over.
-    cluster.bed.host(stale).writeFile('/usr/local/bin/rsync', noRsync, 0o755);
+    // Without `btrfs receive` this host cannot copy any more, and the others are drained: nobody may take over.
+    cluster.bed.host(stale).writeFile('/run/btrfs', failingReceive, 0o755);
+    await cluster.bed.host(stale).mustExec(wrapBtrfs);
     for (const index of rest) await cluster.json(client, ['host', 'drain', nameOf(index), '--yes']);
     await eventually(
       async () => {
@@ -402,9 +404,7 @@ describe('a database on storage that follows its lease', { timeout: 240_000 }, (
     expect(lost.length).toBeGreaterThan(0);
     expect((await holder()).index).toBe(stale);
 
-    cluster.bed
-      .host(stale)
-      .writeFile('/usr/local/bin/rsync', '#!/bin/sh\nexec /usr/bin/rsync "$@"\n', 0o755);
+    await cluster.bed.host(stale).mustExec('umount -l /usr/bin/btrfs');
     for (const index of rest) await cluster.json(client, ['host', 'undrain', nameOf(index)]);
     await restore(before.index);
     await waitInSync(90_000);
