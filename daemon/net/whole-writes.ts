@@ -4,11 +4,12 @@
  */
 import type { ConnectionEncrypter, MessageStream } from '@libp2p/interface';
 import { noise } from '@libp2p/noise';
+import { cacheCipherKeys } from './cipher-keys.ts';
 
 /** For `connectionEncrypters`; as `noise()` otherwise. */
 export function noiseInWholeWrites(): ReturnType<typeof noise> {
   const make = noise();
-  return (components) => wrap(make(components));
+  return (components) => wrap(cacheCipherKeys(make(components)));
 }
 
 function wrap<T extends ConnectionEncrypter>(encrypter: T): T {

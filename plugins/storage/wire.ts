@@ -57,10 +57,8 @@ export const senderOptions: readonly string[] = ['--timeout=20', '--numeric-ids'
 const senderLetters = /^-[lHogDtpAXrcIS]+e[0-9]*\.[0-9]*[a-zA-Z]*$/;
 const jsonBytesMax = 16 << 10;
 
-export function bytesPart(bytes: Uint8Array): Uint8Array {
-  const out = new Uint8Array(bytes.length + 1);
-  out.set(bytes, 1);
-  return out;
+export function bytesPart(...chunks: readonly Uint8Array[]): Uint8Array {
+  return Buffer.concat([Uint8Array.of(0), ...chunks]);
 }
 
 export function jsonPart(value: CopyRequest | CopyAnswer | CopyEnd): Uint8Array {

@@ -11,6 +11,9 @@ import type { StorageStream } from '../ports.ts';
 import { bytesPart } from '../wire.ts';
 import { noTimeoutMs, run } from './commands.ts';
 
+/** `btrfs send` writes a fragmented file in pieces of a few kilobytes, and each message has a fixed cost on both hosts. */
+const messageBytes = 192 << 10;
+
 /** A failure of the local `btrfs receive`, as opposed to the network or the sender. */
 export class ReceiveError extends Error {}
 
@@ -26,7 +29,16 @@ export async function sendSnapshot(
     timeoutMs: noTimeoutMs,
   });
   const forward = async (): Promise<void> => {
-    for await (const chunk of pipe.socket) await stream.send(bytesPart(chunk as Buffer));
+    let chunks: Buffer[] = [];
+    let bytes = 0;
+    for await (const chunk of pipe.socket as AsyncIterable<Buffer>) {
+      chunks.push(chunk);
+      bytes += chunk.length;
+      if (bytes < messageBytes) continue;
+      await stream.send(bytesPart(...chunks));
+      [chunks, bytes] = [[], 0];
+    }
+    await stream.send(bytesPart(...chunks));
   };
   await Promise.all([sending, forward()]);
 }

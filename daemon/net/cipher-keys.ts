@@ -1,0 +1,36 @@
+/**
+ * Noise passes its key to `createCipheriv` as bytes for every message, and Node throws and catches two exceptions to find out
+ * that they are no key object. That took a sixth of the CPU time of a large transfer.
+ */
+import { createSecretKey, type KeyObject } from 'node:crypto';
+
+type Cipher = (
+  text: { readonly byteLength: number },
+  nonce: Uint8Array,
+  associatedData: Uint8Array,
+  key: Uint8Array | KeyObject,
+  ...rest: unknown[]
+) => unknown;
+
+/** The library encrypts shorter messages in WebAssembly, which needs the key as bytes. */
+const nativeBytesMin = 1_200;
+const keyObjects = new WeakMap<Uint8Array, KeyObject>();
+
+/** Changes and returns a Noise encrypter. The library does not export its native ciphers, so they are wrapped in place. */
+export function cacheCipherKeys<T extends object>(noise: T): T {
+  const { crypto } = noise as { crypto: Record<'encrypt' | 'decrypt', Cipher> };
+  for (const direction of ['encrypt', 'decrypt'] as const) {
+    const cipher = crypto[direction];
+    crypto[direction] = (text, nonce, associatedData, key, ...rest) => {
+      const isNative = text.byteLength >= nativeBytesMin && key instanceof Uint8Array;
+      return cipher(text, nonce, associatedData, isNative ? keyObjectOf(key) : key, ...rest);
+    };
+  }
+  return noise;
+}
+
+function keyObjectOf(key: Uint8Array): KeyObject {
+  const known = keyObjects.get(key) ?? createSecretKey(key);
+  keyObjects.set(key, known);
+  return known;
+}
