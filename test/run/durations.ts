@@ -123,6 +123,16 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   'guard-acquire': 10,
 };
 
+/** Jobs that compute most of the time. */
+export const heavyJobs: readonly string[] = [
+  'test/e2e/real-databases.test.ts',
+  'test/e2e/power-cut.guest.test.ts',
+  'test/e2e/gate-v2.guest.test.ts',
+  'test/unit',
+  'test/page',
+  'test/sim',
+];
+
 /** A file that is not listed yet starts early. */
 const unknownSeconds = 350;
 

@@ -1,5 +1,5 @@
 /** Which test files a run has, and how they are grouped into jobs. A job is one vitest process. */
-import { fullOnly, secondsOf } from './durations.ts';
+import { fullOnly, heavyJobs, secondsOf } from './durations.ts';
 
 /** `quick` is `npm test`, `full` is `npm run test:full`, `e2e` is `npm run e2e`. */
 export type Mode = 'quick' | 'full' | 'e2e';
@@ -10,6 +10,8 @@ export interface Job {
   readonly projects: readonly string[];
   /** Files and options for vitest. */
   readonly args: readonly string[];
+  /** The job keeps the CPUs busy, where most jobs wait. */
+  readonly isHeavy: boolean;
 }
 
 const quickDir = 'test/e2e/quick';
@@ -38,7 +40,12 @@ export function jobsOf(files: readonly string[]): Job[] {
     return projectOf(file) === 'e2e-quick' ? quickDir : file.split('/', 2).join('/');
   };
   return [...Map.groupBy(files, nameOf)]
-    .map(([name, args]) => ({ name, projects: [...new Set(args.map(projectOf))], args }))
+    .map(([name, args]) => ({
+      name,
+      projects: [...new Set(args.map(projectOf))],
+      args,
+      isHeavy: heavyJobs.includes(name),
+    }))
     .toSorted((a, b) => secondsOf(b.name) - secondsOf(a.name));
 }
 
@@ -49,5 +56,5 @@ export function typedJob(mode: Mode, args: readonly string[]): Job {
     mode === 'e2e' || names('e2e')
       ? ['e2e-quick', 'e2e']
       : ['unit', 'conformance', ...['model', 'page'].filter((layer) => names(`test/${layer}`))];
-  return { name: args.join(' '), projects, args };
+  return { name: args.join(' '), projects, args, isHeavy: false };
 }

@@ -9,6 +9,8 @@ export interface Limits {
   /** This many jobs run whatever the load is. */
   readonly min: number;
   readonly max: number;
+  /** Jobs that keep the CPUs busy starve each other's deadlines, so only this many of them run at once. */
+  readonly heavyMax: number;
   /** Watches the machine for a while, and says whether it has CPU time for another job. */
   readonly hasCapacity: () => Promise<boolean>;
 }
@@ -21,6 +23,7 @@ const busyShareMax = 0.7;
 export const machineLimits: Limits = {
   min: 3,
   max: Math.min(12, 2 + 2 * os.availableParallelism()),
+  heavyMax: Math.max(1, Math.floor(os.availableParallelism() / 2)),
   async hasCapacity() {
     const before = cpuTimes();
     await measureFor(sampleMs);
@@ -37,24 +40,28 @@ function cpuTimes(): { idle: number; total: number } {
   };
 }
 
-/** Starts the jobs in the given order, and returns their results in that order. */
-export async function runAll<Job, Result>(
+/** Starts the jobs in the given order, except that a heavy job waits for its turn. Returns their results in the given order. */
+export async function runAll<Job extends { readonly isHeavy: boolean }, Result>(
   jobs: readonly Job[],
   run: (job: Job) => Promise<Result>,
-  { min, max, hasCapacity }: Limits,
+  { min, max, heavyMax, hasCapacity }: Limits,
 ): Promise<Result[]> {
-  const results: Promise<Result>[] = [];
-  const running = new Set<Promise<boolean>>();
-  for (const job of jobs) {
-    while (running.size >= min)
-      if (await Promise.race([...running, ...(running.size < max ? [hasCapacity()] : [])])) break;
-    const result = run(job);
+  const results = new Map<Job, Promise<Result>>();
+  const running = new Map<Job, Promise<boolean>>();
+  while (results.size < jobs.length) {
+    const hasHeavyRoom = [...running.keys()].filter((job) => job.isHeavy).length < heavyMax;
+    const next = jobs.find((job) => !results.has(job) && (hasHeavyRoom || !job.isHeavy));
+    if (next === undefined || running.size >= min) {
+      const spare = next !== undefined && running.size < max ? [hasCapacity()] : [];
+      if (!(await Promise.race([...running.values(), ...spare])) || next === undefined) continue;
+    }
+    const result = run(next);
     const ended = result.then(() => {
-      running.delete(ended);
+      running.delete(next);
       return false;
     });
-    running.add(ended);
-    results.push(result);
+    running.set(next, ended);
+    results.set(next, result);
   }
-  return Promise.all(results);
+  return Promise.all(jobs.flatMap((job) => results.get(job) ?? []));
 }

@@ -14,10 +14,9 @@ test('jobs start in order: the minimum at any load, and up to the maximum while 
     samples += 1;
     return new Promise((resolve) => setImmediate(resolve, isIdle));
   };
-  const run = (job: string): Promise<string> =>
-    new Promise((resolve) => ends.push(() => resolve(job)));
-  const jobs = ['a', 'b', 'c', 'd', 'e', 'f'];
-  const all = runAll(jobs, run, { min: 2, max: 4, hasCapacity });
+  const run = (job: object) => new Promise((resolve) => ends.push(() => resolve(job)));
+  const jobs = ['a', 'b', 'c', 'd', 'e', 'f'].map((name) => ({ name, isHeavy: false }));
+  const all = runAll(jobs, run, { min: 2, max: 4, heavyMax: 1, hasCapacity });
   const started = (count: number) => eventually(() => ends.length === count, { withinMs: 10_000 });
 
   await eventually(() => samples > 10, { withinMs: 10_000 });
@@ -30,6 +29,21 @@ test('jobs start in order: the minimum at any load, and up to the maximum while 
   await started(6);
   for (const end of ends) end();
   expect(await all).toEqual(jobs);
+});
+
+test('a heavy job waits for the other heavy one, and light jobs pass it', async () => {
+  const ends = new Map<string, () => void>();
+  const run = ({ name }: { name: string }) =>
+    new Promise((resolve) => ends.set(name, () => resolve(name)));
+  const jobs = ['A', 'B', 'c'].map((name) => ({ name, isHeavy: name !== 'c' }));
+  const hasCapacity = () => Promise.resolve(true);
+  const all = runAll(jobs, run, { min: 3, max: 3, heavyMax: 1, hasCapacity });
+
+  expect([...ends.keys()]).toEqual(['A', 'c']);
+  ends.get('A')?.();
+  await eventually(() => ends.has('B'), { withinMs: 10_000 });
+  for (const end of ends.values()) end();
+  expect(await all).toEqual(['A', 'B', 'c']);
 });
 
 test('a detached process that a job has left is named and killed, and no other', async () => {
