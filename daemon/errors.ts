@@ -287,7 +287,7 @@ export const errorTable = {
   STALE_COPY: {
     exit: 3,
     http: 409,
-    text: 'the copy of storage {name} on host {host} is not in sync: {reason}; wait for it: `trellis storage ls` shows how far each copy is',
+    text: 'host {host} cannot take over storage {name} yet: {reason}; wait until `trellis storage ls` shows its replica in sync',
   },
   CONFIRMATION_NEEDED: {
     exit: 3,

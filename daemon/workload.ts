@@ -15,7 +15,7 @@ import type { RunningInventory } from '../plugins/inventory/inventory.ts';
 import { namesPlugin, namesPluginWith } from '../plugins/names/names.ts';
 import type { RunningNames } from '../plugins/names/names.ts';
 import { storagePlugin } from '../plugins/storage/plugin.ts';
-import type { RunningStorage } from '../plugins/storage/plugin.ts';
+import type { RunningStorage } from '../plugins/storage/running-storage.ts';
 import type {
   ContainerRuntime,
   DesiredView,

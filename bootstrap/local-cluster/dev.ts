@@ -172,15 +172,17 @@ async function foundCluster(lan: LocalLan, progress: (text: string) => void): Pr
 async function startDaemon(host: LocalHost): Promise<void> {
   const daemon = await host.spawn(['trellis', 'daemon'], { label: 'daemon' });
   const wait =
-    'for i in $(seq 600); do [ -S /run/trellis/trellis.sock ] && exit 0; sleep 0.05; done; exit 1';
-  const hasStarted = await Promise.race([
-    host.exec(wait, { timeoutMs: 40_000 }).then(({ code }) => code === 0),
-    daemon.exited.then(() => false),
+    'for i in $(seq 1200); do [ -S /run/trellis/trellis.sock ] && exit 0; sleep 0.1; done; exit 1';
+  const problem = await Promise.race([
+    host
+      .exec(wait, { timeoutMs: 150_000 })
+      .then(({ code }) => (code === 0 ? null : 'it did not start within two minutes')),
+    daemon.exited.then(() => 'it exited'),
   ]);
-  if (hasStarted) return;
+  if (problem === null) return;
   throw new ClusterError('COMMAND_FAILED', {
     command: `trellis daemon on ${host.name}`,
-    reason: lastLines(daemon.log()),
+    reason: `${problem}; its last output: ${lastLines(daemon.log())}`,
   });
 }
 

@@ -5,7 +5,7 @@
 import type { HostId, NodeId, ObjectId } from '../../crdt/ids.ts';
 import { readStorageFact } from '../../crdt/facts/storage-fact.ts';
 import { mountProblem } from '../../plugins/shared/container.ts';
-import type { RunningStorage } from '../../plugins/storage/plugin.ts';
+import type { RunningStorage } from '../../plugins/storage/running-storage.ts';
 import type { StoragePorts } from '../../plugins/storage/ports.ts';
 import { ClusterError } from '../errors.ts';
 import type { LeaseApi } from './api.ts';

@@ -3,7 +3,7 @@
  * activated; all else is started by the engine or by a plan, which know nothing of disks that are late.
  */
 import type { DesiredInstance, DesiredStorage, DesiredView } from '../../plugins/api.ts';
-import type { RunningStorage } from '../../plugins/storage/plugin.ts';
+import type { RunningStorage } from '../../plugins/storage/running-storage.ts';
 
 /** `storage`: null where the plugin is off, which an alarm says; then nothing is known, and nothing held back. */
 export function onStorageAsItIs(

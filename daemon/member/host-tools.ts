@@ -11,7 +11,7 @@ import { installCommand } from '../../plugins/shared/packages.ts';
 import { tryProgram } from '../../plugins/shared/try-program.ts';
 import { fullDirectories, hasEntries } from '../../plugins/storage/files.ts';
 import { isInContainer } from '../../plugins/shared/container.ts';
-import type { RunningStorage } from '../../plugins/storage/plugin.ts';
+import type { RunningStorage } from '../../plugins/storage/running-storage.ts';
 import { keysFilesIn } from '../trust/recovery.ts';
 
 export function makeHostTools(options: {

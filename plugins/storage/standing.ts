@@ -114,11 +114,9 @@ export class Standing {
     if (epoch < newest.epoch)
       return { isFit: false, why: `its copy is of epoch ${epoch}, the newest is ${newest.epoch}` };
     const lagMs = this.#known.lagMs(this.state);
-    return lagMs === null || lagMs > lagMsMax + intervalMsOf(this.desired) - pollIntervalMs
-      ? {
-          isFit: false,
-          why: `its copy is ${lagMs === null ? 'unknown' : Math.round(lagMs)} ms behind`,
-        }
+    if (lagMs === null) return { isFit: false, why: 'the lag of its copy is unknown' };
+    return lagMs > lagMsMax + intervalMsOf(this.desired) - pollIntervalMs
+      ? { isFit: false, why: `its copy is ${Math.round(lagMs / 1_000)} s behind` }
       : { isFit: true, why: '' };
   }
 

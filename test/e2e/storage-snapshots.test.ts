@@ -1,12 +1,14 @@
 /** A Compose project through the storage commands: conversion from rsync, snapshots, rollback, and what a failover reports. */
 import { readFileSync } from 'node:fs';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { Page } from 'playwright-core';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import type {
   RollbackAnswer,
   SnapshotsAnswer,
   StorageRow,
 } from '../../daemon/operations/storage/storage-answers.ts';
 import { eventually } from '../await.ts';
+import { browserOn, openPage } from '../testbed/browser.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';
 
@@ -69,6 +71,18 @@ async function untilWriting(index: number): Promise<void> {
   });
 }
 
+/** Opens the storage view of the web UI on h2. */
+async function openStorageView(): Promise<Page> {
+  const host = cluster.bed.host(1);
+  const browser = await browserOn(cluster.bed, host, [host]);
+  onTestFinished(() => browser.close());
+  const { page } = await openPage(browser);
+  await page.goto((await cluster.json<{ url: string }>(1, ['ui'])).url);
+  await page.getByRole('navigation').first().waitFor();
+  await page.goto(`https://${host.ip}:8443/ui/storage`);
+  return page;
+}
+
 it('a running project is converted from rsync without losing a write, and keeps its old files until they are discarded', async () => {
   await untilReplicated('rsync');
   const refused = await cluster.trellis(1, ['storage', 'snapshot', 'notes']);
@@ -116,6 +130,26 @@ it('a rollback restores a snapshot, restarts the service, and can be undone', as
   );
 });
 
+it('the web UI takes a snapshot, rolls back to it and deletes it', async () => {
+  const page = await openStorageView();
+  const confirm = (name: string) => page.getByRole('dialog').getByRole('button', { name }).click();
+  const manual = page.getByRole('row').filter({ hasText: 'manual', hasNotText: 'good' });
+  cluster.bed.host(0).writeFile(`${data}/note`, 'before');
+  await page.getByRole('button', { name: 'Take snapshot…' }).click();
+  await confirm('Take snapshot');
+  await manual.waitFor();
+
+  cluster.bed.host(0).writeFile(`${data}/note`, 'after');
+  await manual.getByRole('button', { name: 'Roll back…' }).click();
+  await confirm('Roll back');
+  await page.getByText('Rolled back notes').waitFor({ timeout: 60_000 });
+  expect(read(0, 'note')).toBe('before');
+
+  await manual.getByRole('button', { name: 'Delete…' }).click();
+  await confirm('Delete snapshot');
+  await manual.waitFor({ state: 'detached' });
+});
+
 it('the snapshot before an update has nothing that the new image wrote', async () => {
   await apply('notes:2');
   expect(read(0, 'schema')).toBe('notes:2\n');
@@ -151,6 +185,8 @@ it('a failover reports the missing writes and their host, which keeps them when 
   expect(lostWrites).toMatchObject({ dataAt: expect.any(String), missingMs: expect.any(Number) });
   expect(hosts.map(({ state }) => state)).not.toContain('failed');
   expect(await said(1, 'findings')).toMatch(/missing[^]*h1|h1[^]*missing/);
+  const card = (await openStorageView()).getByRole('region', { name: 'notes' });
+  await card.getByText(lostWrites!.text).waitFor();
 
   await cluster.powerOn(0);
   await untilReplicated('snapshots', 1);

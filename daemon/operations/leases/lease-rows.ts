@@ -203,7 +203,8 @@ function addStorage(
   const copy = fact?.storage?.find(({ name }) => name === storage);
   if (copy?.isInSync === true) return;
   const lag = copy?.lagMs ?? null;
-  const detail = lag === null ? (copy?.reason ?? 'it has no copy yet') : `it lags by ${lag} ms`;
+  const missing = copy?.progress ?? copy?.reason ?? 'it has no copy yet';
+  const detail = lag === null ? missing : `it is ${Math.round(lag / 1_000)} s behind`;
   add('not-in-sync', `its copy of ${storage} is not in sync: ${detail}`);
 }
 

@@ -72,6 +72,11 @@ export function findSnapshot(
   if (named[0] !== undefined) return named[0];
   const list = `trellis storage snapshots ${name}`;
   const moment = nowMs === undefined ? null : readMoment(wanted, nowMs);
+  // Labels and IDs have no colon.
+  if (moment === null && nowMs !== undefined && wanted.includes(':'))
+    throw new ClusterError('INVALID', {
+      reason: `${wanted} is not a valid time; write it as 14:02, 2026-12-20T14:02Z or 3h`,
+    });
   if (moment === null)
     throw new ClusterError('NOT_FOUND', { kind: 'snapshot', name: wanted, list });
   const before = snapshots.findLast(({ at }) => Date.parse(at) <= Date.parse(moment));

@@ -1,5 +1,5 @@
 /** Calls of this host's storage plugin on behalf of an operator. */
-import type { RunningStorage } from '../../../plugins/storage/plugin.ts';
+import type { RunningStorage } from '../../../plugins/storage/running-storage.ts';
 import { ClusterError, reasonOf } from '../../errors.ts';
 import type { HostTools } from '../tools.ts';
 

@@ -10,7 +10,8 @@ import type {
   ItemFailure,
   PluginContext,
 } from '../../../plugins/api.ts';
-import { storagePlugin, type RunningStorage } from '../../../plugins/storage/plugin.ts';
+import { storagePlugin } from '../../../plugins/storage/plugin.ts';
+import type { RunningStorage } from '../../../plugins/storage/running-storage.ts';
 import type { StoragePorts, StorageStream } from '../../../plugins/storage/ports.ts';
 import { eventually } from '../../await.ts';
 

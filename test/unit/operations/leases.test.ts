@@ -185,7 +185,7 @@ describe('names of leases', () => {
     expect(shown.candidates.find(({ host }) => host === 'h3')).toMatchObject({
       place: null,
       mayTake: false,
-      reasons: [{ code: 'not-in-sync', text: expect.stringContaining('12000 ms') }],
+      reasons: [{ code: 'not-in-sync', text: expect.stringContaining('12 s behind') }],
     });
     await expect(run('lease/switch', { name: 'db', to: 'h3' })).rejects.toMatchObject({
       code: 'STALE_COPY',

@@ -18,7 +18,7 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { ListedSnapshot } from '../../../plugins/storage/btrfs/replicator.ts';
 import { createSnapshot } from '../../../plugins/storage/btrfs/snapshots.ts';
 import type { KeepReason } from '../../../plugins/storage/btrfs/snapshots.ts';
-import type { RunningStorage } from '../../../plugins/storage/plugin.ts';
+import type { RunningStorage } from '../../../plugins/storage/running-storage.ts';
 import { assertDescribed } from '../api/described.ts';
 import { FakeLeases } from './fake-leases.ts';
 import { FakeNode, runOperation, session } from './fake-node.ts';
@@ -205,6 +205,7 @@ describe('storage rollback', () => {
   test.each([
     ['2026-01-05T11:30Z', 'run `trellis lease switch shop --to h3` first'],
     ['2026-01-05T09:00Z', 'no snapshot from 2026-01-05T09:00:00.000Z or earlier'],
+    ['25:61', '25:61 is not a valid time'],
     ['v7', 'no snapshot named v7'],
     // The ID of an expired snapshot is not read as a time.
     ['20260105T140000.000Z', 'no snapshot named'],
