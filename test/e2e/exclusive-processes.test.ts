@@ -13,7 +13,7 @@ import { ExclusiveRig, lease } from '../testbed/exclusive-rig.ts';
 type Part = 'daemon' | 'guard' | 'engine';
 
 let rig: ExclusiveRig;
-const rounds = extent({ quick: 3, full: 12 });
+const rounds = extent({ quick: 3, full: 3, soak: 12 });
 /** Some eight seconds, where nothing else keeps the machine busy. */
 const roundMsMax = 60_000;
 const report: Record<string, number> = { rounds, moves: 0 };

@@ -11,7 +11,7 @@ import { guardBackMsMax } from '../testbed/cluster.ts';
 import { GuardWorld, webLease, type GuardHost } from '../testbed/guard-hosts.ts';
 
 let world: GuardWorld;
-const rounds = extent({ quick: 6, full: 15 });
+const rounds = extent({ quick: 6, full: 6, soak: 15 });
 /** Some four seconds: a keeper starts what dies again and again ever later. */
 const roundMsMax = 30_000;
 const backMs: number[] = [];

@@ -19,7 +19,7 @@ import {
 } from '../testbed/guard-hosts.ts';
 
 let world: GuardWorld;
-const cuts = extent({ quick: 2, full: 10 });
+const cuts = extent({ quick: 2, full: 3, soak: 10 });
 
 beforeAll(async () => {
   world = new GuardWorld({ count: 3 });

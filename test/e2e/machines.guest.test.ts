@@ -12,6 +12,7 @@ import type { DoctorAnswer } from '../../daemon/operations/doctor/doctor-answers
 import type { ServiceDetails } from '../../daemon/operations/services/service-answers.ts';
 import type { StorageRow } from '../../daemon/operations/storage/storage-answers.ts';
 import { eventually } from '../await.ts';
+import { extent } from '../run/extent.ts';
 import { BareCluster } from '../testbed/bare-cluster.ts';
 import { counterImage, counterService, counterStorage, Tenures } from '../testbed/counter.ts';
 import { webImage } from '../testbed/image.ts';
@@ -40,7 +41,11 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-describe.each(machines)('on $name', { timeout: 600_000 }, (machine) => {
+/** Other tests run on Debian 12 and 13 with the classic image store. */
+const differing = machines.filter(({ imageStore }) => imageStore === 'containerd').slice(0, 1);
+const tried = extent({ quick: differing, full: differing, soak: machines });
+
+describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
   let cluster: BareCluster;
   let tenures: Tenures;
 

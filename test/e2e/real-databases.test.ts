@@ -5,14 +5,15 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { StorageRow } from '../../daemon/operations/storage/storage-answers.ts';
 import { eventually } from '../await.ts';
+import { extent } from '../run/extent.ts';
 import { BankProject } from '../testbed/bank-project.ts';
 import { BlogProject } from '../testbed/blog-project.ts';
 import { SystemdCluster } from '../testbed/systemd-cluster.ts';
 import { WriteLoad, type Write } from '../testbed/write-load.ts';
 
 const all = [0, 1, 2];
-const powerCuts = 10;
-const moves = 3;
+const powerCuts = extent({ quick: 1, full: 2, soak: 10 });
+const moves = extent({ quick: 1, full: 1, soak: 3 });
 /** The load runs at least this long before each event. */
 const loadMs = 2_000;
 
@@ -144,12 +145,12 @@ async function cutPower(primary: number, event: string): Promise<void> {
 }
 
 describe('PostgreSQL and WordPress under write load', { timeout: 30 * 60_000 }, () => {
-  test(`lose no write in ${moves} planned moves`, async () => {
+  test(`lose no write in planned moves (${moves})`, async () => {
     for (let count = 1; count <= moves; count += 1)
       await move(loads, next(await prepareEvent()), `move ${count}`);
   });
 
-  test(`fail over automatically and stay intact in ${powerCuts} power cuts`, async () => {
+  test(`fail over automatically and stay intact in power cuts (${powerCuts})`, async () => {
     for (let count = 1; count <= powerCuts; count += 1)
       await cutPower(await prepareEvent(), `power cut ${count}`);
   });

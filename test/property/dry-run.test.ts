@@ -296,7 +296,7 @@ async function begun(seed: number): Promise<Cluster> {
 }
 
 test('an action does exactly what its dry run announced', async () => {
-  const runs = extent({ quick: 6, full: 100 });
+  const runs = extent({ quick: 6, full: 15, soak: 100 });
   await fc.assert(
     fc.asyncProperty(
       fc.nat(),

@@ -183,7 +183,10 @@ test('every difference of `status` has a finding, which keeps its id and its tex
       }
     }),
     // Few runs do not meet everything each time, so these are the same ones.
-    { numRuns: extent({ quick: 300, full: 3_000 }), seed: extent({ quick: 1, full: Date.now() }) },
+    {
+      numRuns: extent({ quick: 300, full: 1_000, soak: 3_000 }),
+      seed: extent({ quick: 1, full: Date.now() }),
+    },
   );
   // Everything that `status` can find was found.
   expect([...met].toSorted()).toEqual([
@@ -220,6 +223,6 @@ test('a host that remembers earlier looks finds the same as one that looks for t
         restore();
       }
     }),
-    { numRuns: extent({ quick: 60, full: 1_000 }) },
+    { numRuns: extent({ quick: 60, full: 200, soak: 1_000 }) },
   );
 });

@@ -292,7 +292,7 @@ test('no run of a job begins twice, runs never overlap, and they go on when the 
       expect(new Set(ticks).size).toBe(ticks.length);
       expect(world.started.length - before).toBeGreaterThanOrEqual(4);
     }),
-    { numRuns: extent({ quick: 40, full: 1_000 }) },
+    { numRuns: extent({ quick: 40, full: 200, soak: 1_000 }) },
   );
 }, 300_000);
 

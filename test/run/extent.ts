@@ -1,7 +1,8 @@
-/** `npm run test:full` and `npm run e2e -- --full` look further than `npm test`: more cases, more seeds, more steps. */
-const isFull = process.env['TRELLIS_TESTS'] === 'full';
+/** Longer runs try more cases, seeds and steps: `npm run test:full` more than `npm test`, and `--soak` more again. */
+const run = process.env['TRELLIS_TESTS'];
 
-/** How many of something to try: enough to see a fault that is easy to see, or as many as it takes to see a rare one. */
-export function extent(options: { readonly quick: number; readonly full: number }): number {
-  return isFull ? options.full : options.quick;
+/** The size of a test in this run. Without `soak`, a soak run uses `full`. */
+export function extent<T>(sizes: { readonly quick: T; readonly full: T; readonly soak?: T }): T {
+  if (run === 'soak') return sizes.soak ?? sizes.full;
+  return run === 'full' ? sizes.full : sizes.quick;
 }

@@ -23,7 +23,10 @@ import { runVitest, type Result } from './vitest.ts';
 const slowestCount = 15;
 
 const [mode = 'quick', ...typed] = process.argv.slice(2);
-const { revision, isFull, args } = parse(typed);
+const isSoak = typed.includes('--soak');
+const { revision, isFull, args } = parse(
+  typed.map((word) => (word === '--soak' ? '--full' : word)),
+);
 const jobs = choose();
 needPackages(packagesOf(jobs), 'the tests');
 const isRoot = process.getuid?.() === 0;
@@ -93,7 +96,7 @@ async function runOne(job: Job): Promise<Result> {
   if (!isLive) say(`${elapsed()}: starting ${job.name} (${jobs.indexOf(job) + 1}/${jobs.length})`);
   // Tests start hundreds of Node processes that load the same sources.
   const cache = { NODE_COMPILE_CACHE: path.join(root, 'dist/compile-cache') };
-  const env = isFull ? { ...cache, TRELLIS_TESTS: 'full' } : cache;
+  const env = isFull ? { ...cache, TRELLIS_TESTS: isSoak ? 'soak' : 'full' } : cache;
   return runVitest(job, { env, isLive, signal: interrupt.signal });
 }
 

@@ -4,7 +4,7 @@ import { extent } from '../run/extent.ts';
 import { runSeed } from './run-seed.ts';
 import { targets } from './targets.ts';
 
-/** Seeds of the full run; `npm test` has an eighth of them, and `npm run sim` thousands. */
+/** Seeds of a soak run; the full run has a quarter of them, and `npm run sim` thousands. */
 const freshSeeds: Readonly<Record<string, number>> = {
   membership: 150,
   trellis: 25,
@@ -17,8 +17,8 @@ describe.each(targets.map((target) => [target.name, target] as const))('%s', (na
     'a swarm of faulty worlds stays safe and converges when the faults stop',
     { timeout: 300_000 },
     () => {
-      const full = freshSeeds[name] ?? 20;
-      for (let seed = 1; seed <= extent({ quick: Math.ceil(full / 8), full }); seed++) {
+      const seeds = (freshSeeds[name] ?? 20) / extent({ quick: 8, full: 4, soak: 1 });
+      for (let seed = 1; seed <= Math.ceil(seeds); seed++) {
         const { failure, lines } = runSeed(target, seed);
         expect(failure, lines.join('\n')).toBeNull();
       }

@@ -147,7 +147,7 @@ test(
         const tcp = balancer.sites.filter(({ name }) => name.startsWith(':')).length;
         expect(heads).toHaveLength(4 + tcp + pools.length + balancer.sites.length);
       }),
-      { numRuns: extent({ quick: 40, full: 1_000 }) },
+      { numRuns: extent({ quick: 40, full: 150, soak: 1_000 }) },
     );
   },
 );
@@ -204,7 +204,7 @@ test(
           expect(proof.body).toBe(`to-ken.${thumbprint}`);
         }
       }),
-      { numRuns: extent({ quick: 15, full: 1_000 }) },
+      { numRuns: extent({ quick: 15, full: 100, soak: 1_000 }) },
     );
   },
 );

@@ -80,7 +80,7 @@ test('swaps under load lose no request, and leave no connection to the instance 
         (await haproxy.ask('a.test', { agent, method: index === 0 ? 'POST' : 'GET' })).status,
       );
   });
-  const swaps = extent({ quick: 2, full: 20 });
+  const swaps = extent({ quick: 2, full: 5, soak: 20 });
   while (version < swaps) {
     await eventually(() => statuses.length >= 500 * (version + 1), soon);
     const next = entryCommands(at(++version), entries, 0);

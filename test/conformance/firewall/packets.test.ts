@@ -397,7 +397,7 @@ test(
     for (const one of welcome) await rig.lan.ask('hammer', one.from, one, 10, patienceMs);
     for (const one of unwelcome) await rig.lan.ask('hammer', one.from, one, 5, silenceMs);
     await measureFor(200);
-    for (let round = 0; round < extent({ quick: 2, full: 6 }); round++) {
+    for (let round = 0; round < extent({ quick: 2, full: 2, soak: 6 }); round++) {
       daemon.changes.length = 0;
       expect((await daemon.want(wanted(round))).failures).toEqual([]);
       expect(daemon.changes).toEqual(['firewall rules for 10000 ports loaded']);

@@ -292,7 +292,7 @@ test(
       expect(wrong.slice(0, 3)).toEqual([]);
     };
     fc.assert(fc.property(world, check), {
-      numRuns: extent({ quick: 60, full: 1_000 }),
+      numRuns: extent({ quick: 60, full: 200, soak: 1_000 }),
       endOnFailure: true,
     });
     expect([...verdicts]).toEqual(

@@ -75,7 +75,7 @@ test('each plan is more even than the one before, until nothing moves any more',
         inputs = { ...inputs, previous: next.plan.placements };
       }
     }),
-    { numRuns: extent({ quick: 100, full: 1_000 }) },
+    { numRuns: extent({ quick: 100, full: 300, soak: 1_000 }) },
   );
   expect(moved).toBeGreaterThan(0);
 });

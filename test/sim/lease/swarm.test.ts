@@ -12,7 +12,7 @@ const known = readFileSync(new URL('seeds.txt', import.meta.url), 'utf8')
   .map((line) => Number(line.split(' ')[0]));
 
 /** Events of fresh seeds in one run of the tests. */
-const stepsMax = extent({ quick: 300_000, full: 2_000_000 });
+const stepsMax = extent({ quick: 300_000, full: 600_000, soak: 2_000_000 });
 
 describe('leases in a swarm of faulty worlds', () => {
   test('seeds that once failed', { timeout: 300_000 }, () => {

@@ -11,7 +11,7 @@ test(
   { timeout: 300_000 },
   () => {
     let starts = 0;
-    for (let seed = 1; seed <= extent({ quick: 40, full: 1_000 }); seed += 1) {
+    for (let seed = 1; seed <= extent({ quick: 40, full: 200, soak: 1_000 }); seed += 1) {
       const outcome = runStorageSeed(seed);
       starts += outcome.starts;
       const again = `npm run sim -- --target storage --seed ${seed} --log full`;
