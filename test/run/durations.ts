@@ -47,7 +47,7 @@ export const fullOnly: readonly string[] = [
 
 /** Rough duration of jobs in the full run. It only decides the order: a long job that started last would run alone at the end. */
 const seconds: Readonly<Record<string, number>> = {
-  'test/conformance': 500,
+  'test/conformance': 1200,
   'test/e2e/quick': 450,
   'test/unit': 400,
   'test/page': 400,
@@ -58,8 +58,8 @@ const seconds: Readonly<Record<string, number>> = {
 
 /** End-to-end files, by their names in test/e2e. */
 const e2eSeconds: Readonly<Record<string, number>> = {
-  'machines.guest': 900,
-  'real-databases': 800,
+  'machines.guest': 400,
+  'real-databases': 440,
   'power-cut.guest': 300,
   change: 450,
   releases: 420,
