@@ -70,10 +70,16 @@ export class Asides {
     const found = await Promise.all(
       names.filter(isAside).map(async (name) => {
         const path = join(this.#work, name);
-        return { name, path, atMs: Math.round((await lstat(path)).ctimeMs) };
+        try {
+          return [{ name, path, atMs: Math.round((await lstat(path)).ctimeMs) }];
+        } catch (error) {
+          // Discarded or restored since the directory was read.
+          if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
+          throw error;
+        }
       }),
     );
-    return found.toSorted((a, b) => b.atMs - a.atMs);
+    return found.flat().toSorted((a, b) => b.atMs - a.atMs);
   }
 
   /** Deletes copies of other storage of which all is in what `inherited` says. Resolves to their names. */

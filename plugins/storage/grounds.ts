@@ -259,14 +259,14 @@ export class Grounds {
     const known = this.#bytes.get(key);
     if (known !== undefined) return known;
     this.#bytes.set(key, null);
-    void bytesIn(path).then(
-      async (bytes) => {
+    void bytesIn(path)
+      .then(async (bytes) => {
         this.#bytes.set(key, bytes);
         await this.lookForAsides();
-      },
-      (error: unknown) =>
+      })
+      .catch((error: unknown) =>
         this.#options.context.log.warn('storage.aside-uncounted', { path, reason: String(error) }),
-    );
+      );
     return null;
   }
 }

@@ -167,7 +167,7 @@ describe.each([
       for (const index of indexes) {
         await change(index, 'old');
         await allIsWell();
-        expect(await running()).toEqual(before);
+        expect(await running(), indexes.map((one) => cluster.log(one)).join('\n')).toEqual(before);
       }
       const host = cluster.bed.host(await notes());
       expect(await host.mustExec(['cat', note])).toBe('written under the old release\n');

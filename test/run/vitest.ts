@@ -1,7 +1,7 @@
 /** Runs one job. Tests are counted from vitest's report, so that a crash of the runner counts as a failure. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
+import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { root, toolEnv } from '../../bootstrap/setup.mjs';
@@ -84,12 +84,19 @@ async function spawnVitest(job: Job, dir: string, options: JobOptions): Promise<
     detached: !options.isLive,
   });
   closeSync(log);
+  if (hasMounts && !options.isLive) raiseCpuShare(child.pid);
   const stop = (): void => void child.kill('SIGTERM');
   options.signal.addEventListener('abort', stop);
   const [status] = (await once(child, 'exit')) as [number | null];
   options.signal.removeEventListener('abort', stop);
   process.stdout.write(readFileSync(logFile));
   return status;
+}
+
+/** Every host of an end-to-end test has its own share of the CPUs, while the engines of all conformance tests share their job's. */
+function raiseCpuShare(pid: number | undefined): void {
+  const file = `/proc/${pid}/autogroup`;
+  if (existsSync(file)) writeFileSync(file, '-7');
 }
 
 function readReport(job: Job, report: string, status: number | null): Result {

@@ -28,9 +28,10 @@ function ask(kind, path, agent) {
   });
 }
 
-/** One after the other. */
+/** One after the other, at no more than the rate of new connections. */
 async function loop(kind, path, agent) {
-  while (!isEnding) await ask(kind, path, agent);
+  while (!isEnding)
+    await Promise.all([ask(kind, path, agent), new Promise((next) => setTimeout(next, everyMs))]);
 }
 
 const fresh = new Set();

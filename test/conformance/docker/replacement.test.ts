@@ -341,9 +341,13 @@ describe('replacement', { timeout: 600_000 }, () => {
     await ask();
     await eventually(async () => (await closed()).includes('TIME_WAIT'), { withinMs });
     expect(failedOf(await answers())).toEqual([]);
-    await keep(site('1'));
-    await eventually(async () => !(await closed()).includes('TIME_WAIT'), { withinMs });
-    expect((await host.docker.getContainer(containerId).inspect()).State.Running).toBe(true);
+    const isRunningOnceForgotten = async (): Promise<boolean> => {
+      await eventually(async () => !(await closed()).includes('TIME_WAIT'), { withinMs });
+      return (await host.docker.getContainer(containerId).inspect()).State.Running;
+    };
+    // On a busy machine `keep` returns only after the old container has ended.
+    const [isRunning] = await Promise.all([isRunningOnceForgotten(), keep(site('1'))]);
+    expect(isRunning).toBe(true);
     await eventually(async () => (await names()).length === 1, { withinMs });
   });
 
