@@ -53,7 +53,7 @@ export class Follower {
       this.isSourceLost = error instanceof CopyError && error.code === lostCode;
       const reason =
         error instanceof CopyError ? `${error.code}: ${error.message}` : reasonOf(error);
-      standing.fault = reason;
+      if (active.epoch >= standing.newest.epoch) standing.fault = reason;
       context.log.warn('storage.copy-failed', { storage: standing.desired.name, reason });
       return false;
     } finally {

@@ -72,9 +72,12 @@ export class Standing {
 
   /** As of `Known`. */
   learn(...[facts, nowMs, heldAgoMs]: LearnInput): void {
+    const epochBefore = this.#known.newest.epoch;
     this.#known.learn(this.desired.id, facts, nowMs, heldAgoMs);
     this.#learnSince();
     const { epoch, version } = this.#known.newest;
+    // A standby's failure was one with the previous primary.
+    if (epoch > epochBefore && this.state.role === 'copy') this.fault = null;
     if (epoch === this.state.knownEpoch && version === this.state.knownVersion) return;
     // Reaches the disk with the next change of state: losing it errs only towards an older view of the others.
     this.state = { ...this.state, knownEpoch: epoch, knownVersion: version };

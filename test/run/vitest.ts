@@ -84,7 +84,8 @@ async function spawnVitest(job: Job, dir: string, options: JobOptions): Promise<
     detached: !options.isLive,
   });
   closeSync(log);
-  if (hasMounts && !options.isLive) raiseCpuShare(child.pid);
+  const hasHosts = job.projects.some((project) => project.startsWith('e2e'));
+  if (!hasHosts && !options.isLive && process.getuid?.() === 0) raiseCpuShare(child.pid);
   const stop = (): void => void child.kill('SIGTERM');
   options.signal.addEventListener('abort', stop);
   const [status] = (await once(child, 'exit')) as [number | null];
@@ -93,10 +94,10 @@ async function spawnVitest(job: Job, dir: string, options: JobOptions): Promise<
   return status;
 }
 
-/** Every host of an end-to-end test has its own share of the CPUs, while the engines of all conformance tests share their job's. */
+/** Every host of an end-to-end test has its own share of the CPUs. Other jobs get as much as three hosts, or they would starve. */
 function raiseCpuShare(pid: number | undefined): void {
   const file = `/proc/${pid}/autogroup`;
-  if (existsSync(file)) writeFileSync(file, '-7');
+  if (existsSync(file)) writeFileSync(file, '-5');
 }
 
 function readReport(job: Job, report: string, status: number | null): Result {

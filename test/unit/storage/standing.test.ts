@@ -51,8 +51,8 @@ function replica(settings = {}) {
   const state = { ...freshState(id), role: 'copy', epoch: 3, version: 5 } as const;
   const standing = new Standing({ self: 'bb'.repeat(16) as HostId, desired, state });
   const host = 'aa'.repeat(16) as HostId;
-  const hear = (version: number, nowMs: number, ageMs = 0): void => {
-    const row = { name: 's', id, state: 'active', epoch: 3, version, reason: null, bytes: 7 };
+  const hear = (version: number, nowMs: number, ageMs = 0, epoch = 3): void => {
+    const row = { name: 's', id, state: 'active', epoch, version, reason: null, bytes: 7 };
     standing.learn(
       [{ host, ageMs, fact: { v: 1, storage: [row] } as unknown as StorageFact }],
       nowMs,
@@ -60,6 +60,14 @@ function replica(settings = {}) {
   };
   return { standing, hear, host };
 }
+
+test('after a failover a replica is not listed as failed because of the previous primary', () => {
+  const { standing, hear } = replica();
+  hear(5, 0);
+  standing.fault = 'HOST_UNREACHABLE';
+  hear(1, 2_000, 0, 4);
+  expect(standing.row(2_000)).toMatchObject({ state: 'replica', isInSync: false, reason: null });
+});
 
 test('a replica that can take over is not listed as failed because its primary is unreachable', () => {
   const { standing, hear } = replica();
