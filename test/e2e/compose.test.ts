@@ -286,7 +286,11 @@ describe('Compose projects with unusual needs', { timeout: 240_000 }, () => {
       );
     const at = await elsewhere('base-db');
     // On h2 the address range of mail-names is taken.
-    expect(await elsewhere('mail-names')).toBe('h3');
+    const explain = async (error: unknown): Promise<never> => {
+      const { stdout } = await cluster.bed.host(2).exec('trellis status; trellis lease show mail');
+      throw new Error(stdout, { cause: error });
+    };
+    expect(await elsewhere('mail-names').catch(explain)).toBe('h3');
     expect(await elsewhere('home-hub')).not.toBe(await elsewhere('office-hub'));
     const storage = `${cluster.bed.host(Number(at.slice(1)) - 1).rootPath}/srv/trellis/base`;
     expect(readFileSync(`${storage}/files/db/data/kept`, 'utf8')).toContain('before\n');

@@ -58,7 +58,7 @@ const seconds: Readonly<Record<string, number>> = {
 
 /** End-to-end files, by their names in test/e2e. */
 const e2eSeconds: Readonly<Record<string, number>> = {
-  'machines.guest': 400,
+  'machines.guest': 520,
   'real-databases': 440,
   'power-cut.guest': 300,
   change: 450,
@@ -123,15 +123,15 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   'guard-acquire': 10,
 };
 
-/** Jobs that compute most of the time. */
-export const heavyJobs: readonly string[] = [
-  'test/e2e/real-databases.test.ts',
-  'test/e2e/power-cut.guest.test.ts',
-  'test/e2e/gate-v2.guest.test.ts',
-  'test/unit',
-  'test/page',
-  'test/sim',
-];
+/** Jobs of the full run that keep about a core busy. Side by side they make each other miss deadlines. */
+const heavyJobs =
+  /^test\/(unit|sim|property|e2e\/(real-databases|compose-projects|compose|systemd|change|sites|power-cut\.guest|gate-v2\.guest)\.test\.ts)$/;
+
+/** A job that mostly waits has weight 1, and two cores take a weight of 3. The browser tests need both cores. */
+export function weightOf(job: string): number {
+  if (job === 'test/page') return 3;
+  return heavyJobs.test(job) ? 2 : 1;
+}
 
 /** A file that is not listed yet starts early. */
 const unknownSeconds = 350;

@@ -59,12 +59,14 @@ function parse(words: readonly string[]): {
 function choose(): Job[] {
   const all = globSync('test/**/*.test.ts', { cwd: root }).toSorted();
   if (args.length > 0)
-    return args.every((word) => all.includes(word)) ? jobsOf(args) : [typedJob(mode as Mode, args)];
-  if (revision === null) return jobsOf(selectTests(mode as Mode, isFull, all));
+    return args.every((word) => all.includes(word))
+      ? jobsOf(args, isFull)
+      : [typedJob(mode as Mode, args)];
+  if (revision === null) return jobsOf(selectTests(mode as Mode, isFull, all), isFull);
   const changed = changedSince(revision);
   const files = selectTests(mode as Mode, isFull, testsSince(changed, readSources(), areas));
   say(`${changed.length} files changed since ${revision}; they concern ${files.length} test files`);
-  return jobsOf(files);
+  return jobsOf(files, isFull);
 }
 
 function isE2e({ projects }: Job): boolean {

@@ -1,5 +1,5 @@
 /** Which test files a run has, and how they are grouped into jobs. A job is one vitest process. */
-import { fullOnly, heavyJobs, secondsOf } from './durations.ts';
+import { fullOnly, secondsOf, weightOf } from './durations.ts';
 
 /** `quick` is `npm test`, `full` is `npm run test:full`, `e2e` is `npm run e2e`. */
 export type Mode = 'quick' | 'full' | 'e2e';
@@ -10,8 +10,8 @@ export interface Job {
   readonly projects: readonly string[];
   /** Files and options for vitest. */
   readonly args: readonly string[];
-  /** The job keeps the CPUs busy, where most jobs wait. */
-  readonly isHeavy: boolean;
+  /** See `weightOf`. */
+  readonly weight: number;
 }
 
 const quickDir = 'test/e2e/quick';
@@ -34,7 +34,7 @@ export function selectTests(mode: Mode, isFull: boolean, tests: readonly string[
 }
 
 /** A job for each end-to-end file that makes its own hosts, and one for each other layer. The longest job comes first. */
-export function jobsOf(files: readonly string[]): Job[] {
+export function jobsOf(files: readonly string[], isFull = false): Job[] {
   const nameOf = (file: string): string => {
     if (projectOf(file) === 'e2e' || file === tour) return file;
     return projectOf(file) === 'e2e-quick' ? quickDir : file.split('/', 2).join('/');
@@ -44,7 +44,7 @@ export function jobsOf(files: readonly string[]): Job[] {
       name,
       projects: [...new Set(args.map(projectOf))],
       args,
-      isHeavy: heavyJobs.includes(name),
+      weight: isFull ? weightOf(name) : 1,
     }))
     .toSorted((a, b) => secondsOf(b.name) - secondsOf(a.name));
 }
@@ -56,5 +56,5 @@ export function typedJob(mode: Mode, args: readonly string[]): Job {
     mode === 'e2e' || names('e2e')
       ? ['e2e-quick', 'e2e']
       : ['unit', 'conformance', ...['model', 'page'].filter((layer) => names(`test/${layer}`))];
-  return { name: args.join(' '), projects, args, isHeavy: false };
+  return { name: args.join(' '), projects, args, weight: 1 };
 }

@@ -6,11 +6,9 @@ import os from 'node:os';
 import { measureFor } from '../await.ts';
 
 export interface Limits {
-  /** This many jobs run whatever the load is. */
+  /** Jobs of this total weight run whatever the load is. */
   readonly min: number;
   readonly max: number;
-  /** Jobs that keep the CPUs busy starve each other's deadlines, so only this many of them run at once. */
-  readonly heavyMax: number;
   /** Watches the machine for a while, and says whether it has CPU time for another job. */
   readonly hasCapacity: () => Promise<boolean>;
 }
@@ -21,9 +19,8 @@ const sampleMs = 4_000;
 const busyShareMax = 0.7;
 
 export const machineLimits: Limits = {
-  min: 3,
+  min: Math.max(3, os.availableParallelism()),
   max: Math.min(12, 2 + 2 * os.availableParallelism()),
-  heavyMax: Math.max(1, Math.floor(os.availableParallelism() / 2)),
   async hasCapacity() {
     const before = cpuTimes();
     await measureFor(sampleMs);
@@ -40,28 +37,28 @@ function cpuTimes(): { idle: number; total: number } {
   };
 }
 
-/** Starts the jobs in the given order, except that a heavy job waits for its turn. Returns their results in the given order. */
-export async function runAll<Job extends { readonly isHeavy: boolean }, Result>(
+/** Starts the jobs in the given order, and returns their results in that order. */
+export async function runAll<Job extends { readonly weight: number }, Result>(
   jobs: readonly Job[],
   run: (job: Job) => Promise<Result>,
-  { min, max, heavyMax, hasCapacity }: Limits,
+  { min, max, hasCapacity }: Limits,
 ): Promise<Result[]> {
-  const results = new Map<Job, Promise<Result>>();
-  const running = new Map<Job, Promise<boolean>>();
-  while (results.size < jobs.length) {
-    const hasHeavyRoom = [...running.keys()].filter((job) => job.isHeavy).length < heavyMax;
-    const next = jobs.find((job) => !results.has(job) && (hasHeavyRoom || !job.isHeavy));
-    if (next === undefined || running.size >= min) {
-      const spare = next !== undefined && running.size < max ? [hasCapacity()] : [];
-      if (!(await Promise.race([...running.values(), ...spare])) || next === undefined) continue;
+  const results: Promise<Result>[] = [];
+  const running = new Map<Promise<boolean>, number>();
+  const weightWith = (job: Job): number =>
+    [...running.values()].reduce((sum, weight) => sum + weight, job.weight);
+  for (const job of jobs) {
+    while (running.size > 0 && weightWith(job) > min) {
+      const spare = job.weight === 1 && weightWith(job) <= max ? [hasCapacity()] : [];
+      if (await Promise.race([...running.keys(), ...spare])) break;
     }
-    const result = run(next);
+    const result = run(job);
     const ended = result.then(() => {
-      running.delete(next);
+      running.delete(ended);
       return false;
     });
-    running.set(next, ended);
-    results.set(next, result);
+    running.set(ended, job.weight);
+    results.push(result);
   }
-  return Promise.all(jobs.flatMap((job) => results.get(job) ?? []));
+  return Promise.all(results);
 }

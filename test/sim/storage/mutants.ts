@@ -8,7 +8,7 @@ export const storageMutants: readonly Mutant[] = [
     name: 'any-lag-will-do',
     breaks: 'a copy takes over within its lag',
     file: standing,
-    edits: [{ find: 'lagMs === null || lagMs > lagMsMax', replace: 'lagMs === null' }],
+    edits: [{ find: 'return lagMs > lagMsMax', replace: 'return false && lagMs > lagMsMax' }],
     falls: ['S1'],
     hunt: { count: 60 },
   },

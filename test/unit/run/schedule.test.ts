@@ -15,8 +15,8 @@ test('jobs start in order: the minimum at any load, and up to the maximum while 
     return new Promise((resolve) => setImmediate(resolve, isIdle));
   };
   const run = (job: object) => new Promise((resolve) => ends.push(() => resolve(job)));
-  const jobs = ['a', 'b', 'c', 'd', 'e', 'f'].map((name) => ({ name, isHeavy: false }));
-  const all = runAll(jobs, run, { min: 2, max: 4, heavyMax: 1, hasCapacity });
+  const jobs = ['a', 'b', 'c', 'd', 'e', 'f'].map((name) => ({ name, weight: 1 }));
+  const all = runAll(jobs, run, { min: 2, max: 4, hasCapacity });
   const started = (count: number) => eventually(() => ends.length === count, { withinMs: 10_000 });
 
   await eventually(() => samples > 10, { withinMs: 10_000 });
@@ -31,19 +31,19 @@ test('jobs start in order: the minimum at any load, and up to the maximum while 
   expect(await all).toEqual(jobs);
 });
 
-test('a heavy job waits for the other heavy one, and light jobs pass it', async () => {
+test('a heavy job waits until its weight fits, also while CPU time is left', async () => {
   const ends = new Map<string, () => void>();
   const run = ({ name }: { name: string }) =>
     new Promise((resolve) => ends.set(name, () => resolve(name)));
-  const jobs = ['A', 'B', 'c'].map((name) => ({ name, isHeavy: name !== 'c' }));
-  const hasCapacity = () => Promise.resolve(true);
-  const all = runAll(jobs, run, { min: 3, max: 3, heavyMax: 1, hasCapacity });
+  const jobs = Object.entries({ a: 2, b: 1, c: 2 }).map(([name, weight]) => ({ name, weight }));
+  const all = runAll(jobs, run, { min: 3, max: 6, hasCapacity: () => Promise.resolve(true) });
 
-  expect([...ends.keys()]).toEqual(['A', 'c']);
-  ends.get('A')?.();
-  await eventually(() => ends.has('B'), { withinMs: 10_000 });
+  await new Promise(setImmediate);
+  expect([...ends.keys()]).toEqual(['a', 'b']);
+  ends.get('a')?.();
+  await eventually(() => ends.has('c'), { withinMs: 10_000 });
   for (const end of ends.values()) end();
-  expect(await all).toEqual(['A', 'B', 'c']);
+  expect(await all).toEqual(['a', 'b', 'c']);
 });
 
 test('a detached process that a job has left is named and killed, and no other', async () => {
