@@ -24,9 +24,9 @@ export interface RunningStorage extends RunningPlugin {
   grounds(): Readonly<Record<string, Ground>>;
   /** Accepts whatever is under its path now: another disk, or nothing where there were files. False: this host has no such storage. */
   accept(id: ObjectId): Promise<boolean>;
-  /** Swaps the original with content that was set aside. Rejects with why it cannot. */
+  /** Swaps the primary's data with quarantined data. Rejects with the reason if it cannot. */
   restoreAside(id: string, name: string): Promise<void>;
-  /** Deletes what was set aside beside a path, for good. False: there is none of that name. */
+  /** Permanently deletes quarantined data of a path. Returns false if there is none of that name. */
   removeAside(path: string, name: string): Promise<boolean>;
   /** Takes a snapshot of each storage whose services get another image in this view. Awaited before containers change. Never rejects. */
   beforeUpdate(view: DesiredView): Promise<void>;
