@@ -117,7 +117,11 @@ export class ContainerActions {
       case 'start':
         return await this.#start(instance, view, action.container);
       case 'repair': {
-        const restored = await this.#drift.repair(instance, action.container.id);
+        const { id, state } = action.container;
+        const repair = (): Promise<readonly string[]> => this.#drift.repair(instance, id);
+        const restored = await (state === 'running'
+          ? repair()
+          : this.#exclusive.beforeStart(instance, repair));
         this.#situations.settle(instance.instance, null);
         // The container may be due to start.
         this.#exclusive.lookAgain();

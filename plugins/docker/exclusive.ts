@@ -205,16 +205,20 @@ export class Exclusive {
   /** Makes it; starts it if its gate is open. */
   async create(instance: DesiredInstance, options: ContainerCreateOptions): Promise<void> {
     this.#ensureLeaseDir(instance);
+    const { lifecycle } = this.#options;
+    const id = await this.beforeStart(instance, () => lifecycle.createOnly(instance, options));
+    if (this.#isToRun(instance)) await this.start(instance, id);
+  }
+
+  /** Runs a step that a start depends on. If the container is due here, a failure counts as a failed start, so another host can try. */
+  async beforeStart<T>(instance: DesiredInstance, step: () => Promise<T>): Promise<T> {
     const attempt = this.#isToRun(instance) ? this.#attemptOf(instance) : null;
-    let id: string;
     try {
-      id = await this.#options.lifecycle.createOnly(instance, options);
+      return await step();
     } catch (error) {
-      // Where it is to run now, this is a start that failed: another host may be able to.
       if (attempt !== null && isAboutContainer(error)) this.#refused(instance, attempt, error);
       throw error;
     }
-    if (this.#isToRun(instance)) await this.start(instance, id);
   }
 
   /** Does nothing when the gate has closed since this was decided. Rejects as the engine does. */

@@ -87,7 +87,11 @@ export class Lifecycle {
 
   /** Creates an exclusive one and leaves it at that; returns its id. */
   createOnly(instance: DesiredInstance, options: ContainerCreateOptions): Promise<string> {
-    return this.#gated.run(() => this.#createOrFind(instance, options));
+    return this.#gated.run(async () => {
+      // First, because an existing container makes this host look ready to take over.
+      await this.#surroundings.networks.ensure(instance);
+      return await this.#createOrFind(instance, options);
+    });
   }
 
   async start(instance: DesiredInstance, id: string): Promise<void> {
@@ -102,8 +106,6 @@ export class Lifecycle {
     const missing = missingDevice(instance.settings);
     if (missing !== null) throw lacking(`${this.hostName} ${missing}`);
     const { networks } = this.#surroundings;
-    // Made in one of them, and not in the one that all others are in.
-    if (instance.settings?.internal === true) await networks.ensure(instance);
     const id = await this.#createOrAdopt(instance, options);
     await this.#surroundings.filled(options);
     await networks.join(instance, id, besideOf(instance.containerName) === null);

@@ -227,6 +227,34 @@ describe('exclusive containers', () => {
     expect(await stateOf()).toBe('created');
   });
 
+  const inSubnet = (range: string): DesiredInstance =>
+    db({ settings: { networks: { 'shop.n': ['db'] }, subnets: { 'shop.n': range } } });
+
+  test('are not created on a host that already uses the address range of their network', async () => {
+    await host.run('ip', 'route', 'add', 'blackhole', '172.30.9.0/24');
+    const { failures } = await reconcile(inSubnet('172.30.9.0/24'));
+    expect(failures).toMatchObject([{ message: expect.stringContaining('has a route for') }]);
+    expect(await stateOf()).toBe('absent');
+  });
+
+  test('count as failed to start when their lost network cannot be restored', async () => {
+    const wanted = inSubnet('172.30.10.0/24');
+    await reconcile(wanted);
+    const networks = await host.docker.listNetworks();
+    const network = host.docker.getNetwork(networks.find(({ Name }) => /shop/.test(Name))!.Name);
+    await network.disconnect({ Container: name });
+    await network.remove();
+    await host.run('ip', 'route', 'add', 'blackhole', '172.30.10.0/24');
+    await acquire(5);
+    await reconcile(wanted);
+    expect((await reconcile(wanted)).failures).toContainEqual(
+      expect.objectContaining({
+        code: 'START_FAILED',
+        details: expect.objectContaining({ isNoneUp: true }),
+      }),
+    );
+  });
+
   test('get the promised time for a planned stop, and nothing is started meanwhile', async () => {
     const slow = db({
       command: [
