@@ -96,6 +96,16 @@ async function allIsWell(): Promise<void> {
   for (const index of indexes) await cluster.waitAsDesired(index);
 }
 
+/** While a daemon restarts slowly, another host runs a second instance of its services, and stops it a few seconds later. */
+async function expectSameContainers(before: Record<string, string>): Promise<void> {
+  await eventually(async () => Object.keys(await running()).every((key) => key in before), {
+    withinMs: 60_000,
+    everyMs: 500,
+    what: 'temporary instances to stop',
+  });
+  expect(await running(), indexes.map((one) => cluster.log(one)).join('\n')).toEqual(before);
+}
+
 /** Index of the host that runs the notes. */
 async function notes(): Promise<number> {
   const [row] = await cluster.ps(0, 'notes');
@@ -127,7 +137,7 @@ describe.each([
       for (const index of [0, 1]) {
         await change(index, 'new');
         await allIsWell();
-        expect(await running()).toEqual(before);
+        await expectSameContainers(before);
       }
     },
   );
@@ -163,11 +173,11 @@ describe.each([
     async () => {
       await change(2, 'new');
       await allIsWell();
-      expect(await running()).toEqual(before);
+      await expectSameContainers(before);
       for (const index of indexes) {
         await change(index, 'old');
         await allIsWell();
-        expect(await running(), indexes.map((one) => cluster.log(one)).join('\n')).toEqual(before);
+        await expectSameContainers(before);
       }
       const host = cluster.bed.host(await notes());
       expect(await host.mustExec(['cat', note])).toBe('written under the old release\n');
