@@ -49,6 +49,8 @@ export class Planning {
   readonly #rolling: Rolling;
   readonly #watcher: Rolling;
   #placements: readonly Placement[] = [];
+  /** The places from which `#placements` was derived. The committed plan can be newer, and mixing the two would drop an instance. */
+  #evaluatedPlaces: readonly Placement[] | null = null;
   #failoverDueMs = Number.POSITIVE_INFINITY;
   readonly #departures = new Departures();
 
@@ -83,10 +85,11 @@ export class Planning {
     const services = new Map(
       committed.inputs.services.map((service) => [service.id as string, service]),
     );
+    this.#evaluatedPlaces = this.#placesOf(committed);
     const outcome = this.#failover.evaluate({
       nowMs,
       self: this.#options.self,
-      placements: this.#placesOf(committed),
+      placements: this.#evaluatedPlaces,
       exclusive: exclusiveServices(committed.inputs),
       isBound: boundPlaces(committed.inputs, this.kept),
       services,
@@ -166,7 +169,7 @@ export class Planning {
       nowMs,
       self,
       inputs: committed.inputs,
-      places: this.#placesOf(committed),
+      places: this.#evaluatedPlaces ?? this.#placesOf(committed),
       mine: this.hosts
         .instances()
         .flatMap(({ host, instance }) => (host.id === self ? [instance] : [])),

@@ -499,6 +499,20 @@ describe('instances that move', () => {
       leaving: [{ instance: 's0-0', drainMs: 30_000 }],
     });
   });
+
+  test('stay when the move is canceled, also in a view from before the new plan is evaluated', () => {
+    const site = serviceOf(0, perRole(1));
+    const world = new World([site]);
+    const { plan, inputs } = world.committed!;
+    const on = (host: HostId) => ({ ...plan, placements: [{ ...plan.placements[0]!, host }] });
+    world.commit(inputs, on(second));
+    world.report(lowest, [instance(site)]);
+    world.planning.evaluate(0);
+    world.commit(inputs, on(lowest));
+    expect(world.planning.view('10.0.0.1', 1)?.keep).toEqual(['s0-0']);
+    world.planning.evaluate(1);
+    expect(world.planning.view('10.0.0.1', 1)?.instances).toMatchObject([{ instance: 's0-0' }]);
+  });
 });
 
 test('work waits for the dead host that has its files, unless all hosts see these', () => {
