@@ -177,7 +177,7 @@ export interface NetworkLimits {
   readonly streamsPerPeerMax: number;
   readonly blobHashesMax: number;
   readonly blobChunkBytes: number;
-  /** Sent by this host to all peers together. */
+  /** Sent by this host to all peers together. The default leaves a fifth of a gigabit link to other traffic. */
   readonly blobBytesPerSecondMax: number;
 }
 
@@ -204,5 +204,5 @@ export const defaultLimits: NetworkLimits = Object.freeze({
   streamsPerPeerMax: 64,
   blobHashesMax: 1_000,
   blobChunkBytes: 128 << 10,
-  blobBytesPerSecondMax: 64 << 20,
+  blobBytesPerSecondMax: 96 << 20,
 });
