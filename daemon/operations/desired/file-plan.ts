@@ -36,7 +36,7 @@ export function notesOn(
   const settled = settledStorage(node, file, beginOn);
   return {
     ...applyNotes(applied),
-    ...replicationNotes(node, storageIn(file, applied.after)),
+    ...replicationNotes(node, storageIn(file, applied.after), applied.after),
     ...(settled.length === 0 ? {} : { settled }),
     ...(unseenImages.length === 0 ? {} : { unseenImages }),
   };

@@ -1,5 +1,6 @@
 /** The replication method that a storage uses or will use, for `plan` and `apply`. */
 import { firstLevel, snapshotsLevel } from '../../../crdt/levels.ts';
+import type { EnvView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { ApplyNotes, ReplicationNote } from '../desired/apply-answers.ts';
@@ -8,10 +9,17 @@ import { methodIn, reportsOn, snapshotProblems } from './replicas.ts';
 export function replicationNotes(
   node: NodeApi,
   all: Iterable<Storage>,
+  { services }: Pick<EnvView, 'services'> = node.envView(),
 ): Pick<ApplyNotes, 'replication'> {
-  const replication = [...all].flatMap((one) =>
-    one.driver === 'sync' ? [replicationNote(node, one)] : [],
+  const withShares = new Set(
+    [...services.values()].flatMap((one) => (one.networkVolumes === undefined ? [] : one.follows)),
   );
+  const replication = [...all]
+    .filter(({ driver }) => driver === 'sync')
+    .map((one) => ({
+      ...replicationNote(node, one),
+      ...(withShares.has(one.name) && { hasNetworkVolumes: true }),
+    }));
   return replication.length === 0 ? {} : { replication };
 }
 

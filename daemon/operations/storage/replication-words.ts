@@ -8,12 +8,15 @@ const rsyncLimits =
 /** Storage with the same method and reason shares a line. */
 export function replicationLines(notes: readonly ReplicationNote[]): readonly string[] {
   const groups = new Map<string, string[]>();
-  for (const { storage, method, isNew, reason } of notes) {
+  for (const { storage, method, isNew, reason, hasNetworkVolumes } of notes) {
     const isImport = isNew && method === 'snapshots';
     const text = [
       `${isNew ? 'will be ' : ''}replicated with ${method}`,
       ...(reason === null ? [] : [reason]),
-      ...(isImport ? ['existing files are copied once, which needs space for them'] : []),
+      ...(isImport
+        ? ['existing files are copied once, and rsync is used if there is no space for that']
+        : []),
+      ...(hasNetworkVolumes === true ? ['files on NFS and CIFS volumes are not replicated'] : []),
     ].join('; ');
     groups.set(text, [...(groups.get(text) ?? []), storage]);
   }

@@ -236,6 +236,8 @@ export interface ReplicationNote {
   readonly isNew: boolean;
   /** Why it uses rsync, or another method than its file says; null: neither is the case. */
   readonly reason: string | null;
+  /** Its services also mount NFS or CIFS volumes, which are not replicated. */
+  readonly hasNetworkVolumes?: boolean;
 }
 
 export interface PlanStep {

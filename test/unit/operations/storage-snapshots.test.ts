@@ -272,6 +272,13 @@ describe('plan', () => {
     expect(await notes(fresh)).toContain('`trellis env set level 7`');
   });
 
+  test('says that network volumes are not replicated', async () => {
+    const volumes = "image: x, networkVolumes: { /media: ':/media nfs addr=192.0.2.3' }";
+    expect(await notes({ text: text.replace('image: x', volumes) })).toContain(
+      'storage shop: replicated with snapshots; files on NFS and CIFS volumes are not replicated',
+    );
+  });
+
   test('checks the space that the method needs', async () => {
     const warnings = async (gigabytes: number, poolGigabytes?: number): Promise<string> => {
       const root = { mount: '/', freeBytes: gigabytes * 1e9 + 2 ** 30, totalBytes: 1e11 };
