@@ -82,6 +82,13 @@ async function running(except: readonly string[] = []): Promise<Record<string, s
   return found;
 }
 
+/** Keys of `running` for the containers on this host that were started beside their predecessors. */
+async function onSecondAddress(index: number): Promise<string[]> {
+  const filter = ['--filter', 'label=trellis.place', '--format', `h${index + 1} {{.Names}}`];
+  const { stdout } = await cluster.bed.host(index).docker(['ps', ...filter]);
+  return stdout.split('\n').filter(Boolean);
+}
+
 async function change(index: number, release: Release): Promise<void> {
   await cluster.lead(index, bundle(release));
   await cluster.signalDaemon(index, 'TERM');
@@ -120,7 +127,7 @@ const released = releasedCommits();
 describe.each([
   ['first', released.at(0)],
   ['previous', released.at(-1)],
-])('from the %s release', (_, commit) => {
+])('from the %s release', (release, commit) => {
   let before: Record<string, string>;
 
   beforeAll(() => startCluster(commit), 600_000);
@@ -175,8 +182,18 @@ describe.each([
       await allIsWell();
       await expectSameContainers(before);
       for (const index of indexes) {
+        // The first release has one address per instance, and recreates a container that a rolling update gave another one.
+        const recreated = release === 'first' ? await onSecondAddress(index) : [];
         await change(index, 'old');
         await allIsWell();
+        for (const key of recreated)
+          before[key] = await eventually(
+            async () => {
+              const id = (await running())[key];
+              return id !== before[key] && id;
+            },
+            { withinMs: 30_000, everyMs: 250, what: `${key} to be recreated` },
+          );
         await expectSameContainers(before);
       }
       const host = cluster.bed.host(await notes());
