@@ -25,7 +25,7 @@ export class EngineClient {
     };
     const buildRequest = modem.buildRequest.bind(modem);
     modem.buildRequest = (options, ...rest) => {
-      const path = this.#versioned(options.path);
+      const path = this.#versioned(withoutBodyFields(options.path));
       buildRequest({ ...options, path, maxRedirects: 0 } as { path: string }, ...rest);
     };
   }
@@ -88,6 +88,17 @@ export interface EngineInfo {
   readonly SecurityOptions?: readonly string[] | null;
   /** Since release 29. */
   readonly FirewallBackend?: { readonly Driver: string } | null;
+}
+
+/**
+ * dockerode copies the body of a `create` request into the URL, and Docker logs the URL of a failed request. The body may hold
+ * passwords, in environment variables or mount options.
+ */
+function withoutBodyFields(path: string): string {
+  const [, route, query] = /^(\/(?:containers|networks|volumes)\/create)\?(.*)$/s.exec(path) ?? [];
+  if (route === undefined) return path;
+  const kept = (query ?? '').split('&').filter((pair) => /^(?:name|platform)=/.test(pair));
+  return kept.length === 0 ? route : `${route}?${kept.join('&')}`;
 }
 
 /** Null where `said` is no version. */
