@@ -82,32 +82,46 @@ async function readConfig(path: string): Promise<Config | null> {
 async function askHelper(helper: string, server: string): Promise<Login | null> {
   const name = `docker-credential-${helper}`;
   if (!/^[A-Za-z0-9._-]+$/.test(name)) throw new Error(`${helper} is no name of a login helper`);
-  const { code, output } = await run(name, server);
+  const { code, stdout, stderr } = await run(name, server);
   if (code !== 0) {
+    const output = `${stdout}\n${stderr}`;
     if (/credentials not found/i.test(output)) return null;
     throw new Error(`${name} has no login for ${server}: ${output.trim().slice(0, 200)}`);
   }
-  const found = JSON.parse(output) as { Username?: string; Secret?: string };
-  const { Username: username = '', Secret: password = '' } = found;
+  const { Username: username = '', Secret: password = '' } = parseCredentials(name, stdout);
   return username === '<token>'
     ? { serveraddress: server, identitytoken: password }
     : { serveraddress: server, username, password };
 }
 
-async function run(program: string, input: string): Promise<{ code: number; output: string }> {
-  const { promise, resolve, reject } = Promise.withResolvers<{ code: number; output: string }>();
+function parseCredentials(helper: string, stdout: string): { Username?: string; Secret?: string } {
+  try {
+    return JSON.parse(stdout) as { Username?: string; Secret?: string };
+  } catch {
+    // The parser's message would quote the output, which may hold the password.
+    throw new Error(`${helper} did not print valid JSON; check it with \`docker login\``);
+  }
+}
+
+interface HelperResult {
+  readonly code: number;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+async function run(program: string, input: string): Promise<HelperResult> {
+  const { promise, resolve, reject } = Promise.withResolvers<HelperResult>();
   const child = spawn(program, ['get'], {
     stdio: ['pipe', 'pipe', 'pipe'],
     timeout: helperTimeoutMs,
   });
-  let output = '';
-  const take = (chunk: Buffer): void => {
-    if (output.length < helperBytesMax) output += chunk.toString('utf8');
-  };
-  child.stdout.on('data', take);
-  child.stderr.on('data', take);
+  const output = { stdout: '', stderr: '' };
+  for (const stream of ['stdout', 'stderr'] as const)
+    child[stream].setEncoding('utf8').on('data', (text: string) => {
+      if (output[stream].length < helperBytesMax) output[stream] += text;
+    });
   child.once('error', reject);
-  child.once('close', (code) => resolve({ code: code ?? 1, output }));
+  child.once('close', (code) => resolve({ code: code ?? 1, ...output }));
   // The helper may end before it has read everything: its exit code tells.
   child.stdin.on('error', () => undefined);
   child.stdin.end(input);

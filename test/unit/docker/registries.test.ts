@@ -72,9 +72,11 @@ test('a login helper is asked, and one that has none or fails is reported', asyn
     helper,
     `#!/bin/sh
 read -r server
+echo 'warning: this helper is deprecated' >&2
 case "$1 $server" in
   'get box.test') echo '{"ServerURL":"box.test","Username":"<token>","Secret":"t"}' ;;
   'get open.test') echo 'credentials not found in native keychain'; exit 1 ;;
+  'get odd.test') echo 'hunter2' ;;
   *) echo 'the box is locked'; exit 1 ;;
 esac
 `,
@@ -82,10 +84,19 @@ esac
   chmodSync(helper, 0o755);
   process.env['PATH'] = `${dir}:${path}`;
   configure({
-    credHelpers: { 'box.test': 'box', 'open.test': 'box', 'shut.test': 'box', 'no.test': 'none' },
+    credHelpers: {
+      'box.test': 'box',
+      'open.test': 'box',
+      'shut.test': 'box',
+      'odd.test': 'box',
+      'no.test': 'none',
+    },
   });
   expect(await loginFor('box.test/app', dir)).toMatchObject({ identitytoken: 't' });
   expect(await loginFor('open.test/app', dir)).toBeNull();
   await expect(loginFor('shut.test/app', dir)).rejects.toThrow('the box is locked');
+  await expect(loginFor('odd.test/app', dir)).rejects.toThrow(
+    /^docker-credential-box did not print valid JSON/,
+  );
   await expect(loginFor('no.test/app', dir)).rejects.toThrow('docker-credential-none');
 });
