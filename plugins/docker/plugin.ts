@@ -38,6 +38,7 @@ import { type Images, imagesOf } from './images.ts';
 import { newestLines, outputLines } from './instance-output.ts';
 import { label } from './labels.ts';
 import { LastEnds } from './last-ends.ts';
+import { oneTimestampPerLine } from './line-timestamps.ts';
 import { Network } from './network.ts';
 import { Observer } from './observe.ts';
 import { othersVolumes } from './others-volumes.ts';
@@ -426,7 +427,10 @@ function runtimeOf({
   const isClosed = (containerId: string): boolean =>
     isBehindClosedGate({ observer, gates }, containerId);
   return {
-    logs: (containerId, options) => logs(engine, containerId, options, isClosed(containerId)),
+    logs: (containerId, options) => {
+      const output = logs(engine, containerId, options, isClosed(containerId));
+      return options.timestamps === true ? oneTimestampPerLine(output) : output;
+    },
     lines: (containerId, options) =>
       outputLines(linesOf(engine, containerId, options, isClosed(containerId))),
     pastLines: ({ instance, containerId }, span) => {

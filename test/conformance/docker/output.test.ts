@@ -107,3 +107,19 @@ test('a program with a terminal has its log lines, too', async () => {
     ['x'.repeat(20_000), 'stdout'],
   ]);
 });
+
+test.each([false, true])('a long line has one timestamp (terminal: %s)', async (tty) => {
+  const id = await run("head -c 40000 /dev/zero | tr '\\0' y; echo; exec sleep 1000", {
+    tty,
+    stopSignal: 'SIGKILL',
+  });
+  const text = await eventually(
+    async () => {
+      const output = await plugin.call.logs(id, { timestamps: true });
+      const stdout = output.map((chunk) => chunk.text).join('');
+      return stdout.endsWith('\n') && stdout;
+    },
+    { withinMs: 10_000 },
+  );
+  expect(text).toMatch(/^\S+Z y{40000}\r?\n$/);
+});

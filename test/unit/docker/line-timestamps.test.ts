@@ -1,0 +1,47 @@
+import { Readable } from 'node:stream';
+import { expect, test } from 'vitest';
+import { oneTimestampPerLine } from '../../../plugins/docker/line-timestamps.ts';
+import type { LogPiece } from '../../../plugins/docker/output-lines.ts';
+
+const first = '2026-01-02T03:04:05.000000001Z ';
+const second = '2026-01-02T03:04:05.000000002Z ';
+
+/** Cuts the entries into pieces of `size` bytes. A terminal has no frames. */
+async function filtered(entries: readonly string[], size: number, isTty = false): Promise<string> {
+  const pieces: LogPiece[] = [];
+  for (const entry of isTty ? [entries.join('')] : entries) {
+    const bytes = Buffer.from(entry);
+    for (let at = 0; at < bytes.length; at += size)
+      pieces.push({
+        stream: 'stdout',
+        bytes: bytes.subarray(at, at + size),
+        isFirst: !isTty && at === 0,
+      });
+  }
+  const output: Uint8Array[] = [];
+  for await (const { bytes } of oneTimestampPerLine(Readable.from(pieces))) output.push(bytes);
+  return Buffer.concat(output).toString();
+}
+
+test.each([1, 7, 1_000])(
+  'a long line has one timestamp, when read in pieces of %i bytes',
+  async (size) => {
+    const entries = [
+      `${first}größe 2`,
+      `${first}026 b`,
+      `${first}c\n`,
+      `${second}\n`,
+      `${second}20`,
+    ];
+    for (const isTty of [false, true])
+      expect(await filtered(entries, size, isTty)).toBe(
+        `${first}größe 2026 bc\n${second}\n${second}20`,
+      );
+  },
+);
+
+test('the next run starts a new line after output without a line feed', async () => {
+  expect(await filtered([`${first}bye 2`, `${second}hello\n`], 5)).toBe(
+    `${first}bye 2\n${second}hello\n`,
+  );
+});
