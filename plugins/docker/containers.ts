@@ -202,7 +202,7 @@ export class Containers {
     this.arrivals.follow(view.instances);
     this.#postponed = [];
     this.#lifecycle.hostName = view.hostName;
-    this.#lifecycle.advertise = view.advertise;
+    this.#lifecycle.advertise = this.#network.advertise = view.advertise;
     try {
       const work = this.#work(view, batch, signal);
       this.#last = work.catch(() => undefined);

@@ -12,6 +12,7 @@ import type { DockerConfig } from './config.ts';
 import type { Engine } from './engine.ts';
 import { isMissing, reasonOf, statusOf } from './errors.ts';
 import { readJson, writeFileAtomic } from './files.ts';
+import { mtuOptions } from './mtu.ts';
 import {
   type Allocation,
   type Subnet,
@@ -33,6 +34,8 @@ const trustMs = 30_000;
 
 export class Network {
   readonly name: string;
+  /** The address at which members reach this host. */
+  advertise = '';
   readonly #bridge: string;
   readonly #labels: Readonly<Record<string, string>>;
   readonly #path: string;
@@ -182,7 +185,10 @@ export class Network {
       Driver: 'bridge',
       CheckDuplicate: true,
       Labels: this.#labels,
-      Options: { 'com.docker.network.bridge.name': this.#bridge },
+      Options: {
+        'com.docker.network.bridge.name': this.#bridge,
+        ...(await mtuOptions(this.advertise)),
+      },
       IPAM: {
         Config: [
           {

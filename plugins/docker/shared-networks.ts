@@ -11,6 +11,7 @@ import { PluginError } from '../api.ts';
 import type { Engine } from './engine.ts';
 import { isMissing, reasonOf, statusOf } from './errors.ts';
 import { inspected } from './inspected.ts';
+import { mtuOptions } from './mtu.ts';
 import { type SharedNetwork, endpointOf } from './namespaces.ts';
 import {
   type Subnet,
@@ -38,6 +39,7 @@ export class SharedNetworks {
   #bridges: Map<string, string> | null = null;
   /** For messages. */
   hostName = 'this host';
+  #advertise = '';
   /** Addresses that instances have chosen, in whatever network. */
   #fixed: readonly string[] = [];
 
@@ -51,7 +53,12 @@ export class SharedNetworks {
   }
 
   /** Takes the instances for which networks are made, with the addresses that they have chosen. */
-  follow({ hostName, instances }: Pick<DesiredView, 'hostName' | 'instances'>): void {
+  follow({
+    hostName,
+    advertise,
+    instances,
+  }: Pick<DesiredView, 'hostName' | 'advertise' | 'instances'>): void {
+    this.#advertise = advertise;
     this.hostName = hostName;
     this.#fixed = instances.flatMap(({ settings }) => Object.values(settings?.addresses ?? {}));
   }
@@ -223,6 +230,7 @@ export class SharedNetworks {
       CheckDuplicate: true,
       Internal: true,
       Labels: this.#labels,
+      Options: await mtuOptions(this.#advertise),
       IPAM: { Config: [config] },
     };
     try {
