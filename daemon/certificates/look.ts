@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { Resolver } from 'node:dns/promises';
 import { get } from 'node:http';
 import { isAddressName } from '../../crdt/sites/site-name.ts';
+import { upstreamServers } from './upstream-dns.ts';
 
 export interface Look {
   /** Why a proof would fail, as a whole clause; null: nothing is known against it. */
@@ -22,6 +23,8 @@ const answerCharsMax = 200;
 export async function addressesOf(domain: string): Promise<readonly string[] | null> {
   if (isAddressName(domain)) return [domain];
   const resolver = new Resolver({ timeout: askMsMax / 2, tries: 1 });
+  const servers = upstreamServers();
+  if (servers.length > 0) resolver.setServers(servers);
   const found = await Promise.all(
     [resolver.resolve6(domain), resolver.resolve4(domain)].map((asked) =>
       asked.catch((error: NodeJS.ErrnoException) =>
