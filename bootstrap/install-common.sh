@@ -122,6 +122,27 @@ guard_runs() {
     tr '\0' ' ' 2>/dev/null <"/proc/$(cat "$run/guard/guard.pid")/cmdline" | grep -q guard
 }
 
+# Uses advertise and force. An address that is on no interface is correct behind 1:1 NAT, so it is refused only where NAT cannot
+# explain it: on a directly attached network, or without a route. `ip route get` sends no packets.
+check_advertise() {
+  [ -n "$advertise" ] || return 0
+  octet='(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])'
+  case $advertise in
+    0.0.0.0 | ::) false ;;
+    *:*:*) true ;;
+    *) printf '%s\n' "$advertise" | grep -Eq "^($octet\\.){3}$octet\$" ;;
+  esac || fail 2 "--advertise takes the IP address at which other hosts reach this one, not $advertise"
+  have ip || return 0
+  route=$(ip route get "$advertise" 2>/dev/null) || route=
+  case $route in local\ *) return 0 ;; esac
+  found=$(ip -o address show scope global | awk '{ sub("/.*", "", $4); printf "%s%s", separator, $4; separator = ", " }')
+  problem="--advertise $advertise is not an address of this host, which has ${found:-none}"
+  case $force$route in
+    1* | *' via '*) say "warning: $problem; other hosts can use it only if NAT forwards it here" ;;
+    *) fail 2 "$problem; nothing was installed. Correct the address, or add --force if it is forwarded to this host" ;;
+  esac
+}
+
 require_minimums() {
   find_shortfalls
   [ -n "$shortfalls" ] || return 0

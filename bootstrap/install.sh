@@ -101,6 +101,7 @@ install_host() {
     [ -z "$name" ] || fail 3 'Trellis runs here already; look with: trellis info'
     fail 3 "Trellis runs here already. To install another release over it, stop the daemon and run this again; containers run on: $(how_to_stop)"
   fi
+  check_advertise
   require_minimums
   unpack_bundle
   place_bundle "$staging/trellis"

@@ -1,6 +1,6 @@
 /** The line and the script against real TLS servers on loopback; installing for real is end to end on the testbed. */
 import { execFile, execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -17,17 +17,20 @@ import {
   renderJoinScript,
 } from '../../../bootstrap/join-script.ts';
 import { hostMinimums } from '../../../crdt/facts/minimums.ts';
+import type { ClusterId } from '../../../crdt/ids.ts';
 import { leasePortDefault } from '../../../daemon/lease/guard-start.ts';
 import {
   issueCertificate,
   makeCertificateAuthority,
   pemOf,
 } from '../../../daemon/trust/certificates.ts';
+import { writeCode } from '../../../daemon/trust/codes.ts';
 import { parse } from 'yaml';
 
 const served = '#!/bin/sh\necho "ran with $code and $# options"\n';
 const root = path.resolve(import.meta.dirname, '../../..');
 const code = 'ABCD-EFGH-2345';
+const clusterId = 'a'.repeat(32) as ClusterId;
 
 interface Member {
   readonly server: Server;
@@ -348,7 +351,7 @@ describe('the join script', () => {
       `peers=${good.peer}`,
       `ca='${caPem.trim()}'`,
       `code_key=${'ab'.repeat(32)}`,
-      `code=${code}`,
+      `code=${writeCode(clusterId, randomBytes(16), true)}`,
       'set -- --check --no-engine',
     ];
     const script = placed(pinnedScript({ ports: [] }));
@@ -360,6 +363,53 @@ describe('the join script', () => {
     const functions = script.slice(0, script.lastIndexOf('code=${code-}'));
     const look = `work=$(mktemp -d) arch=x64 bundle=x64:${'12'.repeat(32)}\nbundle_hash && cat "$work/sha256"; rm -r "$work"`;
     expect((await sh(`${known.join('\n')}\n${functions}\n${look}`)).out).toContain('12'.repeat(32));
+  });
+
+  test.each(['dash', 'bash'])(
+    'notices a mistyped code before it installs anything, in %s',
+    async (shell) => {
+      const script = pinnedScript({ ports: [] });
+      const functions = script.slice(0, script.lastIndexOf('code=${code-}'));
+      const read = (given: string): ReturnType<typeof sh> =>
+        sh(`cluster=demo code_key=ab code_file= code=${given}\n${functions}\nread_code`, { shell });
+      // With a NUL, a percent sign, a backslash and a line feed.
+      const valid = writeCode(clusterId, Buffer.from('00255c0aff80317f'.repeat(2), 'hex'), true);
+      for (const given of [
+        valid,
+        valid.toUpperCase().replaceAll('0', 'O'),
+        valid.replaceAll('-', ''),
+      ])
+        expect(await read(given)).toMatchObject({ exit: 0, err: '' });
+      for (const given of [
+        `${valid.slice(0, 10)}x${valid.slice(11)}`,
+        valid.slice(0, -1),
+        `${valid}0`,
+      ])
+        expect(await read(given)).toMatchObject({
+          exit: 2,
+          err: expect.stringContaining('mistyped'),
+        });
+    },
+  );
+
+  test('refuses an --advertise address that the host does not have, unless NAT may forward it', async () => {
+    const advertise = (address: string, force = 0): ReturnType<typeof sh> =>
+      sh(`unshare -rn sh -eu <<'END'
+        ip link set lo up; ip link add eth0 type veth peer name eth1; ip link set eth0 up; ip link set eth1 up
+        ip address add 10.0.0.5/24 dev eth0; ip route add default via 10.0.0.1
+        . ${path.join(root, 'bootstrap/install-common.sh')}
+        advertise=${address} force=${force}
+        check_advertise\nEND`);
+    const warned = { exit: 0, err: expect.stringContaining('only if NAT forwards it') };
+    expect(await advertise('10.0.0.5')).toMatchObject({ exit: 0, err: '' });
+    expect(await advertise('203.0.113.9')).toMatchObject(warned);
+    expect(await advertise('10.0.0.6', 1)).toMatchObject(warned);
+    expect(await advertise('10.0.0.6')).toMatchObject({
+      exit: 2,
+      err: expect.stringContaining('which has 10.0.0.5;'),
+    });
+    for (const address of ['10.0.5', '10.0.0.256', '0.0.0.0', '10.0.0.5:7440', 'fd00::9'])
+      expect((await advertise(address)).exit, address).toBe(2);
   });
 
   test('does nothing when only half of it has arrived', async () => {
