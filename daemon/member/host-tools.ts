@@ -60,6 +60,7 @@ export function makeHostTools(options: {
     installCommand,
     faults: () => options.life()?.workload.faults() ?? [],
     keysFiles: () => keysFilesIn(options.stateDir),
+    stateDir: () => options.stateDir,
     stateDiskFreeBytes: () => freeBytes(options.stateDir),
     freeBytes: (directory) => (existsSync(directory) ? freeBytes(directory) : null),
     dataDisks: async () => (await options.life()?.workload.disks.look()) ?? [],

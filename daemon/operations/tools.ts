@@ -48,6 +48,7 @@ export interface HostTools {
   keysFiles(): readonly string[];
   /** Troubles around this host now, without those that are told of a service. */
   faults(): readonly HostFault[];
+  stateDir(): string;
   /** Free bytes where the state directory is. */
   stateDiskFreeBytes(): number;
   /** Of the disk with that directory; null: there is none here. */

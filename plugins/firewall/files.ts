@@ -6,6 +6,7 @@ import type { HostId } from '../../crdt/ids.ts';
 import type { PluginContext } from '../api.ts';
 import { keepFile, readText } from '../shared/kept-file.ts';
 import { reasonOf } from '../shared/reason.ts';
+import { labelLine } from '../shared/rule-labels.ts';
 import { checkedDoors } from './wall.ts';
 import type { Door, Listener, Wall } from './wall.ts';
 
@@ -14,7 +15,9 @@ export const bootScriptName = 'restore.sh';
 
 export const bootScript = `#!/bin/sh
 # Written by the trellis daemon: loads the firewall rules that were kept, at boot and without it. Safe to run again.
-exec nft -f "$(dirname -- "$0")/${bootRulesName}"
+here=$(dirname -- "$0")
+${labelLine('"$here"')}
+exec nft -f "$here/${bootRulesName}"
 `;
 
 export interface State {

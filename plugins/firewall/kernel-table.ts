@@ -1,9 +1,11 @@
 /** Our table in the kernel: loads it when it differs or was tampered with, and keeps the copy that is loaded at boot. */
 import { createHash } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { PluginContext } from '../api.ts';
 import { keepFile } from '../shared/kept-file.ts';
+import { ruleFileType, selinuxDir } from '../shared/rule-labels.ts';
 import { bootRulesName, bootScript, bootScriptName } from './files.ts';
 import { errorOf, isMissing, mustRun, run } from './machine.ts';
 import type { Machine } from './machine.ts';
@@ -123,12 +125,27 @@ export class KernelTable {
     const next = this.#path(nextName);
     await mkdir(this.#context.stateDir, { recursive: true, mode: 0o700 });
     await writeFile(next, text, { mode: 0o600 });
+    await this.#label();
     await mustRun(this.#machine, ['nft', '-c', '-f', next]);
     // Before the rules themselves: a power cut in between must not bring older ones back.
     const boot = { table: atBoot, stamp: stampOf(atBoot), trialMs: 0, formerNumbered: null };
     await keepFile(this.#path(bootRulesName), loadText({ name: this.name, ...boot }), 0o600);
     await keepFile(this.#path(bootScriptName), bootScript, 0o755);
     await mustRun(this.#machine, ['nft', '-f', next]);
+  }
+
+  /** New files inherit the label of the directory. `doctor` reports a failure. */
+  async #label(): Promise<void> {
+    if (!existsSync(`${selinuxDir}/enforce`)) return;
+    const { stateDir, log } = this.#context;
+    const { code, stderr } = await run(this.#machine, [
+      'chcon',
+      '-R',
+      '-t',
+      ruleFileType,
+      stateDir,
+    ]);
+    if (code !== 0) log.warn('firewall.not-labeled', { reason: stderr.trim() });
   }
 
   /** Null: the table is not there, or rules of it were deleted. */

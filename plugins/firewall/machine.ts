@@ -44,9 +44,9 @@ function capabilities(): bigint {
   }
 }
 
-/** Never rejects. Tools answer in English, since their words are read. */
+/** Never rejects. Tools answer in English, since their output is parsed; ufw prefers LANGUAGE to LC_ALL. */
 export function run({ enter }: Machine, words: readonly string[]): Promise<Ended> {
-  return launch('env', ['LC_ALL=C', ...enter, ...words], limits);
+  return launch('env', ['LC_ALL=C', 'LANGUAGE=C', ...enter, ...words], limits);
 }
 
 export function isMissing({ code }: Ended): boolean {

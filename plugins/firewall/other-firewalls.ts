@@ -2,6 +2,7 @@
  * Other firewalls of the host. An accept of ours would not open what they close, so the ports of sites are opened with the own command of
  * ufw or firewalld, and taken back the same way. A rule that an administrator has made for such a port is left as it is.
  */
+import { defaultRouteInterfaces } from '../shared/uplinks.ts';
 import type { Opening, StateFile } from './files.ts';
 import { isMissing, mustRun, run } from './machine.ts';
 import type { Machine } from './machine.ts';
@@ -107,17 +108,28 @@ async function closedByFirewalld(
   { ports, link }: Wanted,
 ): Promise<readonly Opening[]> {
   if ((await run(machine, ['firewall-cmd', '--state'])).code !== 0) return [];
-  const own = await run(machine, ['firewall-cmd', `--get-zone-of-interface=${link ?? ''}`]);
-  const said =
-    own.code === 0 ? own.stdout : await mustRun(machine, ['firewall-cmd', '--get-default-zone']);
-  const zone = said.trim();
   const closed: Opening[] = [];
-  for (const port of ports) {
-    const query = ['firewall-cmd', `--zone=${zone}`, `--query-port=${port}/tcp`];
-    const isSaid =
-      (await run(machine, query)).code === 0 ||
-      (await run(machine, [...query, '--permanent'])).code === 0;
-    if (!isSaid) closed.push({ tool: 'firewalld', port, zone });
-  }
+  for (const zone of await clientZones(machine, link))
+    for (const port of ports) {
+      const query = ['firewall-cmd', `--zone=${zone}`, `--query-port=${port}/tcp`];
+      const isOpen =
+        (await run(machine, query)).code === 0 ||
+        (await run(machine, [...query, '--permanent'])).code === 0;
+      if (!isOpen) closed.push({ tool: 'firewalld', port, zone });
+    }
   return closed;
+}
+
+/** Clients arrive at the advertised address or through a default route, and each interface has its own zone. */
+async function clientZones(machine: Machine, link: string | null): Promise<ReadonlySet<string>> {
+  const routed = await defaultRouteInterfaces((args) => run(machine, ['ip', ...args]));
+  const links = new Set([...(link === null ? [] : [link]), ...routed]);
+  const zones = new Set<string>();
+  for (const name of links.size === 0 ? [''] : links) {
+    const own = await run(machine, ['firewall-cmd', `--get-zone-of-interface=${name}`]);
+    const zone =
+      own.code === 0 ? own.stdout : await mustRun(machine, ['firewall-cmd', '--get-default-zone']);
+    zones.add(zone.trim());
+  }
+  return zones;
 }

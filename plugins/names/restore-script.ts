@@ -3,6 +3,7 @@
  * by themselves with the same addresses, so the last known rules are right for this host's own instances. Others are only
  * asked for services that do not run here: a host that boots without a daemon may be alone. Pure.
  */
+import { labelLine } from '../shared/rule-labels.ts';
 import { restoreText, type RuleSet } from './rules.ts';
 
 export const restoreScriptName = 'restore.sh';
@@ -59,6 +60,8 @@ loopback() {
 [ ! -r "$here/../firewall/restore.sh" ] || sh "$here/../firewall/restore.sh" || echo 'the firewall rules were not loaded' >&2
 
 ip -4 addr show dev lo | grep -q ' ${virtualAddress}/32 ' || ip addr add ${virtualAddress}/32 dev lo scope host
+${labelLine(`"$here/${restoreRulesName}"`)}
+${labelLine(`"$here/${restoreRoutesName}"`, 'etc_t')}
 ${program}-restore --noflush -w 5 < "$here/${restoreRulesName}"
 ${lines.join('\n')}
 # Last: should one address be refused, all else is there.

@@ -356,6 +356,7 @@ function toolsOf({ node, roster }: PageHost, logins: Logins, load: LoadHistory):
     },
     certificates: () => ({ upload: () => {}, renew: notSimulated }),
     guardSocket: () => '',
+    stateDir: () => '',
   };
 }
 

@@ -15,9 +15,11 @@ import { logPlace } from '../../alerts/log-place.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { CheckRow, DoctorAnswer } from './doctor-answers.ts';
 import type { HostRow } from '../hosts/host-answers.ts';
+import { addressCheck, isForeignAddress } from './doctor-address.ts';
 import { auditCheck } from './doctor-audit.ts';
 import { leaseChecks, leasePortOf } from './doctor-leases.ts';
 import { programsCheck } from './doctor-programs.ts';
+import { isSelinuxEnforcing, selinuxCheck } from './doctor-selinux.ts';
 import { snapshotsCheck } from './doctor-snapshots.ts';
 import type { Found } from './doctor-found.ts';
 import { bad, good, warn } from './doctor-found.ts';
@@ -87,6 +89,7 @@ async function examine(context: OperationContext, tools: HostTools): Promise<Doc
       ['snapshots', () => snapshotsCheck(node, tools)],
       ['services', () => servicesCheck(context, node)],
       ...leaseChecks(context, node, tools),
+      ...conditionalChecks(node, tools),
     );
   }
   const rows = await Promise.all(checks.map(([name, check]) => runCheck(context, name, check)));
@@ -95,6 +98,22 @@ async function examine(context: OperationContext, tools: HostTools): Promise<Doc
     host: node === null || node.exclusion() !== null ? 'this host' : selfHost(node).name,
     checks: rows,
   };
+}
+
+/** Checks that apply only to some hosts. */
+function conditionalChecks(node: NodeApi, tools: HostTools): (readonly [string, Check])[] {
+  const checks: (readonly [string, Check])[] = [];
+  const self = selfHost(node);
+  const own = hostFactOf(node, self);
+  if (own !== null && isForeignAddress(own)) {
+    const others = node
+      .hosts()
+      .filter(({ id, liveness }) => id !== self.id && liveness === 'alive')
+      .map((host) => ({ name: host.name, addresses: hostFactOf(node, host)?.addresses ?? [] }));
+    checks.push(['address', () => addressCheck(own, others, tools)]);
+  }
+  if (isSelinuxEnforcing()) checks.push(['SELinux', () => selinuxCheck(tools.stateDir())]);
+  return checks;
 }
 
 async function runCheck(context: OperationContext, name: string, check: Check): Promise<CheckRow> {

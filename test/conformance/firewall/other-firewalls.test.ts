@@ -1,10 +1,13 @@
 /** Ports of sites in ufw and firewalld. Both are stand-ins that keep their rules in a file, and answer in the words of the real ones. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { DesiredRule } from '../../../plugins/firewall-api.ts';
 import { desired, fixedRule, friends } from './desired.ts';
 import { Rig } from './rig.ts';
+
+// The daemon's language must not change what ufw prints.
+process.env['LANGUAGE'] = 'de';
 
 let rig: Rig;
 beforeAll(() => void (rig = new Rig()));
@@ -24,7 +27,7 @@ function ufw(status: string, own: readonly string[]): void {
   rig.tool(
     'ufw',
     `case $1 in
-      status) printf 'Status: ${status}\\nDefault: deny (incoming), allow (outgoing), disabled (routed)\\n' ;;
+      status) [ "$LANGUAGE" != de ] || exec echo 'Status: Aktiv'; printf 'Status: ${status}\\nDefault: deny (incoming), allow (outgoing), disabled (routed)\\n' ;;
       show) echo "Added user rules (see 'ufw status' for running firewall):"; cat ${file()} ;;
       allow) sed -i "\\# $2#d" ${file()}; echo "ufw allow $2 comment '$4'" >>${file()} ;;
       delete) sed -i "\\#allow $3#d" ${file()} ;;
@@ -72,7 +75,7 @@ test('ufw: nothing is opened where it is off, and a port for some networks only 
   expect(rules()).toEqual([]);
 });
 
-test('firewalld: ports are opened in the zone of the interface, now and for good, and taken back', async () => {
+test('firewalld: ports are opened in the zones of the advertised interface and the default route, and closed again', async () => {
   const own = ['public 80/tcp now', 'public 81/tcp --permanent', 'dmz 443/tcp now'];
   writeFileSync(file(), `${own.join('\n')}\n`);
   rig.tool(
@@ -81,6 +84,7 @@ test('firewalld: ports are opened in the zone of the interface, now and for good
     case "$1 $2" in
       '--state ') echo running ;;
       '--get-zone-of-interface=eth0 ') echo public ;;
+      '--get-zone-of-interface=wan0 ') echo external ;;
       *--query-port=*) grep -qxF "$line" ${file()} ;;
       *--add-port=*) echo "$line" >>${file()} ;;
       *--remove-port=*) sed -i "\\#^$line#d" ${file()} ;;
@@ -93,5 +97,15 @@ test('firewalld: ports are opened in the zone of the interface, now and for good
   );
   expect(rules()).toEqual([...own, 'public 443/tcp now', 'public 443/tcp --permanent']);
   await daemon.plugin.purge(new AbortController().signal);
+  expect(rules()).toEqual(own);
+
+  rig.host.sh(
+    'ip link add wan0 type veth peer name wan1; ip link set wan0 up; ip link set wan1 up; ip route add default dev wan0',
+  );
+  onTestFinished(() => void rig.host.sh('ip link del wan0'));
+  const routed = await rig.start();
+  await routed.want(desired({ rules: [site(80)] }));
+  expect(rules()).toEqual([...own, 'external 80/tcp now', 'external 80/tcp --permanent']);
+  await routed.plugin.purge(new AbortController().signal);
   expect(rules()).toEqual(own);
 });

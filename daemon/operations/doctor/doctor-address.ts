@@ -1,0 +1,30 @@
+/** Checks an `--advertise` address that is on none of this host's interfaces, which is correct only behind NAT. */
+import type { HostFact } from '../../../crdt/facts/host-fact.ts';
+import type { HostTools } from '../tools.ts';
+import type { Found } from './doctor-found.ts';
+import { bad, good, warn } from './doctor-found.ts';
+
+type Addresses = Pick<HostFact, 'advertise' | 'addresses' | 'peerPort'>;
+
+const probeTimeoutMs = 1_500;
+const fix = 'correct --advertise in /etc/trellis/daemon.env, and restart the daemon';
+
+export async function addressCheck(
+  own: Addresses,
+  others: readonly { readonly name: string; readonly addresses: readonly string[] }[],
+  tools: Pick<HostTools, 'probe'>,
+): Promise<Found> {
+  const { advertise, addresses, peerPort } = own;
+  const detail = `this host advertises ${advertise}, but has ${addresses.join(', ') || 'no address'}`;
+  const owner = others.find((host) => host.addresses.includes(advertise));
+  if (owner !== undefined) return bad(`${detail}; ${advertise} belongs to ${owner.name}`, fix);
+  // Not every NAT lets a host reach its own outside address.
+  return (await tools.probe(advertise, peerPort, probeTimeoutMs)) === null
+    ? good(`${advertise} is on no interface, but accepts connections on port ${peerPort}`)
+    : warn(detail, `unless NAT forwards that address to this host, ${fix}`);
+}
+
+/** Loopback addresses are not listed in facts. */
+export function isForeignAddress({ advertise, addresses }: Addresses): boolean {
+  return !addresses.includes(advertise) && !/^(?:127\.|::1$|$)/.test(advertise);
+}
