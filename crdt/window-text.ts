@@ -71,7 +71,14 @@ export function zonesOf(text: string): readonly string[] {
   return 'fault' in spans ? [] : spans.map(({ zone }) => zone);
 }
 
+/** BST, CEST, EST and the like, but not UTC and GMT. */
+export function isZoneAbbreviation(zone: string): boolean {
+  return /^(?!utc$|gmt$)[a-z]{3}t?$/i.test(zone);
+}
+
 export function noZoneWords(zone: string): string {
+  if (isZoneAbbreviation(zone))
+    return `the time zone abbreviation ${zone} is ambiguous; use a name such as Europe/London or America/New_York (\`timedatectl list-timezones\` lists them), or leave it out for UTC`;
   return `there is no time zone ${zone}; name one such as Europe/Berlin, or leave it out for UTC`;
 }
 

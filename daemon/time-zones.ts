@@ -1,4 +1,5 @@
 /** Time zones as this program's own tables have them. */
+import { isZoneAbbreviation } from '../crdt/window-text.ts';
 import type { ZoneOffset } from './plan/local-time.ts';
 
 /** Kept, because making one takes long. Null: there is no such zone. */
@@ -23,8 +24,9 @@ export const zoneOffset: ZoneOffset = (zone, wallMs) => {
   return localMs - Math.floor(wallMs / 1_000) * 1_000;
 };
 
+/** For new input. `Intl` also takes abbreviations, such as BST for Dhaka; `zoneOffset` still resolves those that are stored. */
 export function isTimeZone(zone: string): boolean {
-  return formatOf(zone) !== null;
+  return !isZoneAbbreviation(zone) && formatOf(zone) !== null;
 }
 
 function formatOf(zone: string): Intl.DateTimeFormat | null {

@@ -137,6 +137,24 @@ describe('in a file', () => {
   });
 });
 
+test.each(['BST', 'AST', 'ist', 'EST', 'CET', 'CEST'])('the abbreviation %s is refused', (zone) => {
+  const fields = [
+    `window: 02:00-05:00 ${zone}`,
+    `run: '@daily'\n    timeZone: ${zone}`,
+    `run: CRON_TZ=${zone} 0 3 * * *`,
+  ];
+  for (const field of fields) {
+    const text = `apiVersion: trellis/v1\nservices:\n  site:\n    role: web\n    image: x\n    ${field}\n`;
+    const read = parseDesiredFile(text, 'site.yaml', { services: new Map(), isTimeZone });
+    expect(JSON.stringify(read)).toContain(`abbreviation ${zone} is ambiguous`);
+  }
+});
+
+test('a stored abbreviation keeps its offset, and short names of real zones are accepted', () => {
+  expect(zoneOffset('BST', Date.UTC(2026, 0, 1))).toBe(6 * 3_600_000);
+  expect(['GMT', 'utc', 'Japan', 'Egypt', 'Cuba', 'EST5EDT'].every(isTimeZone)).toBe(true);
+});
+
 test('time zones that nobody has are known as such', () => {
   expect(['UTC', 'Europe/Berlin', 'America/Argentina/Salta'].every(isTimeZone)).toBe(true);
   expect(isTimeZone('Europe/Berlim')).toBe(false);
