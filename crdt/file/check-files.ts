@@ -1,11 +1,11 @@
 /** The values and files of a desired-state file against each other, its services, and what is there already. */
 import { hasBody, textOfValue } from '../files/model.ts';
 import type { ConfigValue } from '../files/model.ts';
-import { meantBy, undeclaredWords } from '../files/references.ts';
+import { firstUses, meantBy, undeclaredWords } from '../files/references.ts';
 import type { Known, TemplateNames } from '../files/references.ts';
 import type { SaidLists } from '../kinds/kinds.ts';
 import type { ServiceSpec } from '../kinds/service.ts';
-import { nearest } from './file-tree.ts';
+import { errorsMax, nearest } from './file-tree.ts';
 import type { FileErrors, FileNode } from './file-tree.ts';
 import type { SentFile } from './from-files.ts';
 import { keysIn, locate, pathOf } from './locate.ts';
@@ -88,7 +88,9 @@ function checkText(template: string | undefined, where: Where, checking: Checkin
   if (found === undefined) return;
   if ('fault' in found) return report(where, found.fault);
   const broken = keysIn(tree, 'services').filter((name) => !known.services.has(name));
-  for (const { parts, line } of found.names) {
+  for (const { parts, line } of firstUses(found.names)) {
+    // Looking for a similar name is slow, and further errors are not shown.
+    if (errors.count > errorsMax) return;
     if (parts[0] === 'services' && broken.includes(parts[1] ?? '')) continue;
     const meant = meantBy(parts, known);
     if (parts[0] === 'secret')

@@ -22,6 +22,12 @@ export type Meant =
   | { readonly values: readonly string[]; readonly services: readonly string[] }
   | { readonly fault: string };
 
+/** Each name once, where it first occurs. */
+export function firstUses(names: readonly TemplateName[]): readonly TemplateName[] {
+  const groups = Map.groupBy(names, ({ parts }) => parts.join('.'));
+  return [...groups.values()].flatMap((uses) => uses.slice(0, 1));
+}
+
 export function meantBy(parts: readonly string[], known: Known): Meant {
   const [root = '', ...rest] = parts;
   if (root === 'config') return valuesMeant(rest, known.values);

@@ -4,9 +4,10 @@ import type { FileMaking, Given } from '../../../crdt/files/model.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import { madeFor, ownerFault } from './fill-files.ts';
 import { givenToHosts } from './render-files.ts';
+import { workMax } from './template-cost.ts';
 
-/** A viewer can ask for a plan, and the daemon answers nobody meanwhile. Beyond these limits each host finds out for itself. */
-const allStepsMax = 1_000_000;
+/** A viewer can ask for a plan, and the daemon answers nobody meanwhile. */
+const allWorkMax = 2 * workMax;
 const faultsMax = 5;
 /** Hosts take no plan above 16 MB, and one with changes has up to three copies of a service. */
 const allBytesMax = 3 << 20;
@@ -38,22 +39,33 @@ export function fileFaults(inputs: PlanInputs): readonly string[] {
   return [...new Set([...faults, ...faultsOnHosts(uses, env)])];
 }
 
-/** Of each file the first host that fails. */
+/**
+ * The first host that fails, for each file. Every file is rendered for one host first: a host may have to render them all, so that must
+ * fit the limit. Further hosts are tried while the limit lasts; beyond it each host finds out for itself.
+ */
 function faultsOnHosts(uses: readonly Use[], env: string): readonly string[] {
   const faults: string[] = [];
-  let allSteps = 0;
-  for (const { given, hosts } of uses)
-    for (const file of given.files)
-      for (const { name, meta } of hosts) {
-        if (allSteps > allStepsMax || faults.length >= faultsMax) return faults;
-        const { content, steps } = madeFor(file, given, { env, name, meta });
-        allSteps += steps;
-        if (!('fault' in content)) continue;
-        faults.push(content.fault);
-        break;
-      }
+  let pending = uses.flatMap((use) => use.given.files.map((file) => ({ ...use, file })));
+  let allWork = 0;
+  for (let round = 0; pending.length > 0; round++) {
+    const passed: typeof pending = [];
+    for (const use of pending) {
+      const host = use.hosts[round];
+      if (host === undefined) continue;
+      const { content, work } = madeFor(use.file, use.given, { ...host, env });
+      allWork += work;
+      if ('fault' in content) faults.push(content.fault);
+      else passed.push(use);
+      if (faults.length >= faultsMax) return faults;
+      if (allWork > allWorkMax) return round === 0 ? [...faults, tooMuchWork] : faults;
+    }
+    pending = passed;
+  }
   return faults;
 }
+
+const tooMuchWork =
+  'all templates together exceed the work limit, counted once for each service that uses them: simplify the largest loops, or use `content` for files without variables';
 
 function sizeFaults({ services, values = [], configFiles = [] }: PlanInputs): readonly string[] {
   const textsOf = (files: readonly FileMaking[]) =>

@@ -4,6 +4,7 @@ import type { Given, GivenFile } from '../../../crdt/files/model.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { serviceHost } from '../render-routes.ts';
 import { fill } from './liquid.ts';
+import { itemCost } from './template-cost.ts';
 
 export interface FillingHost {
   readonly env: string;
@@ -17,10 +18,10 @@ export type Content =
   | { readonly blob: Hash }
   | { readonly fault: string };
 
-/** `steps`: the work that it took. */
+/** `work`: the cost of rendering, in the units of `template-cost.ts`. */
 interface Made {
   readonly content: Content;
-  readonly steps: number;
+  readonly work: number;
 }
 
 /** Hosts that are asked about with one copy, before all of them are forgotten. */
@@ -43,7 +44,7 @@ export function madeFor(file: GivenFile, given: Given, host: FillingHost): Made 
 }
 
 function make(file: GivenFile, given: Given, host: FillingHost): Made {
-  const plain = (content: Content): Made => ({ content, steps: 0 });
+  const plain = (content: Content): Made => ({ content, work: 0 });
   const body = bodyFor(file, host.meta);
   if (body === null)
     return plain({
@@ -53,9 +54,10 @@ function make(file: GivenFile, given: Given, host: FillingHost): Made {
   if (blob !== undefined) return plain({ blob });
   if (template === undefined) return plain({ text: content });
   const filled = fill(template, scopeOf(given, host));
-  if ('text' in filled.content) return filled;
+  const work = filled.work + (given.values.length + given.services.length) * 2 * itemCost;
+  if ('text' in filled.content) return { content: filled.content, work };
   const fault = `file ${file.name} cannot be filled in for ${host.name}, ${filled.content.fault}`;
-  return { ...filled, content: { fault } };
+  return { content: { fault }, work };
 }
 
 type Tree = Record<string, unknown>;

@@ -4,8 +4,8 @@ import { valuesIn } from '../../../crdt/file/templates.ts';
 import { bodiesOf, filesLevel, textOfValue } from '../../../crdt/files/model.ts';
 import type { ConfigFile, ConfigValue, Given, GivenFile } from '../../../crdt/files/model.ts';
 import { missingWords } from '../../../crdt/files/problems.ts';
-import { meantBy, undeclaredWords } from '../../../crdt/files/references.ts';
-import type { Known } from '../../../crdt/files/references.ts';
+import { firstUses, meantBy, undeclaredWords } from '../../../crdt/files/references.ts';
+import type { Known, Meant } from '../../../crdt/files/references.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { describedAs } from '../revisions.ts';
@@ -22,6 +22,8 @@ export class Supply {
   readonly #sources: Sources;
   readonly #values: ReadonlyMap<string, ConfigValue>;
   readonly #files: ReadonlyMap<string, ConfigFile>;
+  /** By file: many services may share one. */
+  readonly #uses = new Map<string, Meant>();
   #known: (Known & { readonly numbers: ReadonlyMap<string, number> }) | null = null;
 
   constructor(sources: Sources) {
@@ -48,8 +50,11 @@ export class Supply {
     for (const name of sorted(fileNames)) {
       const file = this.#files.get(name);
       if (file === undefined) return { lack: `there is no file named ${name}` };
-      const fault = this.#noteUses(file, used);
-      if (fault !== null) return { lack: `file ${name}, ${fault}` };
+      const meant = this.#uses.get(name) ?? this.#usesOf(file);
+      this.#uses.set(name, meant);
+      if ('fault' in meant) return { lack: `file ${name}, ${meant.fault}` };
+      used.values.push(...meant.values);
+      used.services.push(...meant.services);
       const { id: _id, source: _source, needs: _needs, path: _path, role: _role, ...own } = file;
       files.push(own);
     }
@@ -64,22 +69,20 @@ export class Supply {
     return { values, services, files };
   }
 
-  /** Returns why a template of the file cannot be used; null: all can. */
-  #noteUses(file: ConfigFile, used: { values: string[]; services: string[] }): string | null {
+  /** The values and services that the templates of a file use, or why one cannot be used. */
+  #usesOf(file: ConfigFile): Meant {
+    const [values, services] = [new Set<string>(), new Set<string>()];
     for (const { template } of bodiesOf(file)) {
       const found = template === undefined ? { names: [] } : namesIn(template);
-      if ('fault' in found) return found.fault;
-      const seen = new Set<string>();
-      for (const { parts, line } of found.names) {
-        if (seen.has(parts.join('.'))) continue;
-        seen.add(parts.join('.'));
+      if ('fault' in found) return found;
+      for (const { parts, line } of firstUses(found.names)) {
         const meant = meantBy(parts, this.#everything());
-        if ('fault' in meant) return `in its line ${line}: ${meant.fault}`;
-        used.values.push(...meant.values);
-        used.services.push(...meant.services);
+        if ('fault' in meant) return { fault: `in its line ${line}: ${meant.fault}` };
+        for (const name of meant.values) values.add(name);
+        for (const name of meant.services) services.add(name);
       }
     }
-    return null;
+    return { values: [...values], services: [...services] };
   }
 
   #portsOf(service: string): Given['services'][number]['ports'] {

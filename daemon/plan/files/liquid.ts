@@ -2,16 +2,14 @@
  * Templates of files. A template sees the values that it is handed and nothing else: no file, no clock, no chance and no property that
  * is inherited, so that every host makes the same of it. The command line never loads this.
  */
-import { Context, Liquid, LiquidError, defaultOperators } from 'liquidjs';
+import { Liquid, LiquidError, analyzeSync, defaultOperators } from 'liquidjs';
 import type { TemplateName, TemplateNames } from '../../../crdt/files/references.ts';
 import { inlineBytesMax } from '../../../crdt/files/model.ts';
+import { MeteredContext, meteredContains, meteredFilter } from './template-cost.ts';
+import { InlineComment, MeteredParser, tooDeep } from './template-parser.ts';
 
 export const outputCharsMax = 1 << 20;
-/** Tags and texts that one template may pass through; the same on every host, unlike time. */
-const stepsMax = 50_000;
-/** For steps that are slow each. */
-const renderMsMax = 2_000;
-/** Characters and items that filters and ranges may make. */
+/** Characters and items that filters may make. */
 const madeMax = 8 << 20;
 const faultCharsMax = 200;
 const namesKeptMax = 2_000;
@@ -36,15 +34,18 @@ function engine(): Liquid {
       ...defaultOperators,
       '==': isAlike,
       '!=': (a: unknown, b: unknown) => !isAlike(a, b),
+      contains: meteredContains,
     },
     // With this the engine has no file system at all.
     templates: {},
     parseLimit: inlineBytesMax,
-    renderLimit: renderMsMax,
     memoryLimit: madeMax,
   });
   keepOnly(made.tags, tags);
   keepOnly(made.filters, filters);
+  made.registerTag('#', InlineComment);
+  for (const [name, filter] of Object.entries(made.filters))
+    made.registerFilter(name, meteredFilter(name, filter));
   return made;
 }
 
@@ -72,7 +73,8 @@ export function namesIn(template: string): TemplateNames {
 
 function readNames(template: string): TemplateNames {
   try {
-    const { globals } = engine().parseAndAnalyzeSync(template, undefined, { partials: false });
+    const parser = new MeteredParser(engine(), new MeteredContext(engine(), {}));
+    const { globals } = analyzeSync(parser.parse(template), { partials: false });
     const names = Object.values(globals).flatMap((uses) =>
       uses.map(({ segments, location }): TemplateName => {
         const open = segments.findIndex((one) => typeof one !== 'string');
@@ -88,20 +90,19 @@ function readNames(template: string): TemplateNames {
 
 export interface Filled {
   readonly content: { readonly text: string } | { readonly fault: string };
-  readonly steps: number;
+  /** In the units of `template-cost.ts`. */
+  readonly work: number;
 }
 
 export function fill(template: string, scope: object): Filled {
-  const count = { steps: 0 };
-  return { content: render(template, scope, count), steps: count.steps };
+  const context = new MeteredContext(engine(), scope);
+  return { content: render(template, context), work: context.work };
 }
 
-function render(template: string, scope: object, count: { steps: number }): Filled['content'] {
+function render(template: string, context: MeteredContext): Filled['content'] {
   try {
-    const liquid = engine();
-    const context = new Context(scope, liquid.options, { sync: true }, { liquid });
-    countSteps(context, count);
-    const text = String(liquid.renderSync(liquid.parse(template), context));
+    const parsed = new MeteredParser(engine(), context).parse(template);
+    const text = String(engine().renderSync(parsed, context));
     if (text.length <= outputCharsMax) return { text };
     return { fault: `it gives more than ${outputCharsMax >> 20} MB` };
   } catch (error) {
@@ -109,19 +110,11 @@ function render(template: string, scope: object, count: { steps: number }): Fill
   }
 }
 
-/** The engine asks its limit of time before each step. */
-function countSteps({ renderLimit }: Context, count: { steps: number }): void {
-  const checkTime = renderLimit.check.bind(renderLimit);
-  renderLimit.check = () => {
-    if (++count.steps > stepsMax) throw new Error(`it takes more than ${stepsMax} steps`);
-    checkTime();
-  };
-}
-
 function faultOf(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);
   const words = message
     .replace(/, line:\d+, col:\d+$/, '')
+    .replace(/^Maximum call stack size exceeded$/, tooDeep)
     .replace(/^undefined variable: (.*)$/s, 'there is no $1')
     .replace(/^undefined filter: (.*)$/s, 'there is no filter $1')
     .replace(/^tag (".*") not found$/s, `there is no tag $1; there are ${tags.slice(2)}`)

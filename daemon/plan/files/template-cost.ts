@@ -1,0 +1,121 @@
+/**
+ * Counts the work of rendering a template, and stops the template at a limit. Work is counted instead of time, so that a template that
+ * renders on one host renders on all. One unit stands for handling one character, at most about 25 ns.
+ *
+ * Every value is charged by its size where it enters an expression: when a variable is read, a range is built or a filter returns.
+ * That covers all operators, tags and filters that run in linear time. The others are charged here and in `template-parser.ts`.
+ */
+import { Context, defaultOperators, toValue, toValueSync } from 'liquidjs';
+import type { Drop, FilterImplOptions, Liquid, Operators } from 'liquidjs';
+
+export const workMax = 16_000_000;
+/** Cost of one item of a list, or of one operand. */
+export const itemCost = 24;
+/** Tags and texts that one template may pass through. */
+const stepsMax = 50_000;
+const entryCost = 2 * itemCost;
+const filterCharCost = 2;
+const propertyCharsMax = 200;
+
+type FilterHandler = Extract<FilterImplOptions, (...args: never[]) => unknown>;
+type Key = string | number | Drop;
+
+export class MeteredContext extends Context {
+  work = 0;
+
+  constructor(liquid: Liquid, scope: object) {
+    super(scope, liquid.options, { sync: true }, { liquid });
+    let steps = 0;
+    // The engine checks its time limit before each step.
+    this.renderLimit.check = () => {
+      if (++steps > stepsMax) throw new Error(`it takes more than ${stepsMax} steps`);
+      this.charge(itemCost);
+    };
+  }
+
+  charge(units: number): void {
+    this.work += units;
+    if (this.work > workMax)
+      throw new Error('work limit exceeded: use shorter lists and texts, or fewer nested loops');
+  }
+
+  override _getFromScope(scope: unknown, path: Key[] | string, isStrict?: boolean): unknown {
+    const value: unknown = toValueSync(super._getFromScope(scope, path, isStrict));
+    this.charge(sizeOf(value));
+    return value;
+  }
+
+  override readProperty(...[object, key]: Parameters<Context['readProperty']>): unknown {
+    const countsKeys = key === 'size' && isRecord(object);
+    this.charge(itemCost + (countsKeys ? Object.keys(object).length * itemCost : 0));
+    return super.readProperty(object, key);
+  }
+}
+
+/** For the context that the engine hands to filters and operators. */
+export function charge(context: Context, units: number): void {
+  (context as MeteredContext).charge(units);
+}
+
+export function sizeOf(value: unknown): number {
+  if (typeof value === 'string') return value.length;
+  let size = 0;
+  if (Array.isArray(value)) for (const item of value) size += itemCost + sizeOf(item);
+  else if (isRecord(value))
+    for (const [key, item] of Object.entries(value)) size += entryCost + key.length + sizeOf(item);
+  return size;
+}
+
+function isRecord(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+/** In the worst case a search compares the pattern at every position. */
+function searchCost(input: unknown, pattern: unknown): number {
+  return sizeOf(input) * Math.floor(sizeOf(pattern) / 32);
+}
+
+export const meteredContains: Operators[string] = (list: unknown, item: unknown, context) => {
+  charge(context, searchCost(list, item));
+  return defaultOperators['contains']!(list, item, context);
+};
+
+const searchFilters = ['remove', 'remove_first', 'replace', 'replace_first', 'split'];
+const propertyFilters = ['map', 'sort', 'sum', 'where'];
+
+export function meteredFilter(name: string, filter: FilterImplOptions): FilterHandler {
+  const handler = typeof filter === 'function' ? filter : filter.handler;
+  return function (input: unknown, ...args: unknown[]): unknown {
+    const [first] = args;
+    charge(this.context, filterCharCost * sizeOf([input, ...args]));
+    if (searchFilters.includes(name)) charge(this.context, searchCost(input, first));
+    if (propertyFilters.includes(name)) charge(this.context, propertyCost(name, input, args));
+    // The engine's regular expression takes quadratic time for a long run of blanks.
+    const splitsWords = name === 'split' && textOf(first) === ' ';
+    const given = splitsWords ? textOf(input).replaceAll(/[ \t\n\v\f\r]+/g, ' ') : input;
+    const result: unknown = toValueSync(handler.call(this, given, ...args));
+    charge(this.context, sizeOf(result));
+    return result;
+  };
+}
+
+/** As the engine converts an argument to text. */
+function textOf(value: unknown): string {
+  const plain: unknown = toValue(value);
+  return Array.isArray(plain) ? plain.map(textOf).join('') : String((plain ?? '') as string);
+}
+
+/** These filters look up a property in every item. `where` evaluates it as an expression, outside the metered context. */
+function propertyCost(name: string, input: unknown, [given, expected]: unknown[]): number {
+  const property = textOf(given);
+  if (property.length > propertyCharsMax || (name === 'where' && property.includes('(')))
+    throw new Error(`${name} needs a property name of at most ${propertyCharsMax} characters`);
+  const items = Array.isArray(input) ? input.length : 1;
+  const lookups = name === 'where' ? property.split('[').length + 1 : 0;
+  const comparisons = name === 'sort' ? Math.ceil(Math.log2(items + 1) / 4) : 0;
+  return (
+    items * property.length * filterCharCost +
+    sizeOf(input) * (lookups + comparisons) +
+    searchCost(input, expected)
+  );
+}

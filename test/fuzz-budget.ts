@@ -1,0 +1,19 @@
+/** The limits under which every parser must answer, whatever its input. */
+import { expect } from 'vitest';
+
+const cpuMsMax = 1_000;
+const growthBytesMax = 256 << 20;
+
+/** Runs `work`, and fails if it takes a second of CPU time or grows the process by 256 MiB. Other load on the machine does not count. */
+export function withinBudget<T>(input: string, work: () => T): T {
+  const [cpu, peakKb] = [process.threadCpuUsage(), process.resourceUsage().maxRSS];
+  const result = work();
+  const { user, system } = process.threadCpuUsage(cpu);
+  const grownBytes = (process.resourceUsage().maxRSS - peakKb) * 1_024;
+  const label = `${input.length} characters: ${JSON.stringify(input.slice(0, 200))}`;
+  if (process.env['SHOW'] && user + system > 150_000)
+    console.log(Math.round((user + system) / 1e3), grownBytes >> 20, label);
+  expect((user + system) / 1_000, `CPU ms for ${label}`).toBeLessThan(cpuMsMax);
+  expect(grownBytes, `memory for ${label}`).toBeLessThan(growthBytesMax);
+  return result;
+}
