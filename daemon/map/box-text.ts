@@ -101,7 +101,7 @@ export class BoxTexts {
     const [kind, state, before] =
       work.length === 0
         ? (['hosts', this.#hostCounts(hosts), 'not ready: '] as const)
-        : (['services', workCounts(work), 'wrong: '] as const);
+        : (['services', this.#workCounts(work), 'wrong: '] as const);
     const calm = new Set(['ready', 'drained']);
     const wrong = members.filter((one) =>
       isHost(one) ? !calm.has(one.state) : isWrong(toneOf(one)),
@@ -190,6 +190,13 @@ export class BoxTexts {
     const ready = hosts.filter(({ state }) => state === 'ready').length;
     const isShort = this.#lines(counts, textWidth - signWidth).length === 1;
     return isShort ? counts : `${ready} of ${hosts.length} ready`;
+  }
+
+  #workCounts(work: readonly KnownWork[]): string {
+    const counts = workCounts(work);
+    const wrong = work.filter((one) => isWrong(toneOf(one))).length;
+    const isShort = this.#lines(counts, textWidth - signWidth).length === 1;
+    return isShort ? counts : `${wrong} of ${work.length} wrong`;
   }
 
   #fixed(text: string): Said {

@@ -25,12 +25,11 @@ const drop = 0.78;
 
 function textOf(
   lines: readonly string[],
-  place: { readonly x: number; readonly y: number; readonly lineHeight: number },
+  place: Pick<TextShape, 'x' | 'y' | 'lineHeight' | 'widthMax'>,
   font: Font,
   colour: Colour,
 ): TextShape {
-  const { x, y, lineHeight } = place;
-  return { kind: 'text', x, y: y + lineHeight * drop, ...font, colour, lines, lineHeight };
+  return { kind: 'text', ...place, y: place.y + place.lineHeight * drop, ...font, colour, lines };
 }
 
 /** `note`: at the right end of the last line, as 'page 2 of 5'. */
@@ -50,7 +49,12 @@ export function headOf(map: MapAnswer, note = ''): readonly Shape[] {
 export function laneShapes({ x, y, width, height, title }: MapLane): readonly Shape[] {
   return [
     { kind: 'path', outline: rectangle(x, y, width, height, 8), fill: 'sunken' },
-    textOf(title, { x: x + padding, y: y + laneEdge, lineHeight: laneLine }, laneFont, 'muted'),
+    textOf(
+      title,
+      { x: x + padding, y: y + laneEdge, lineHeight: laneLine, widthMax: width - 2 * padding },
+      laneFont,
+      'muted',
+    ),
   ];
 }
 
@@ -63,6 +67,7 @@ const tints: Readonly<Partial<Record<MapBox['tone'], Colour>>> = {
 export function boxShapes(box: MapBox): readonly Shape[] {
   const { x, y, width, height, tone, isAbsent, title, state, facts } = box;
   const left = x + padding;
+  const widthMax = width - 2 * padding;
   const stateY = y + padding + title.length * nameLine;
   const tint = tints[tone];
   return [
@@ -74,17 +79,17 @@ export function boxShapes(box: MapBox): readonly Shape[] {
       width: isAbsent ? 1.5 : 1,
       isDashed: isAbsent,
     },
-    textOf(title, { x: left, y: y + padding, lineHeight: nameLine }, nameFont, 'text'),
+    textOf(title, { x: left, y: y + padding, lineHeight: nameLine, widthMax }, nameFont, 'text'),
     ...signOf(tone, left + 7, stateY + stateLine / 2 + 1),
     textOf(
       [state],
-      { x: left + signWidth, y: stateY, lineHeight: stateLine },
+      { x: left + signWidth, y: stateY, lineHeight: stateLine, widthMax: widthMax - signWidth },
       textFont,
       toneColours[tone],
     ),
     ...facts.map((lines, at) => {
       const above = facts.slice(0, at).flat().length * textLine;
-      const place = { x: left, y: stateY + stateLine + above, lineHeight: textLine };
+      const place = { x: left, y: stateY + stateLine + above, lineHeight: textLine, widthMax };
       return textOf(lines, place, textFont, 'muted');
     }),
   ];

@@ -81,6 +81,7 @@ function label({ x, y, width }: MapPlace, text: string): readonly Shape[] {
       colour: 'on-accent',
       lines: [text],
       lineHeight: 0,
+      widthMax: wide - 12,
     },
   ];
 }

@@ -1,4 +1,5 @@
 /** Shapes of which a picture is drawn, for the screen and for paper alike. */
+import { widthOnScreen } from './helvetica.ts';
 import type { Colour } from './palette.ts';
 
 /** Outline in the words that SVG and PDF share: M, L, C and Z, each followed by its numbers. */
@@ -25,6 +26,20 @@ export interface TextShape {
   /** Below each other; together they are one text, also for who searches or copies it. */
   readonly lines: readonly string[];
   readonly lineHeight: number;
+  /** Width of the box around the text. Absent: there is none. */
+  readonly widthMax?: number;
+}
+
+/** DejaVu Sans and Verdana, which browsers use where Helvetica is missing, are up to so much wider. */
+const fallbackFontFactor = 1.3;
+
+/** The SVG `textLength` for a line that could overflow its box in a wider font. Undefined: the line fits in any font. */
+export function fittedLength(line: string, shape: TextShape): number | undefined {
+  const { widthMax = Infinity } = shape;
+  const width = widthOnScreen(line, shape);
+  if (width * fallbackFontFactor <= widthMax) return undefined;
+  const blanks = width - widthOnScreen(line.trimEnd(), shape);
+  return Math.min(width, widthMax + blanks);
 }
 
 export type Shape = PathShape | TextShape;

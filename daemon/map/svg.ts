@@ -4,7 +4,7 @@ import { palettes } from './palette.ts';
 import type { Palette, Theme } from './palette.ts';
 import { boxShapes, headOf, laneShapes } from './scene.ts';
 import { selectionOf } from './selection.ts';
-import { decimal } from './shapes.ts';
+import { decimal, fittedLength } from './shapes.ts';
 import type { Shape, TextShape } from './shapes.ts';
 
 export interface SvgOptions {
@@ -57,7 +57,12 @@ function textElement(shape: TextShape, palette: Palette): string {
   const weight = isBold ? ' font-weight="600"' : '';
   const spans = lines.map((line, place) => {
     const top = decimal(y + place * lineHeight);
-    return `<tspan x="${decimal(x)}" y="${top}">${escaped(line)}</tspan>`;
+    const length = fittedLength(line, shape);
+    const fit =
+      length === undefined
+        ? ''
+        : ` textLength="${decimal(length)}" lengthAdjust="spacingAndGlyphs"`;
+    return `<tspan x="${decimal(x)}" y="${top}"${fit}>${escaped(line)}</tspan>`;
   });
   return `<text font-size="${size}"${weight} fill="${palette[colour]}">${spans.join('')}</text>`;
 }

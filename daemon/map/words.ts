@@ -27,6 +27,7 @@ const workTones: Readonly<Record<WorkState, MapTone>> = {
   unknown: 'unknown',
   outdated: 'warn',
   unhealthy: 'warn',
+  degraded: 'warn',
   down: 'bad',
   failing: 'bad',
 };

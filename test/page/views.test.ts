@@ -42,6 +42,17 @@ function overhang(page: Page): Promise<unknown> {
   );
 }
 
+/** Lines of the map that leave their box, in a font that is wider than Helvetica. */
+async function overflowingMapText(page: Page): Promise<unknown> {
+  await page.locator('.map tspan').first().waitFor();
+  return await page.evaluate(`[...document.querySelectorAll('.map [role=button]')].flatMap((box) => {
+    box.style.fontFamily = '"DejaVu Sans", Verdana';
+    const { right } = box.querySelector('path').getBoundingClientRect();
+    const lines = [...box.querySelectorAll('tspan')];
+    return lines.filter((line) => line.getBoundingClientRect().right > right).map((line) => line.textContent);
+  })`);
+}
+
 interface Scene {
   readonly name: string;
   readonly make: () => Promise<PageWorld>;
@@ -73,6 +84,7 @@ describe.each<Scene>([
     await go(view.path);
     await view.open?.(page);
     await settled({ page });
+    if (view.path === 'map') expect(await overflowingMapText(page)).toEqual([]);
     await page.evaluate(axe);
     expect(await violations(page), 'light').toEqual([]);
     await page.emulateMedia({ colorScheme: 'dark' });

@@ -4,6 +4,7 @@ import { useEffect } from 'preact/hooks';
 import type { MapAnswer, MapBox, MapFile } from '../../map/answer.ts';
 import { boxShapes, headOf, laneShapes } from '../../map/scene.ts';
 import { selectionOf } from '../../map/selection.ts';
+import { fittedLength } from '../../map/shapes.ts';
 import type { Shape } from '../../map/shapes.ts';
 import { ApiError, call } from '../data/api.ts';
 import { save } from '../data/save.ts';
@@ -178,7 +179,13 @@ function Shapes({ shapes }: { readonly shapes: readonly Shape[] }) {
             fill={`var(--${shape.colour})`}
           >
             {shape.lines.map((line, n) => (
-              <tspan key={n} x={shape.x} y={shape.y + n * shape.lineHeight}>
+              <tspan
+                key={n}
+                x={shape.x}
+                y={shape.y + n * shape.lineHeight}
+                textLength={fittedLength(line, shape)}
+                lengthAdjust="spacingAndGlyphs"
+              >
                 {line}
               </tspan>
             ))}
