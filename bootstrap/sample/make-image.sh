@@ -28,6 +28,9 @@ for applet in sh httpd cat echo hostname ls ps sleep wget env kill nslookup; do
   ln -s busybox "$rootfs/bin/$applet"
 done
 printf '%s\n' "$text" >"$rootfs/www/index.html"
+# As process 1, httpd would ignore SIGTERM and be killed after 10 s, so a shell handles the signal.
+printf '%s\n' '#!/bin/sh' 'trap "exit 0" TERM INT' 'httpd -f -p 80 -h /www &' 'wait $!' >"$rootfs/bin/serve"
+chmod 755 "$rootfs/bin/serve"
 # Fixed times and owners: the same text gives the same layer.
 tar -C "$rootfs" --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner -c . |
-  docker import --change 'CMD ["httpd", "-f", "-p", "80", "-h", "/www"]' - "$name"
+  docker import --change 'CMD ["/bin/serve"]' - "$name"
