@@ -171,6 +171,7 @@ function chosenRoles(node: NodeApi, given: Change, command: string): readonly st
   }
   const known = roleRows(node).map((row) => row.name);
   const named = given.allBut ?? given.roles;
+  if (given.hosts === undefined) refuseHostNames(node, given.roles, { known, command });
   // A host may be given a role before the file that makes it is applied; everything else must exist.
   const isNewAllowed = command === 'role add' && given.allBut === undefined;
   for (const name of named) {
@@ -180,6 +181,21 @@ function chosenRoles(node: NodeApi, given: Change, command: string): readonly st
   return given.allBut === undefined
     ? [...new Set(named)]
     : known.filter((name) => !named.includes(name));
+}
+
+/** `role add h2 web` would give two roles to this host. A role may have the name of a host once it exists, or with `--host`. */
+function refuseHostNames(
+  node: NodeApi,
+  named: readonly string[],
+  { known, command }: { readonly known: readonly string[]; readonly command: string },
+): void {
+  const names = new Set(node.hosts().map(({ name }) => name));
+  const hosts = named.filter((name) => names.has(name) && !known.includes(name));
+  if (hosts.length === 0) return;
+  const roles = named.filter((name) => !hosts.includes(name)).join(' ') || 'ROLE';
+  const meant = `trellis ${command} ${roles} ${hosts.map((name) => `--host ${name}`).join(' ')}`;
+  const reason = `${hosts[0]} is a host, not a role; did you mean \`${meant}\`?`;
+  throw new ClusterError('USAGE', { reason, command });
 }
 
 /** Without its role it would end, and begin nowhere else. */

@@ -231,6 +231,16 @@ describe('roles', () => {
     });
   });
 
+  test.each(['add', 'rm'])('are not confused with hosts by `role %s`', async (command) => {
+    await expect(run(`role/${command}`, { roles: ['h2', 'web'] })).rejects.toMatchObject({
+      code: 'USAGE',
+      message: expect.stringContaining(`trellis role ${command} web --host h2`) as string,
+    });
+    expect(await run<RoleRow[]>('role/ls')).toEqual([]);
+    await run('role/add', { roles: ['h2'], hosts: ['h2'] });
+    expect(node.hosts()[1]?.roles).toEqual(['h2']);
+  });
+
   test('in use are not deleted', async () => {
     await applySite();
     await expect(run('role/delete', { role: 'web' })).rejects.toMatchObject({ code: 'CONFLICT' });
