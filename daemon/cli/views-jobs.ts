@@ -1,5 +1,6 @@
 /** Views of jobs and their runs. */
 import type { JobHistory, JobRow, RunRow } from '../operations/jobs/job-answers.ts';
+import { formatSkipped } from '../operations/jobs/skipped-runs.ts';
 import { pairs, table, when } from './layout.ts';
 import { plainText } from './plain-text.ts';
 import type { Style } from './terminal.ts';
@@ -65,7 +66,14 @@ function nextText({ next, enabled }: JobRow): string {
   return enabled ? (next === null ? '-' : when(next)) : 'stopped';
 }
 
-export function resultText({ state, exitCode, why }: RunRow, style: Style): string {
+export function resultText(run: RunRow, style: Style): string {
+  const outcome = outcomeText(run, style);
+  return run.skipped === undefined
+    ? outcome
+    : `${outcome}; ${style.warn(formatSkipped(run.skipped))}`;
+}
+
+function outcomeText({ state, exitCode, why }: RunRow, style: Style): string {
   if (state === 'running') return 'running';
   if (state === 'done') return style.good('done');
   if (state === 'stopped') return 'stopped by an operator';

@@ -59,9 +59,39 @@ function dueBySchedule(
     missedMs = nextMs;
     nextMs = nextRunMs(job, nextMs, offsetOf);
   }
-  const intervalMs = missedMs === null || nextMs === null ? Infinity : nextMs - missedMs;
-  const isDue = missedMs !== null && wallMs - missedMs <= Math.min(lateMsMax, intervalMs / 2);
+  const isDue = missedMs !== null && wallMs <= latestStartMs(missedMs, nextMs);
   return { number: isDue ? runNumber(missedMs! / secondMs, false) : null, nextMs };
+}
+
+function latestStartMs(dueMs: number, nextMs: number | null): number {
+  return dueMs + Math.min(lateMsMax, ((nextMs ?? Infinity) - dueMs) / 2);
+}
+
+/** A daemon that was stopped for days catches up over several calls. */
+const skipsPerCallMax = 100;
+
+/**
+ * Counts the scheduled runs that can no longer begin, because `run` is still running. Returns `run` itself if there are no new ones.
+ * `nextMs`: when to count again.
+ */
+export function countSkipped(
+  job: Job,
+  run: RunRecord,
+  wallMs: number,
+  offsetOf: ZoneOffset,
+): { readonly run: RunRecord; readonly nextMs: number } {
+  const beganMs = isAsked(run.number) ? run.startedMs : tickOf(run.number) * secondMs;
+  const afterMs = Math.max(run.lastSkippedMs ?? beganMs, (job.runSince ?? 0) * secondMs);
+  let counted = run;
+  let dueMs = nextRunMs(job, afterMs, offsetOf);
+  for (let skips = 0; dueMs !== null && skips < skipsPerCallMax; skips++) {
+    const followingMs = nextRunMs(job, dueMs, offsetOf);
+    const nextMs = latestStartMs(dueMs, followingMs);
+    if (wallMs <= nextMs) return { run: counted, nextMs };
+    counted = { ...counted, skipped: (counted.skipped ?? 0) + 1, lastSkippedMs: dueMs };
+    dueMs = followingMs;
+  }
+  return { run: counted, nextMs: dueMs ?? Infinity };
 }
 
 /** Null: it has no schedule, or one that never comes. */

@@ -23,7 +23,7 @@ import { reportedInstances } from '../plan/reported.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 import { LatestFile } from '../store/latest-file.ts';
 import { zoneOffset } from '../time-zones.ts';
-import { dueRun, lateMsMax } from './due-run.ts';
+import { countSkipped, dueRun, lateMsMax } from './due-run.ts';
 import type { Due } from './due-run.ts';
 import { keptLinesMax, readKeptLines } from './kept-lines.ts';
 import { outcomeOf } from './run-outcome.ts';
@@ -74,6 +74,8 @@ export class JobRunner {
   readonly #book: Map<ObjectId, readonly RunRecord[]>;
   /** The next run as it was worked out last, by job. */
   readonly #next = new Map<ObjectId, Due & { readonly key: string }>();
+  /** By job: when to count its skipped runs again. */
+  readonly #nextSkip = new Map<ObjectId, { readonly key: string; readonly nextMs: number }>();
   readonly #retryAtMs = new Map<ObjectId, number>();
   readonly #trying = new Set<ObjectId>();
   /** By job: since when this host has the lease while another host is said to run it. */
@@ -159,6 +161,7 @@ export class JobRunner {
       if (running !== null) {
         this.#follow(job, running, { isHeld });
         this.#acceptLoss(job, runs);
+        if (isHeld) this.#countSkipped(job);
       } else if (isHeld) {
         this.#closeOrphan(job, runs);
         if (job.isEnabled && !isLeaving(lease)) this.#lookAt(job, runs);
@@ -241,6 +244,20 @@ export class JobRunner {
       log.debug('job-run.not-begun', { name, number, code: asClusterError(error).code });
       this.#retryAtMs.set(id, clock.monotonicMs() + retryMs);
     }
+  }
+
+  #countSkipped(job: Service): void {
+    const running = this.#running(job);
+    if (running === null) return;
+    const wallMs = this.#options.clock.wallMs();
+    const key = [job.run, job.timeZone, job.runSince, running.number].join();
+    const known = this.#nextSkip.get(job.id);
+    if (known?.key === key && wallMs <= known.nextMs) return;
+    const { run, nextMs } = countSkipped(job, running, wallMs, zoneOffset);
+    this.#nextSkip.set(job.id, { key, nextMs });
+    if (run === running) return;
+    this.#options.log.warn('job-run.skipped', { name: job.name, skipped: run.skipped });
+    this.#keep(job.id, run, []);
   }
 
   // ---- End ------------------------------------------------------------------------------------------------------------

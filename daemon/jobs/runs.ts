@@ -29,6 +29,10 @@ export interface RunRecord {
   readonly why?: string;
   /** Last lines of a failed run, which outlive its container. Absent: none are kept. */
   readonly output?: readonly OutputLine[];
+  /** Scheduled runs that were skipped because this one was still running. Absent: none. */
+  readonly skipped?: number;
+  /** When the last of them was due. */
+  readonly lastSkippedMs?: number;
 }
 
 export interface RunsFact {
@@ -110,6 +114,7 @@ export function readRuns(value: unknown): KnownRuns {
 
 function readRun(value: unknown): readonly RunRecord[] {
   const { number, host, state, startedMs, endedMs, exitCode, why, output } = fieldsOf(value);
+  const { skipped, lastSkippedMs } = fieldsOf(value);
   if (!Number.isSafeInteger(number) || typeof host !== 'string') return [];
   return [
     {
@@ -121,6 +126,7 @@ function readRun(value: unknown): readonly RunRecord[] {
       ...(typeof exitCode === 'number' ? { exitCode } : {}),
       ...(why === undefined ? {} : { why: textOr(why).slice(0, whyCharsMax) }),
       ...(Array.isArray(output) ? { output: readKeptLines(output) } : {}),
+      ...(typeof skipped === 'number' ? { skipped, lastSkippedMs: numberOr(lastSkippedMs) } : {}),
     },
   ];
 }

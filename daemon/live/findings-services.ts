@@ -29,15 +29,16 @@ export function serviceFindings(seen: Situation, causes: Causes): Draft[] {
   ];
 }
 
-/** Services that run as wanted and are of no use so, as nobody listens on a published port. No alert tells of that. */
+/** Warnings that raise no alert: nothing listens on a published port of a service, or a job runs so long that it skips runs. */
 export function idleFindings(seen: Situation): Draft[] {
   return seen.services
     .filter(({ row }) => isRemarkable(row))
     .map(({ row: { name, cause, todo } }) => {
       const own = seen.instances.filter((one) => one.service === name && one.state === 'running');
+      const isJob = seen.world.node.envView().services.get(name)?.run !== undefined;
       return {
         ...plain,
-        id: `idle-port:${name}`,
+        id: `${isJob ? 'long-run' : 'idle-port'}:${name}`,
         kind: 'service',
         severity: 'warn',
         rank: ranks.warnings,
@@ -45,7 +46,7 @@ export function idleFindings(seen: Situation): Draft[] {
         objects: things('service', [name]),
         text: cause ?? '',
         todo: todo ?? '',
-        // The port has been idle since the first of these instances began.
+        // The problem dates from the start of the first of these instances.
         since: own.flatMap(({ since }) => since ?? []).toSorted()[0] ?? null,
       };
     });

@@ -21,6 +21,8 @@ export interface RunRow {
   readonly why: string | null;
   /** Last lines of the newest run that failed. Absent: none are kept. */
   readonly output?: readonly string[];
+  /** Scheduled runs that were skipped because this one was still running. Absent: none. */
+  readonly skipped?: number;
 }
 
 export interface JobRow {

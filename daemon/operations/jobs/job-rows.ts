@@ -75,6 +75,7 @@ function rowOf(record: RunRecord, { names, wallMs }: Around): RunRow {
     durationMs: Math.max(0, (endedMs ?? wallMs) - startedMs),
     why,
     ...(record.output === undefined ? {} : { output: record.output.map(({ text }) => text) }),
+    ...(record.skipped === undefined ? {} : { skipped: record.skipped }),
   };
 }
 

@@ -9,6 +9,7 @@ import type { RunRecord } from '../../jobs/runs.ts';
 import type { ServiceRow } from '../services/service-answers.ts';
 import type { ServiceStanding } from '../services/service-standing.ts';
 import type { Judgement } from '../services/work-state.ts';
+import { formatSkipped } from './skipped-runs.ts';
 
 /** Conditions that its containers have between runs and after them. */
 const ofRuns: readonly Judgement['state'][] = ['done', 'running', 'standby', 'starting', 'failing'];
@@ -60,13 +61,30 @@ function verdictOn(
   const [last] = failuresIn(
     isOnce ? runs.filter(({ number }) => number >= (wanted?.number ?? 0)) : runs,
   );
-  if (last === undefined) return withoutFailure(name, runs);
+  const overrun = overrunOf(name, runs, hosts);
+  if (last === undefined) return { ...withoutFailure(name, runs), ...overrun };
   return {
     state: 'failing',
     cause: `${name} has failed on ${hosts.get(last.host) ?? 'a host'}: ${last.why ?? 'nobody knows why'}`,
     todo: `look at \`trellis logs ${name}\`, then run it again with \`trellis job run ${name}\``,
     isLasting: true,
     ...(isOnce ? {} : { isOfPast: true }),
+    ...overrun,
+  };
+}
+
+/** Null: no run is in progress, or it has not blocked a scheduled one. */
+function overrunOf(
+  name: string,
+  runs: readonly RunRecord[],
+  hosts: ReadonlyMap<string, string>,
+): Pick<Verdict, 'cause' | 'todo'> | null {
+  const run = runUnderWay(runs);
+  if (run?.skipped === undefined) return null;
+  const since = `${new Date(run.startedMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+  return {
+    cause: `job ${name} has been running on ${hosts.get(run.host) ?? 'a host'} since ${since}: ${formatSkipped(run.skipped)}`,
+    todo: `check \`trellis logs ${name}\`; if the job hangs, run \`trellis service stop ${name} --wait\`, then \`trellis service start ${name}\``,
   };
 }
 

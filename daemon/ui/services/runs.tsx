@@ -1,6 +1,7 @@
 /** Runs of a job: when the next one is, how the last ones went, and a button for one more. */
 import { useSignal } from '@preact/signals';
 import type { JobHistory, RunRow } from '../../operations/jobs/job-answers.ts';
+import { formatSkipped } from '../../operations/jobs/skipped-runs.ts';
 import { useAnswer } from '../data/answer.ts';
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../data/duration.ts';
@@ -71,7 +72,7 @@ function History({ runs }: Pick<JobHistory, 'runs'>) {
 }
 
 function Run({ run }: { readonly run: RunRow }) {
-  const { started, host, durationMs, isAsked } = run;
+  const { started, host, durationMs, isAsked, skipped } = run;
   return (
     <li>
       <Clock of={started} />
@@ -80,6 +81,7 @@ function Run({ run }: { readonly run: RunRow }) {
         <span class="muted">
           on {host} · {duration(durationMs)}
           {isAsked && ' · an operator asked for it'}
+          {skipped !== undefined && ` · ${formatSkipped(skipped)}`}
         </span>
         {run.output?.map((line, index) => (
           <p key={index} class="output">

@@ -14,6 +14,7 @@ import type { RunRecord } from '../../../daemon/jobs/runs.ts';
 import { silentLog } from '../../../daemon/logger.ts';
 import type { CommittedPlan, FactEntry } from '../../../daemon/node-api.ts';
 import { leaseNameOfService } from '../../../daemon/plan/leases.ts';
+import { readText } from '../../../daemon/store/latest-file.ts';
 import { hostOf, inputsOf, serviceOf } from '../../property/plan/plan-arbitraries.ts';
 
 const startMs = Date.parse('2026-12-22T02:59:50Z');
@@ -239,4 +240,37 @@ test('a run of a service that an operator stops is no failure', async () => {
   job = { ...job, isEnabled: false };
   await host.look();
   expect([host.runs()[0]?.state, host.events]).toEqual(['stopped', []]);
+});
+
+test('runs that a hanging run blocks are counted, across a restart of the daemon and after its end', async () => {
+  const host = new Host('a');
+  host.isHolder = true;
+  wallMs += 10_000;
+  await host.look();
+  const { number } = host.runs()[0]!;
+  host.container({ state: 'running', run: number });
+  wallMs += 90_000;
+  await host.look();
+  expect(host.runs()[0]?.skipped).toBeUndefined();
+  wallMs += 1_000;
+  await host.look();
+  expect(host.runs()).toMatchObject([{ state: 'running', skipped: 1 }]);
+  const file = join(dir, host.id, 'job-runs.json');
+  await expect.poll(() => readText(file)).toContain('"skipped":1');
+  host.restart();
+  wallMs += 17 * 60_000;
+  await host.look();
+  expect(host.runs()).toMatchObject([{ state: 'running', skipped: 18 }]);
+  host.container({
+    state: 'exited',
+    run: number,
+    lastEnd: { atMs: wallMs, exitCode: 0, text: '' },
+  });
+  await host.look();
+  wallMs += 29_000;
+  await host.look();
+  expect(host.runs().map(({ state, skipped }) => [state, skipped])).toEqual([
+    ['running', undefined],
+    ['done', 18],
+  ]);
 });
