@@ -118,6 +118,7 @@ export interface NameRow {
 /**
  * `running`: as desired. `done`: a job that has ended well. `starting`: it is being made, or its check has not passed yet. `outdated`: it runs, but not as it is
  * wanted now. `unhealthy`: its check fails. `failing`: its program ends, or cannot be started. `down`: no host runs it.
+ * `degraded`: some instances of a service are ready, and others are down.
  * `stopped`, `stopping`: an operator wants it so. `standby`: made ready where its lease is not held. `unknown`: whoever could
  * say does not answer.
  */
@@ -131,5 +132,6 @@ export type WorkState =
   | 'unknown'
   | 'outdated'
   | 'unhealthy'
+  | 'degraded'
   | 'down'
   | 'failing';

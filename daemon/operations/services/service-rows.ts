@@ -36,6 +36,7 @@ export function serviceStandings(
   const hosts = new Map(node.hosts().map((host) => [host.id, host]));
   const names = hostNames(node);
   const runs = knownRuns(node);
+  const restored = restoredImages(node);
   // In the smaller part nobody knows what the larger one runs under its leases.
   const isLargerPart = hearsMost(node);
   const standings = [...node.envView().services.values()]
@@ -49,6 +50,7 @@ export function serviceStandings(
       const wanted = isPlanned ? placed.length + nowhere.length : minimumOf(node, service);
       const all = instances.get(service.name) ?? [];
       const held = exclusive.get(service.name);
+      const image = restored.get(service.id) ?? service.image;
       const make = (): ServiceStanding => {
         // An instance that runs where the lease is not held does not count.
         const own = held === undefined ? all : all.filter(({ epoch }) => epoch !== null);
@@ -63,7 +65,8 @@ export function serviceStandings(
           filesAwaited: (home) => (service.isEnabled ? awaitedFiles(node, service, home) : null),
         });
         const judged = isPlanned ? judgeService(slots) : notPlanned(service, wanted);
-        const standing = standingOf(serviceRow(service, wanted, placed, own), judged, slots);
+        const counts = { ...serviceRow(service, wanted, placed, own), image };
+        const standing = standingOf(counts, judged, slots);
         if (service.run === undefined) return standing;
         return jobStanding(service, standing, { runs: runs.get(service.id) ?? [], hosts: names });
       };
@@ -72,7 +75,12 @@ export function serviceStandings(
         hosts.get(host)?.name,
         hosts.get(host)?.liveness,
       ]);
-      return memory.keep(service, [...placed, ...nowhere, ...homes, ...all], make, isSettled);
+      return memory.keep(
+        service,
+        [image, ...placed, ...nowhere, ...homes, ...all],
+        make,
+        isSettled,
+      );
     })
     .toSorted((a, b) => compareText(a.row.name, b.row.name));
   const together = withCompany(standings, (name) => {
@@ -80,6 +88,15 @@ export function serviceStandings(
     return held === undefined || held.holder !== null ? null : held.lease;
   });
   return withChanges(withAwaited(together, node.envView().services), changesIn(node));
+}
+
+/** By service: the image that an automatic rollback has restored, while the desired state still names the one that failed. */
+function restoredImages(node: NodeApi): ReadonlyMap<string, string> {
+  return new Map(
+    (node.committedPlan()?.inputs.changes ?? []).flatMap(({ service, isBack, former }) =>
+      isBack === true ? [[service, former.image]] : [],
+    ),
+  );
 }
 
 /** How far a change has come, and why it went no further, is said of services that are well otherwise. */
@@ -159,9 +176,10 @@ function standingOf(
   slots: readonly SeenSlot[],
 ): ServiceStanding {
   const isIdle = !counts.enabled && judged.state !== 'stopping';
+  const isDegraded = judged.state === 'down' && counts.healthy > 0;
   const row: ServiceRow = {
     ...counts,
-    condition: isIdle ? 'stopped' : judged.state,
+    condition: isIdle ? 'stopped' : isDegraded ? 'degraded' : judged.state,
     cause: isIdle ? null : judged.cause,
     todo: isIdle ? null : judged.todo,
   };

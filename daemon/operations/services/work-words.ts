@@ -13,6 +13,7 @@ const classes: Readonly<Record<WorkState, WorkClass>> = {
   unknown: 'wrong',
   outdated: 'wrong',
   unhealthy: 'wrong',
+  degraded: 'wrong',
   down: 'wrong',
   failing: 'wrong',
 };

@@ -15,6 +15,7 @@ const work: Readonly<Record<WorkState, Tone>> = {
   unknown: 'unknown',
   outdated: 'warn',
   unhealthy: 'warn',
+  degraded: 'warn',
   down: 'bad',
   failing: 'bad',
 };
