@@ -55,7 +55,7 @@ export async function answerLines(
     const data = await run({
       signal: goneSignal(raw),
       io: taking === undefined ? io : lines.io(taking.input),
-      progress: (text) => lines.progress(text),
+      progress: (text, plan) => lines.progress(text, plan),
     });
     await lines.write({ type: 'result', data: data ?? null });
   } catch (error) {

@@ -2,7 +2,7 @@
 import type { Writable } from 'node:stream';
 import { ClusterError } from '../errors.ts';
 import type { StreamIo } from '../operations/operation.ts';
-import type { ServerLine } from '../operations/wire.ts';
+import type { PlanRows, ServerLine } from '../operations/wire.ts';
 import { wireLineBytesMax } from '../operations/wire.ts';
 import { splitLines } from '../operations/wire-lines.ts';
 
@@ -50,9 +50,9 @@ export class LineWriter {
     });
   }
 
-  progress(text: string): void {
+  progress(text: string, plan?: PlanRows): void {
     if (this.#out.writableLength < progressBufferedBytesMax)
-      void this.write({ type: 'progress', text });
+      void this.write({ type: 'progress', text, ...(plan === undefined ? {} : { plan }) });
   }
 
   /** An empty line, where nothing waits to be read. */

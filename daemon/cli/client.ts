@@ -5,7 +5,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { ErrorCode } from '../errors.ts';
 import { ClusterError, errorTable, reasonOf } from '../errors.ts';
-import type { ClientLine, ServerLine, WireError } from '../operations/wire.ts';
+import type { ClientLine, PlanRows, ServerLine, WireError } from '../operations/wire.ts';
 import { splitLines } from '../operations/wire-lines.ts';
 import { rootSocket } from './socket.ts';
 
@@ -16,7 +16,7 @@ const lineBytesMax = 8 << 20;
 export type Params = Readonly<Record<string, unknown>>;
 
 export interface CallHooks {
-  onProgress?(text: string): void;
+  onProgress?(text: string, plan?: PlanRows): void;
   /** Streaming operations only. */
   onData?(data: unknown): void;
   /** Gives up after this long; absent: waits as long as the operation does. */
@@ -73,7 +73,7 @@ export function makeClient(socket: string, operator?: string): Client {
 function takeLine(line: ServerLine, hooks: CallHooks): { data: unknown } | null {
   switch (line.type) {
     case 'progress':
-      hooks.onProgress?.(line.text);
+      hooks.onProgress?.(line.text, line.plan);
       return null;
     case 'data':
       hooks.onData?.(line.data);

@@ -1,5 +1,6 @@
 /** Tables and small words for people. Widths count code points; colour codes take no room. */
 import { stripVTControlCharacters } from 'node:util';
+import type { PlanRows } from '../operations/wire.ts';
 import type { Style } from './terminal.ts';
 
 const gap = '  ';
@@ -149,6 +150,7 @@ const colours: Readonly<Record<string, 'good' | 'warn' | 'bad' | 'dim'>> = {
   missing: 'bad',
   refused: 'bad',
   unhealthy: 'bad',
+  degraded: 'warn',
   fail: 'bad',
   alarm: 'bad',
   unknown: 'dim',
@@ -170,4 +172,9 @@ export function state(word: string, style: Style): string {
 export function value(leaf: unknown): string {
   if (leaf === null || leaf === undefined) return '(absent)';
   return typeof leaf === 'string' ? leaf : JSON.stringify(leaf);
+}
+
+export function planTable(plan: PlanRows, style: Style): readonly string[] {
+  const rows = plan.map(({ name, what, how }) => [name, what, style.dim(how)]);
+  return rows.length === 0 ? [] : table(['', '', ''], rows, style).trimEnd().split('\n');
 }

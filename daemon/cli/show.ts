@@ -1,13 +1,23 @@
 /** Progress and answer of a command, for people and for programs. */
 import { changeIsMade, nothingIsChanged, warningMark } from '../operations/wire.ts';
+import type { PlanRows } from '../operations/wire.ts';
 import { camelCase } from './args.ts';
+import { planTable } from './layout.ts';
 import { plainData, plainText } from './plain-text.ts';
 import type { Run } from './spec.ts';
 
-export function progressHooks(run: Run): { onProgress(text: string): void } {
-  const { terminal } = run;
+/** The plan that a command has printed ahead of its progress. Its answer does not repeat it. */
+const printedPlans = new WeakMap<Run['options'], string>();
+
+export function progressHooks(run: Run): { onProgress(text: string, plan?: PlanRows): void } {
+  const { terminal, options } = run;
   return {
-    onProgress: (text) => {
+    onProgress: (text, plan = []) => {
+      if (plan.length > 0 && !options.isJson) {
+        const lines = `${planTable(plainData(plan) as PlanRows, terminal.style).join('\n')}\n`;
+        terminal.out(lines);
+        printedPlans.set(options, lines);
+      }
       if (text === changeIsMade)
         terminal.sayOnInterrupt('the change is made and goes on; look with `trellis status`');
       if (text === nothingIsChanged)
@@ -35,5 +45,7 @@ export async function show(run: Run, data: unknown): Promise<void> {
     view === undefined
       ? JSON.stringify(data ?? null, null, 2)
       : view(plainData(data), { style: terminal.style, params: run.params });
-  if (text !== '') terminal.out(text.endsWith('\n') ? text : `${text}\n`);
+  const whole = text === '' || text.endsWith('\n') ? text : `${text}\n`;
+  const rest = whole.replace(printedPlans.get(options) ?? '', '');
+  if (rest !== '') terminal.out(rest);
 }

@@ -188,7 +188,7 @@ export const serviceCommands: readonly Command[] = [
         summary: 'environment variable, also as `--env K=V`; K alone takes it away',
       },
       nowFlag,
-      ...runFlags,
+      ...runFlags.map((flag) => (flag === dryRunFlag ? { ...flag, view: 'applied' } : flag)),
     ],
     examples: [
       'trellis service update site --image demo/site:7.2 --wait',

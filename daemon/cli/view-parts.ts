@@ -10,7 +10,7 @@ import { toBuildWords, unseenImageWords } from '../operations/images/image-words
 import { replicationLines } from '../operations/storage/replication-words.ts';
 import { settledWords } from '../operations/storage/settled-words.ts';
 import { stepWords } from '../operations/planning/step-words.ts';
-import { ago, count, state, table } from './layout.ts';
+import { ago, count, planTable, state, table } from './layout.ts';
 import { shortPorts } from './short-ports.ts';
 import type { Style } from './terminal.ts';
 
@@ -88,8 +88,7 @@ export function powerLines({ powers = [] }: Pick<PlanAnswer, 'powers'>, style: S
 function changedLines({ services, steps }: PlanAnswer, style: Style): readonly string[] {
   if (services === undefined)
     return steps.map((step) => `${signs[step.kind]} ${stepWords(step)}  ${style.dim(step.reason)}`);
-  const rows = services.map(({ name, what, how }) => [name, what, style.dim(how)]);
-  return rows.length === 0 ? [] : table(['', '', ''], rows, style).trimEnd().split('\n');
+  return planTable(services, style);
 }
 
 export function planLines(plan: PlanAnswer, style: Style): string[] {

@@ -36,7 +36,7 @@ export interface Call {
 export interface CallControl {
   /** The caller went away, or the daemon stops. */
   readonly signal?: AbortSignal;
-  readonly progress?: (text: string) => void;
+  readonly progress?: OperationContext['progress'];
   /** For streaming operations. */
   readonly io?: StreamIo;
 }
@@ -186,7 +186,7 @@ export class Bus {
 
   #context(caller: Caller, control: CallControl, signal: AbortSignal): OperationContext {
     const { host, clock, log } = this.#options;
-    const progress = (text: string): void => control.progress?.(text);
+    const progress: OperationContext['progress'] = (...line) => control.progress?.(...line);
     const io = control.io ?? null;
     return {
       node: host.node(),

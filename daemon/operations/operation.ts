@@ -10,6 +10,7 @@ import type { LeaseApi } from '../exclusive/api.ts';
 import type { EditSession, NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';
 import type { Display } from '../trust/displays.ts';
+import type { PlanRows } from './wire.ts';
 
 /** The one who asks. Local root reads everything local and acts on this host alone; everything else needs an operator. */
 export interface Caller {
@@ -64,8 +65,8 @@ export interface OperationContext {
   readonly log: Log;
   /** Aborted when the caller goes away or the daemon stops. */
   readonly signal: AbortSignal;
-  /** Anything over a second says what it does: shown on stderr by the CLI. */
-  progress(text: string): void;
+  /** Anything over a second says what it does: shown on stderr by the CLI. `plan`: the plan that the following progress belongs to. */
+  progress(text: string, plan?: PlanRows): void;
   readonly io: StreamIo | null;
   readonly runtime: ContainerRuntime | null;
   readonly blobs: Blobs;

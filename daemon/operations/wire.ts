@@ -31,8 +31,16 @@ export interface WireError {
   readonly details: Readonly<Record<string, unknown>>;
 }
 
+/** One row for each service that a plan changes. */
+export type PlanRows = readonly {
+  readonly name: string;
+  readonly what: string;
+  readonly how: string;
+}[];
+
 export type ServerLine =
-  | { readonly type: 'progress'; readonly text: string }
+  /** `plan` is sent once, when the plan is committed and the waiting begins. */
+  | { readonly type: 'progress'; readonly text: string; readonly plan?: PlanRows }
   /** A message that the operation gave to `StreamIo.send`. */
   | { readonly type: 'data'; readonly data: unknown }
   | { readonly type: 'result'; readonly data: unknown }

@@ -74,7 +74,7 @@ export async function changingWorld(): Promise<PageWorld> {
 export function tellRuns(
   world: PageWorld,
   job: string,
-  runs: readonly Pick<RunRecord, 'number' | 'state' | 'exitCode'>[],
+  runs: readonly Pick<RunRecord, 'number' | 'state' | 'exitCode' | 'skipped'>[],
 ): void {
   const { node } = world.host(1);
   const service = node.envView().services.get(job)?.id;

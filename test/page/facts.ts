@@ -49,5 +49,8 @@ export function inventoryOf(index: number): object {
     cpu: { count: cores, physicalCores: cores / 2, model: 'simulated', architecture: 'x64' },
     memory: { totalBytes: memoryBytes, availableBytes: memoryBytes / 2, swapBytes: 0 },
     os: { id: 'debian', version: '13', name: 'Debian GNU/Linux 13 (trixie)' },
+    stateDisk: null,
+    kernel: { release: '6.12.0' },
+    engine: { state: 'ok', version: '20.10.24', endpoint: 'simulated' },
   };
 }

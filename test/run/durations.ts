@@ -35,6 +35,7 @@ export const fullOnly: readonly string[] = [
   'test/unit/bootstrap/bundle.test.ts',
   'test/unit/bootstrap/programs.test.ts',
   'test/unit/bootstrap/run.test.ts',
+  'test/unit/cli/examples.test.ts',
   'test/unit/compose/lost-values.test.ts',
   'test/unit/compose/published.test.ts',
   'test/unit/house/load.test.ts',

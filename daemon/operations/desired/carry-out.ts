@@ -158,7 +158,7 @@ async function untilItRuns(
     readonly isNews: boolean;
   },
 ): Promise<ApplyAnswer> {
-  context.progress(isNews ? changeIsMade : nothingIsChanged);
+  context.progress(isNews ? changeIsMade : nothingIsChanged, planned.plan?.services);
   const startedMs = context.clock.monotonicMs();
   const seen = await spread(context, planned, given);
   const leftMs = given.timeoutMs - (context.clock.monotonicMs() - startedMs);

@@ -83,7 +83,7 @@ export async function changeServices(
   const options = { wait, timeoutMs, noPlan, dryRun, seenPlan, atOnce };
   const answer = await editAndPlan(context, options, { message, puts: [...puts, ...also] });
   if (!wait || noPlan) return answer;
-  context.progress(changeIsMade);
+  context.progress(changeIsMade, answer.planned?.services);
   const names = services.map(({ name }) => name);
   await waitForServices(context, { services: names, timeoutMs, watchMs });
   const taken = await portWarnings(context, names);

@@ -953,7 +953,7 @@ export interface ServiceRow {
   readonly todo: string | null;
 }
 
-/** `running`: as desired. `done`: a job that has ended well. `starting`: it is being made, or its check has not passed yet. `outdated`: it runs, but not as it is wanted now. `unhealthy`: its check fails. `failing`: its program ends, or cannot be started. `down`: no host runs it. `stopped`, `stopping`: an operator wants it so. `standby`: made ready where its lease is not held. `unknown`: whoever could say does not answer. */
+/** `running`: as desired. `done`: a job that has ended well. `starting`: it is being made, or its check has not passed yet. `outdated`: it runs, but not as it is wanted now. `unhealthy`: its check fails. `failing`: its program ends, or cannot be started. `down`: no host runs it. `degraded`: some instances of a service are ready, and others are down. `stopped`, `stopping`: an operator wants it so. `standby`: made ready where its lease is not held. `unknown`: whoever could say does not answer. */
 export type WorkState =
   | 'running'
   | 'done'
@@ -964,6 +964,7 @@ export type WorkState =
   | 'unknown'
   | 'outdated'
   | 'unhealthy'
+  | 'degraded'
   | 'down'
   | 'failing';
 
@@ -1619,6 +1620,8 @@ export interface RunRow {
   readonly why: string | null;
   /** Last lines of the newest run that failed. Absent: none are kept. */
   readonly output?: readonly string[];
+  /** Scheduled runs that were skipped because this one was still running. Absent: none. */
+  readonly skipped?: number;
 }
 
 export interface JobRow {

@@ -1,0 +1,158 @@
+/** Every example of every help page runs against a simulated cluster, with the output that a person sees. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { parseArgs } from '../../../daemon/cli/args.ts';
+import { commands } from '../../../daemon/cli/table.ts';
+import type { ErrorCode } from '../../../daemon/errors.ts';
+import { passphrase } from '../../page/founding.ts';
+import { PageWorld } from '../../page/world.ts';
+import { runLine, wordsOf } from './simulated-cli.ts';
+
+const files = {
+  'site.yaml': `apiVersion: trellis/v1
+roles: { web: {} }
+config: { shop.currency: { default: EUR } }
+files:
+  shop.ini: { template: 'currency={{ config.shop.currency }}' }
+  nginx.conf: { content: 'events {}' }
+services:
+  site: { role: web, image: demo/site:7, count: { perRole: 2 }, ports: [{ name: http, container: 80 }] }
+  api: { role: web, image: demo/api:1, ports: [{ name: http, container: 80 }] }
+  mail: { role: web, image: demo/mail:1 }
+  agent: { role: web, image: demo/agent:1, count: { perHost: 1 } }
+  db: { role: web, image: demo/db:1, exclusive: true, ports: [{ name: sql, container: 5432 }] }
+  backup: { role: web, image: demo/backup:1, run: '@daily' }
+`,
+  'compose.yaml': `name: shop
+services:
+  web: { image: demo/shop:3, restart: always, volumes: ['data:/data'] }
+volumes: { data: {} }
+`,
+  'production.yaml': 'services:\n  web: { environment: { MODE: production } }\n',
+  'nginx.conf': 'events { worker_connections 64; }\n',
+  pass: passphrase,
+  code: 'not a code',
+  'shop.ini': 'host={{ host.name }}\n',
+};
+
+/** These need a part that the simulated hosts lack: processes, the lease guard, or a plugin. Only end-to-end tests can run them. */
+const needRealHost =
+  /^(daemon|dev|lock|lb (config|adopt)|firewall (show|keep)|storage (snapshot|rollback|convert) shop)\b/;
+
+/** Examples that do not end with 0 here, and how they end: an exit code, or the code of an error. The first match counts. */
+const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
+  // These commands wait for something that never happens here, until they are interrupted.
+  [/^(invite (--wait|watch)|logs .*-f\b|events -f|live|job run|site add (example|:5432))/, 130],
+  [/^logs site --attempt/, 1],
+  [/^init/, 'ALREADY_MEMBER'],
+  [/^(leave|host (rescan|remove)|role (create|delete)|file rm)/, 'CONFLICT'],
+  [/^(image push|site add --domain)/, 'IMAGE_UNAVAILABLE'],
+  // Simulated guards refuse everything except a switch and a release.
+  [/^(lease (un)?park|env force-voters|lease force-active db --yes)/, 3],
+  [/^lease force-active db$/, 'CONFIRMATION_NEEDED'],
+  // These examples name a code, a key or an object that this cluster does not have.
+  [/^(join|operator recover|cert put|operator add .* staging|env set level)/, 'INVALID'],
+  [/^operator enter/, 'OPERATOR_CODE_REFUSED'],
+  [/^login --operator/, 'LOGIN_REFUSED'],
+  [
+    /^(conflicts pick|volume rm|cert (renew|rm)|alert ack daemon|map --lane|service rm)/,
+    'NOT_FOUND',
+  ],
+  [/^(storage (begin|restore|discard)|operator (revert ann|rm ben --yes))/, 'NOT_FOUND'],
+];
+
+/** Commands that run before an example, to create what it refers to. */
+const preparations: readonly (readonly [RegExp, string])[] = [
+  [/^role add --all-but/, 'role create lb'],
+  [/^firewall allow .*gateway/, 'role create gateway'],
+  [/^(exec db|lease release db)/, 'lease switch db --to h2 --yes'],
+  [/^site show/, 'site add shop.example.com --service api --tls off --no-wait'],
+  [/^down( --dry-run| shop)/, 'apply -f compose.yaml --role web'],
+  [/^down -f/, 'apply -f site.yaml --overwrite'],
+  [/^down -f/, 'site rm :5432'],
+  [/^down -f/, 'site rm example.com/api'],
+];
+
+/** These remove or block what other examples need, so they run last, in this order. */
+const destructive = [
+  /^operator rm/,
+  /^lease (release|park|unpark|yield)/,
+  /^lease (freeze|unfreeze)/,
+  /^host set/,
+  /^(service|project) stop/,
+  /^host (drain|undrain)/,
+  /^role rm/,
+  /^lease force/,
+  /^site rm/,
+  /^down/,
+  /^env set/,
+  /^env force/,
+  /^host remove/,
+  /^host rename/,
+  /^operator passwd/,
+  /^logout/,
+];
+const rankOf = (line: string): number => destructive.findIndex((one) => one.test(line));
+
+const examples = commands
+  .flatMap((command) => command.examples)
+  .map((example) => /trellis (.*?)(?: >.*|\))?$/.exec(example)?.[1] ?? '')
+  .filter((line) => !needRealHost.test(line))
+  .toSorted((a, b) => rankOf(a) - rankOf(b));
+
+const [before, dir] = [process.cwd(), mkdtempSync(join(tmpdir(), 'trellis-examples-'))];
+let world: PageWorld;
+
+beforeAll(async () => {
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(dir, name), text);
+  process.chdir(dir);
+  world = await PageWorld.make('shop', { hostCount: 3, roles: ['web'], startWallMs: Date.now() });
+  for (const file of ['site.yaml', 'compose.yaml'])
+    expect(await runLine(world, `apply -f ${file} --wait`)).toMatchObject({ exit: 0 });
+});
+
+afterAll(async () => {
+  process.chdir(before);
+  await world.stop();
+  rmSync(dir, { recursive: true });
+});
+
+/** Replaces the made-up IDs of an example by real ones, and the domain of a site by an address, which needs no DNS query. */
+async function withRealIds(line: string): Promise<string> {
+  if (line.startsWith('site ')) return line.replace(/(shop\.)?example\.com/, '127.0.0.1');
+  const ids: Readonly<Record<string, () => Promise<string>>> = {
+    '3f2a9c': async () => (await world.call<{ id: string }>('invite/create')).id,
+    '3c0ffee12345': async () => (await world.call<{ id: string }>('plan/show')).id,
+    '3f2a91b0c4d2': async () => {
+      const edit = { host: 'h1', pairs: [`note=${line.length}`] };
+      return (await world.call<{ hash: string }>('host/set', edit)).hash;
+    },
+  };
+  const words = line.split(' ').map(async (word) => (await ids[word]?.()) ?? word);
+  return (await Promise.all(words)).join(' ');
+}
+
+test.each(examples)('trellis %s', async (line) => {
+  const [, ending = 0] = endings.find(([pattern]) => pattern.test(line)) ?? [];
+  for (const [pattern, preparation] of preparations)
+    if (pattern.test(line)) await runLine(world, await withRealIds(preparation));
+  if (line.startsWith('operator grant')) world.addOperator('ben', [{ right: 'viewer' }]);
+  if (/^(status$|exec db|lease release db)/.test(line)) world.pass(10_000);
+  const typed = await withRealIds(line);
+  const { command, params } = parseArgs(commands, wordsOf(line));
+  if (command.flags?.some(({ name }) => name === 'dry-run') && params['dryRun'] !== true) {
+    const { output } = await runLine(world, `${typed} --dry-run`);
+    expect(output).not.toMatch(/INTERNAL|\[object /);
+  }
+  const asksPassphrase = /^(init|login|operator (enter|passwd))/.test(line);
+  const { exit, output } = await runLine(world, typed, {
+    ...(asksPassphrase && { answers: [passphrase, passphrase, passphrase] }),
+    ...(ending === 130 && { forMs: 2_000 }),
+  });
+  const code = /^error (\w+):/m.exec(output)?.[1];
+  expect(typeof ending === 'number' ? exit : code, output).toBe(ending);
+  expect(code).not.toBe('INTERNAL');
+  if (!line.startsWith('help')) expect(output).not.toMatch(/\bundefined\b|\bNaN\b|\[object /);
+});
