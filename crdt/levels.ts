@@ -41,6 +41,9 @@ export const firewallLevel = 6;
 /** From here on replicated storage may use btrfs snapshots. */
 export const snapshotsLevel = 7;
 
+/** From here on no host signs an edit or plan in which an operator grants privileges, so hosts refuse those that they receive. */
+export const privilegesLevel = 7;
+
 interface FieldLevel {
   /** Kind of object, as its leaf /kind says, or 'settings'. */
   readonly of: string;

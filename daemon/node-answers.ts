@@ -2,6 +2,7 @@
  * The running node as it answers and as this process tells it things. Each answer is that of one part; `node.ts` makes the
  * parts and brings them events.
  */
+import { operatorPrivileges } from './replication/operator-privileges.ts';
 import type { ClusterId, Hash, HostId, NodeId, SessionId } from '../crdt/ids.ts';
 import type { LeafSource } from '../crdt/document/leaf-source.ts';
 import type { Edit, LeafReader } from '../crdt/document/leaves.ts';
@@ -86,6 +87,10 @@ export abstract class NodeAnswers implements NodeApi {
 
   envView(): EnvView {
     return this.hostList.envView(this.env);
+  }
+
+  operatorPrivileges(): ReturnType<NodeApi['operatorPrivileges']> {
+    return operatorPrivileges(this.replica, this.envView());
   }
 
   hosts(): readonly HostView[] {

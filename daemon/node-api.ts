@@ -87,6 +87,12 @@ export interface Past {
   changes(edit: PastEdit): readonly PastChange[];
 }
 
+/** A privilege on hosts that no admin has set. */
+export interface OperatorPrivilege {
+  readonly text: string;
+  readonly operators: readonly string[];
+}
+
 export interface FactEntry {
   readonly owner: NodeId;
   readonly topic: string;
@@ -214,6 +220,7 @@ export interface NodeApi {
   tryEdit(session: EditSession, doc: DocName, edit: Edit): EditReceipt | ClusterError;
   spread(hash: Hash): Spread;
   conflicts(): readonly ConflictEntry[];
+  operatorPrivileges(): readonly OperatorPrivilege[];
   /** Fields whose newest edit is one that `isMeant` accepts: nobody has changed them since. */
   changesBy(isMeant: (edit: EditBy) => boolean): readonly ChangeBy[];
   /** Edits, with their authors and what they changed. */

@@ -12,6 +12,7 @@
 import * as A from '@automerge/automerge';
 import { compareText } from '../codec.ts';
 import type { Hash, ObjectId, SessionId } from '../ids.ts';
+import type { LeafSource } from './leaf-source.ts';
 import type { LeafPut, LeafReader, LeafValue } from './leaves.ts';
 
 export type Container = ObjectId | 'names' | 'settings';
@@ -190,9 +191,15 @@ export class TrellisDocument {
 
   /** The document as one change and its causes left it; null when the change is not here. */
   readerAt(hash: Hash): LeafReader | null {
-    if (!A.hasHeads(this.#doc, [hash])) return null;
-    const then = A.view(this.#doc, [hash]);
+    return A.hasHeads(this.#doc, [hash]) ? this.sourceAt([hash]) : null;
+  }
+
+  /** The document as these changes, which must be here, and their causes left it. */
+  sourceAt(heads: readonly Hash[]): LeafSource {
+    const isCurrent = this.heads().join() === heads.toSorted(compareText).join();
+    const then = isCurrent ? this.#doc : A.view(this.#doc, [...heads]);
     return {
+      objectIds: () => Object.keys(then.objects) as ObjectId[],
       leaf: (object, pointer) => readLeaf(containerOf(then, object), pointer),
       leaves: (object) => readLeaves(containerOf(then, object)),
     };

@@ -61,11 +61,13 @@ const parts: PartsOf<Service['count'], CountSpec> = {
       'Instances on every host of the role. Together with `perRole`: the most instances on one host.',
     example: '1',
     form: range(perHostMax),
+    privilege: 'none',
   },
   perRole: {
     about: 'Instances on all hosts of the role together.',
     example: '3',
     form: range(perRoleMax),
+    privilege: 'none',
   },
 };
 

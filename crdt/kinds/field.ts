@@ -2,6 +2,7 @@
  * Fields of configuration objects, each said once. The reader of files, the leaves of documents, `trellis export`, the check
  * of plans that peers send, the words of plans, and the reference of the file format all follow from it.
  */
+import type { Privilege } from '../privileges/privilege.ts';
 import type { FieldReader } from '../file/field-reader.ts';
 import type { FileErrors, FileNode } from '../file/file-tree.ts';
 import type { ObjectId } from '../ids.ts';
@@ -54,6 +55,7 @@ export interface Part<Value = unknown, Said = Value> {
   readonly level?: number;
   /** People write passwords into it: the history does not show it. */
   readonly isFreeText?: true;
+  readonly privilege: Privilege;
 }
 
 export type Parts = Readonly<Record<string, Part>>;

@@ -81,6 +81,7 @@ export const bodyParts = {
     example: "'money = {{ config.shop.currency }}'",
     form: text,
     isFreeText: true,
+    privilege: 'none',
   },
   content: {
     title: 'content',
@@ -92,12 +93,14 @@ export const bodyParts = {
         blobIn(node) === undefined ? readText(node, path, errors) : undefined,
     } satisfies Form<string>,
     isFreeText: true,
+    privilege: 'none',
   },
   blob: {
     title: 'content',
     inFile: 'content',
     about: 'Content that is large, or no text.',
     form: blob,
+    privilege: 'none',
   },
 } as const;
 
@@ -135,6 +138,7 @@ const variantParts: PartsOf<FileVariant> = {
     example: '{ dc: west }',
     form: textMap(readWhen),
     isRequired: true,
+    privilege: 'none',
   },
   ...bodyParts,
 };

@@ -1,4 +1,6 @@
 /** Files: texts that services get into their containers, and that may lie on the hosts of a role. */
+import { needsAdmin } from '../privileges/host-paths.ts';
+import type { Grant } from '../privileges/privilege.ts';
 import { wrong } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
 import { filesLevel } from '../files/model.ts';
@@ -32,6 +34,14 @@ function ownerFault(text: string): string | null {
   return isGood && parts.length <= 2 ? null : `must be ${ownerWords}`;
 }
 
+function systemFileGrants(path: string, file: FileSpec): readonly Grant[] {
+  if (!needsAdmin(path)) return [];
+  const { template, content, blob, variants = [], mode: permissions, owner, role } = file;
+  const bodies = variants.map((one) => [one.when, one.template, one.content, one.blob]);
+  const detail = JSON.stringify([template, content, blob, bodies, permissions, owner, role]);
+  return [{ what: 'writes a system file', item: path, detail }];
+}
+
 export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
   section: 'configFiles',
   inFile: 'files',
@@ -52,6 +62,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
       example: "[{ when: { dc: west }, content: 'west' }]",
       form: variantsForm,
       isFreeText: true,
+      privilege: 'parts',
     },
     onChange: {
       title: 'what a change does',
@@ -60,6 +71,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
       example: 'reload',
       form: oneOf(['restart', 'reload', 'none']),
       default: 'restart',
+      privilege: 'none',
     },
     mode: {
       title: 'mode',
@@ -67,6 +79,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
       example: '0600',
       form: mode,
       default: '0644',
+      privilege: 'none',
     },
     owner: {
       title: 'owner',
@@ -75,6 +88,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
       example: "'1000:1000'",
       form: checkedText(ownerWords, ownerFault),
       default: 'root',
+      privilege: 'none',
     },
     drift: {
       title: 'what becomes of changes by hand',
@@ -83,6 +97,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
       example: 'keep',
       form: oneOf(['restore', 'keep']),
       default: 'restore',
+      privilege: 'none',
     },
     path: {
       title: 'path on hosts',
@@ -90,6 +105,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
       example: '/etc/motd.d/shop',
       form: checkedText('an absolute path', hostPathFault),
       change: 'nothing',
+      privilege: systemFileGrants,
     },
     role: {
       title: 'role',
@@ -97,6 +113,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
       example: 'web',
       form: nameOf('role'),
       change: 'nothing',
+      privilege: 'none',
     },
   },
   check: (_said, file) => {

@@ -32,6 +32,7 @@ const timing: PartsOf<Timing> = {
     example: '2s',
     form: time(timeLimits),
     default: 10_000,
+    privilege: 'none',
   },
   timeoutMs: {
     inFile: 'timeout',
@@ -39,12 +40,14 @@ const timing: PartsOf<Timing> = {
     example: '1s',
     form: time(timeLimits),
     default: 3_000,
+    privilege: 'none',
   },
   retries: {
     about: 'Failures in a row after which the instance counts as unhealthy.',
     example: '5',
     form: whole({ min: 1, max: 100 }),
     default: 3,
+    privilege: 'none',
   },
   startPeriodMs: {
     inFile: 'startPeriod',
@@ -52,6 +55,7 @@ const timing: PartsOf<Timing> = {
     example: '30s',
     form: time({ minMs: 0, maxMs: 86_400_000 }),
     default: 0,
+    privilege: 'none',
   },
 };
 
@@ -71,6 +75,7 @@ const checks: Described = {
         additionalProperties: false,
       },
     },
+    privilege: 'none',
   },
   tcp: {
     about: 'Healthy if the port accepts a connection.',
@@ -83,6 +88,7 @@ const checks: Described = {
         additionalProperties: false,
       },
     },
+    privilege: 'none',
   },
   exec: {
     about: 'Healthy if this command ends with 0. It runs in the container, without a shell.',
@@ -93,6 +99,7 @@ const checks: Described = {
       type: 'a list of words',
       schema: { type: ['array', 'string'], items: { type: 'string' }, minItems: 1 },
     },
+    privilege: 'none',
   },
 };
 

@@ -1,4 +1,5 @@
 /** How an exclusive service or storage is held: `lease` of both. */
+import { grantFor } from '../privileges/privilege.ts';
 import type { FieldReader } from '../file/field-reader.ts';
 import { duration, texts, valueOf, wrong } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
@@ -44,6 +45,7 @@ const parts: PartsOf<LeaseSettings> = {
     example: 'wan',
     form: oneOf(['fast', 'wan', 'fenced']),
     default: 'fast',
+    privilege: 'none',
   },
   onLoss: {
     about:
@@ -51,6 +53,7 @@ const parts: PartsOf<LeaseSettings> = {
     example: 'freeze',
     form: oneOf(['stop', 'freeze', 'keep']),
     default: 'stop',
+    privilege: 'none',
   },
   fence: {
     about:
@@ -58,6 +61,7 @@ const parts: PartsOf<LeaseSettings> = {
     example: 'panic',
     form: oneOf(['none', 'panic', 'watchdog', 'command']),
     default: 'none',
+    privilege: grantFor('may reboot its host', 'panic', 'watchdog'),
   },
   fenceCommand: {
     about: 'The command of `fence: command`, which runs without a shell.',
@@ -65,6 +69,16 @@ const parts: PartsOf<LeaseSettings> = {
     form: command,
     default: [],
     isFreeText: true,
+    privilege: (words: readonly string[]) =>
+      words.length === 0
+        ? []
+        : [
+            {
+              what: 'runs a fence command as root',
+              item: words[0] ?? '',
+              detail: JSON.stringify(words),
+            },
+          ],
   },
   lockDelayMs: {
     inFile: 'lockDelay',
@@ -72,6 +86,7 @@ const parts: PartsOf<LeaseSettings> = {
     example: '5s',
     form: time({ minMs: 0, maxMs: 600_000 }),
     default: 0,
+    privilege: 'none',
   },
   onDaemonDown: {
     about:
@@ -79,6 +94,7 @@ const parts: PartsOf<LeaseSettings> = {
     example: 'move',
     form: oneOf(['stay', 'move']),
     default: 'stay',
+    privilege: 'none',
   },
   preemptAfterMs: {
     inFile: 'preempt',
@@ -86,6 +102,7 @@ const parts: PartsOf<LeaseSettings> = {
     example: '10m',
     form: preempt,
     default: null,
+    privilege: 'none',
   },
   isFrozen: {
     inFile: null,
@@ -93,6 +110,7 @@ const parts: PartsOf<LeaseSettings> = {
     about: 'Set by `trellis lease freeze`: it does not move by itself.',
     form: flag,
     default: false,
+    privilege: 'none',
   },
 };
 

@@ -43,12 +43,14 @@ const parts: PartsOf<Placement> = {
       isGood: (value) => policies.includes(value as PlacementPolicy),
     }),
     default: placementDefault.policy,
+    privilege: 'none',
   },
   where: {
     about: 'Metadata that a host must have to run the service.',
     example: '{ dc: east }',
     form: textMap(readWhere),
     default: placementDefault.where,
+    privilege: 'none',
   },
   hosts: {
     about: 'Hosts by name, best first, for `order` and `pinned`.',
@@ -65,6 +67,7 @@ const parts: PartsOf<Placement> = {
       read: readHosts,
       isGood: isTexts,
     }),
+    privilege: 'none',
   },
   key: {
     about: 'The metadata that `score` and `location` compare.',
@@ -78,6 +81,7 @@ const parts: PartsOf<Placement> = {
       },
       isGood: isText,
     }),
+    privilege: 'none',
   },
 };
 

@@ -52,23 +52,27 @@ const parts: PartsOf<WrittenPort> = {
       'The name of the port for other services: `{{services.site.ports.http}}`. Absent: `p` and the number, as in p80.',
     example: 'http',
     form: nameOf('port'),
+    privilege: 'none',
   },
   container: {
     about: 'The port on which the program listens.',
     example: '80',
     form: portNumber,
     isRequired: true,
+    privilege: 'none',
   },
   host: {
     about: 'A fixed port on hosts. Absent: the service is reached only by its name.',
     example: '8080',
     form: portNumber,
+    privilege: 'none',
   },
   protocol: {
     about: 'The protocol of the port.',
     example: 'udp',
     form: oneOf(['tcp', 'udp']),
     default: 'tcp',
+    privilege: 'none',
   },
   expose: {
     about:
@@ -76,12 +80,14 @@ const parts: PartsOf<WrittenPort> = {
     example: 'public',
     form: oneOf(['members', 'public']),
     default: 'members',
+    privilege: 'none',
   },
   reach: {
     about:
       'Which hosts answer on the fixed port. `host`: the one where the service runs; `cluster`: all, and each sends on to it; `loopback`: the one where it runs, at 127.0.0.1 alone. An address, such as `192.168.1.5`: the host that has it, there alone.',
     example: 'cluster',
     form: reachForm,
+    privilege: 'none',
   },
 };
 

@@ -19,6 +19,7 @@ export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
       form: whole({ min: 0, max: minHostsMax }),
       default: 0,
       change: 'nothing',
+      privilege: 'none',
     },
     isDedicated: {
       title: 'whether its hosts have other roles',
@@ -27,6 +28,7 @@ export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
       example: 'true',
       form: flag,
       default: false,
+      privilege: 'none',
     },
   },
 };

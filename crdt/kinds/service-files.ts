@@ -18,6 +18,7 @@ const mount = group<FileMount, FileMount>(
       example: 'shop.ini',
       form: checkedText('name of a file', fileNameFault),
       isRequired: true,
+      privilege: 'none',
     },
     mount: {
       about:
@@ -25,6 +26,7 @@ const mount = group<FileMount, FileMount>(
       example: '/etc/shop.ini',
       form: checkedText('an absolute path', mountFault),
       isRequired: true,
+      privilege: 'none',
     },
   },
   { otherNames: { source: 'file', name: 'file', target: 'mount', path: 'mount' } },

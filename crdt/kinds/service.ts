@@ -124,6 +124,7 @@ const resources: PartsOf<Service['resources']> = {
       // Earlier releases took less, which containers are given this much for.
       print: (cores) => Math.max(cpuMin, cores),
     }),
+    privilege: 'none',
   },
   memoryBytes: {
     inFile: 'memory',
@@ -141,17 +142,24 @@ const resources: PartsOf<Service['resources']> = {
       isGood: amount,
       print: formatSize,
     }),
+    privilege: 'none',
   },
 };
 
 const dependency: PartsOf<Omit<Dependency, 'service'>> = {
-  port: { about: 'A port that the service must have.', example: 'sql', form: nameOf('port') },
+  port: {
+    about: 'A port that the service must have.',
+    example: 'sql',
+    form: nameOf('port'),
+    privilege: 'none',
+  },
   onChange: {
     about:
       'What happens to this service when a value of the other one changes, such as its address.',
     example: 'none',
     form: oneOf(['restart', 'none']),
     default: 'restart',
+    privilege: 'none',
   },
 };
 
@@ -161,6 +169,7 @@ const dependencyInFile = group<Dependency, DependencySpec>({
     example: 'db',
     form: nameOf('service'),
     isRequired: true,
+    privilege: 'none',
   },
   ...dependency,
 });
@@ -260,6 +269,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       example: 'web',
       form: nameOf('role'),
       isRequired: true,
+      privilege: 'none',
     },
     image: {
       title: 'image',
@@ -268,6 +278,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       form: image,
       isRequired: true,
       change: 'restart',
+      privilege: 'none',
     },
     command: {
       title: 'command',
@@ -278,6 +289,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       default: [],
       change: 'restart',
       isFreeText: true,
+      privilege: 'none',
     },
     count: {
       title: 'number of instances',
@@ -285,6 +297,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       example: '{ perHost: 1 }',
       form: countForm,
       default: { perRole: { min: 1, max: 1 } },
+      privilege: 'parts',
     },
     ports: {
       title: 'ports',
@@ -293,6 +306,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       form: portsForm,
       default: [],
       change: 'restart',
+      privilege: 'parts',
     },
     publish: {
       title: 'where its ports are open',
@@ -301,6 +315,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       form: publishForm,
       level: 2,
       change: 'nothing',
+      privilege: 'none',
     },
     env: {
       title: 'environment variables',
@@ -310,6 +325,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       default: {},
       change: 'restart',
       isFreeText: true,
+      privilege: 'none',
     },
     resources: {
       title: 'CPU and memory',
@@ -323,6 +339,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       }),
       default: {},
       change: 'restart',
+      privilege: 'parts',
     },
     health: {
       title: 'health check',
@@ -331,6 +348,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       example: '{ http: /healthz, interval: 2s }',
       form: healthForm,
       change: 'restart',
+      privilege: 'parts',
     },
     dependsOn: {
       title: 'services that it needs',
@@ -338,6 +356,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       example: '[db]',
       form: dependsOn,
       default: [],
+      privilege: 'parts',
     },
     relocatable: {
       title: 'whether it may move',
@@ -345,6 +364,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
         'Whether the service moves to another host. Absent: when its host dies or is drained, and with `trellis plan spread` or `trellis plan make-room`. `careful`: the same, but an instance that serves waits for its maintenance window. `yes`: also by itself, to make room or to spread. `no`: not even when its host dies.',
       example: 'no',
       form: relocatable,
+      privilege: 'none',
     },
     placement: {
       title: 'choice of hosts',
@@ -352,6 +372,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       example: '{ where: { dc: east } }',
       form: placementForm,
       default: placementDefault,
+      privilege: 'parts',
     },
     isExclusive: {
       title: 'whether it may run twice',
@@ -366,6 +387,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
         print: (value, of) => ((of as Partial<Service>).run === undefined ? value : undefined),
       },
       change: 'restart',
+      privilege: 'none',
     },
     follows: {
       title: 'storage that it uses',
@@ -374,12 +396,14 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       example: 'data',
       form: nameOf('storage'),
       change: 'restart',
+      privilege: 'none',
     },
     lease: {
       title: 'lease settings',
       about: 'Settings of its lease. Needs `exclusive: true`, or storage that is exclusive.',
       example: '{ profile: wan }',
       form: leaseForm,
+      privilege: 'parts',
     },
     ...settingFields,
     update: {
@@ -389,6 +413,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       form: updateForm,
       level: 5,
       change: 'nothing',
+      privilege: 'parts',
     },
     window: {
       title: 'maintenance window',
@@ -398,6 +423,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       form: windowForm,
       level: 5,
       change: 'nothing',
+      privilege: 'none',
     },
     run: {
       title: 'when it runs',
@@ -406,6 +432,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       example: "'0 3 * * *'",
       form: runForm,
       level: 5,
+      privilege: 'none',
     },
     timeZone: {
       title: 'time zone of its schedule',
@@ -414,6 +441,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       form: timeZoneForm,
       level: 5,
       change: 'nothing',
+      privilege: 'none',
     },
     runSince: {
       title: 'its next run',
@@ -422,6 +450,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       form: whole({ min: 0, max: secondsMax }),
       level: 5,
       change: 'nothing',
+      privilege: 'none',
     },
     runAsked: {
       title: 'a run that was asked for',
@@ -430,6 +459,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       form: whole({ min: 0, max: secondsMax }),
       level: 5,
       change: 'nothing',
+      privilege: 'none',
     },
     allow: {
       title: 'who is let in',
@@ -439,6 +469,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       form: networksForm,
       level: 6,
       change: 'nothing',
+      privilege: 'none',
     },
     files: {
       title: 'files',
@@ -447,6 +478,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       form: mountsForm,
       level: filesLevel,
       change: 'restart',
+      privilege: 'parts',
     },
     reload: {
       title: 'how it reloads',
@@ -457,6 +489,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       level: filesLevel,
       change: 'nothing',
       isFreeText: true,
+      privilege: 'none',
     },
     given: {
       title: 'values and files that it uses',
@@ -465,6 +498,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       form: givenForm,
       level: filesLevel,
       change: 'restart',
+      privilege: 'none',
     },
     onIsolation: {
       title: 'what it does when its host is cut off',
@@ -473,6 +507,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       form: oneOf(['keep', 'stop']),
       default: 'keep',
       change: 'nothing',
+      privilege: 'none',
     },
     stopGraceMs: {
       title: 'time to stop',
@@ -482,6 +517,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       form: time({ minMs: 0, maxMs: 3_600_000 }),
       default: 10_000,
       change: 'nothing',
+      privilege: 'none',
     },
     isEnabled: {
       title: 'whether it runs',
@@ -489,6 +525,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       about: 'Set by `trellis service stop` and `start`: it keeps its places.',
       form: flag,
       default: true,
+      privilege: 'none',
     },
     restarts: {
       title: 'restart',
@@ -497,6 +534,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       form: whole({ min: 0, max: Number.MAX_SAFE_INTEGER }),
       default: 0,
       change: 'restart',
+      privilege: 'none',
     },
   },
   check: (said, file) => {

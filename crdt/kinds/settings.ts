@@ -9,7 +9,6 @@ import type { LeafValue } from '../document/leaves.ts';
 import { pointerOf } from '../document/pointer.ts';
 import { settingFault, settingWords } from '../containers/setting-values.ts';
 import type { Field, Form, Schema } from './field.ts';
-import { findParts } from './group.ts';
 
 const text = { type: ['string', 'number', 'boolean'] };
 const list = { type: ['array', ...text.type], items: text };
@@ -84,14 +83,10 @@ function unlessEmpty(map: object): object | undefined {
 
 export const settingFields = Object.fromEntries(
   settingNames.map((name): [string, Field] => {
-    const { title, about, example, level, change, isFreeText }: Setting = containerSettings[name];
-    const more = isFreeText === undefined ? {} : { isFreeText };
+    const { title, about, example, level, change, isFreeText, privilege }: Setting =
+      containerSettings[name];
+    const more = { privilege, ...(isFreeText && { isFreeText }) };
     const form = settingForm(name);
     return [name, { title, about, example, level, change: change ?? 'restart', form, ...more }];
   }),
 ) as unknown as { readonly [Name in SettingName]: Field<NonNullable<ContainerSettings[Name]>> };
-
-/** Of an object that may be no whole service. */
-export function settingsIn(leaves: Reading): ContainerSettings {
-  return findParts(settingFields, leaves, '');
-}

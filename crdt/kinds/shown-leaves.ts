@@ -34,9 +34,13 @@ const freeText = tables.flatMap(({ fields }) =>
   leavesWhere(fields, ({ isFreeText }) => isFreeText === true),
 );
 
+export function isFreeTextLeaf(pointer: string): boolean {
+  return freeText.some((name) => pointer === `/${name}` || pointer.startsWith(`/${name}/`));
+}
+
 /** Not what a later release has put there, nor text into which people write passwords. */
 export function isShownLeaf(pointer: string): boolean {
   const leaf = pointer.slice(1);
-  if (freeText.some((name) => leaf === name || leaf.startsWith(`${name}/`))) return false;
+  if (isFreeTextLeaf(pointer)) return false;
   return ofCommands.has(leaf) || objectKinds.some((kind) => isFileLeaf(kind, pointer));
 }

@@ -83,6 +83,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       form: nameOf('service'),
       isRequired: true,
       change: 'nothing',
+      privilege: 'none',
     },
     port: {
       title: 'port',
@@ -90,6 +91,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: 'http',
       form: port,
       change: 'nothing',
+      privilege: 'none',
     },
     lb: {
       title: 'balancers',
@@ -98,6 +100,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: 'edge',
       form: nameOf('role'),
       change: 'nothing',
+      privilege: 'none',
     },
     tls: {
       title: 'certificate',
@@ -106,6 +109,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: "'off'",
       form: tls,
       change: 'nothing',
+      privilege: 'none',
     },
     aliases: {
       title: 'aliases',
@@ -113,6 +117,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: '[www.example.com]',
       form: listForm({ words: 'a domain', countMax: aliasesMax, read: readAlias }),
       change: 'nothing',
+      privilege: 'none',
     },
     allow: {
       title: 'who is let in',
@@ -121,6 +126,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: '[10.0.0.0/8]',
       form: networksForm,
       change: 'nothing',
+      privilege: 'none',
     },
     isSticky: {
       title: 'whether visitors stay with one host',
@@ -130,6 +136,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: 'true',
       form: mark,
       change: 'nothing',
+      privilege: 'none',
     },
     timeoutMs: {
       title: 'timeout',
@@ -139,6 +146,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: '5m',
       form: time({ minMs: 1_000, maxMs: 7 * 86_400_000 }),
       change: 'nothing',
+      privilege: 'none',
     },
     include: {
       title: 'lines for haproxy',
@@ -147,6 +155,9 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       form: include,
       change: 'nothing',
       isFreeText: true,
+      privilege: (detail: string) => [
+        { what: 'has lines for haproxy, which reads files as root', detail },
+      ],
     },
   },
   check: checkTogether,

@@ -1,4 +1,5 @@
 /** Storage: a directory of one role's hosts, active on one of them at a time. */
+import { needsAdmin } from '../privileges/host-paths.ts';
 import { choice, scalarText, valueOf, wrong } from '../file/field-reader.ts';
 import type { FieldReader } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
@@ -90,6 +91,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       example: 'db',
       form: nameOf('role'),
       isRequired: true,
+      privilege: 'none',
     },
     driver: {
       title: 'driver',
@@ -98,6 +100,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       example: 'sync',
       form: driver,
       default: 'local',
+      privilege: 'none',
     },
     path: {
       title: 'path',
@@ -105,6 +108,8 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       example: '/srv/shop',
       form: directory,
       isRequired: true,
+      privilege: (path: string) =>
+        needsAdmin(path) ? [{ what: 'is a system directory', item: path }] : [],
     },
     isShared: {
       title: 'whether all hosts see the same files',
@@ -114,6 +119,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       example: 'true',
       form: mark,
       level: 2,
+      privilege: 'none',
     },
     isExclusive: {
       title: 'whether it may run twice',
@@ -123,12 +129,14 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       example: 'true',
       form: flag,
       default: false,
+      privilege: 'none',
     },
     lease: {
       title: 'lease settings',
       about: 'Settings of its lease. Needs `exclusive: true`.',
       example: '{ profile: wan }',
       form: leaseForm,
+      privilege: 'parts',
     },
     placement: {
       title: 'choice of hosts',
@@ -136,6 +144,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       example: '{ where: { dc: east } }',
       form: placementForm,
       default: placementDefault,
+      privilege: 'parts',
     },
     replication: {
       title: 'replication method',
@@ -144,6 +153,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       example: 'rsync',
       form: oneOf(['snapshots', 'rsync'] as const),
       level: 7,
+      privilege: 'none',
     },
     intervalMs: {
       title: 'replication interval',
@@ -153,6 +163,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       example: '10s',
       form: time({ minMs: 1_000, maxMs: 300_000 }),
       level: 7,
+      privilege: 'none',
     },
     keepHourly: {
       title: 'number of hourly snapshots',
@@ -160,6 +171,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       example: '6',
       form: whole({ min: 0, max: 168 }),
       level: 7,
+      privilege: 'none',
     },
     keepDaily: {
       title: 'number of daily snapshots',
@@ -167,6 +179,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       example: '30',
       form: whole({ min: 0, max: 90 }),
       level: 7,
+      privilege: 'none',
     },
     begin: {
       title: 'host with the files that count',
@@ -174,6 +187,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       about: 'Set by `trellis storage begin`: the host that has the files.',
       form: begin,
       level: 2,
+      privilege: 'none',
     },
   },
   check: checkTogether,

@@ -35,12 +35,14 @@ const parts: PartsOf<UpdateSettings> = {
       },
       isGood: isUnavailable,
     }),
+    privilege: 'none',
   },
   order: {
     about:
       'Which instance comes first. `start-first`: the new one serves before the old one ends; `stop-first`: the old one ends first. Absent: `start-first`, wherever two instances can run beside each other.',
     example: 'stop-first',
     form: oneOf(['start-first', 'stop-first']),
+    privilege: 'none',
   },
   watchMs: {
     inFile: 'watch',
@@ -48,12 +50,14 @@ const parts: PartsOf<UpdateSettings> = {
       'How long the first new instance must serve before it gets traffic and others follow. Absent: 5s.',
     example: '30s',
     form: time({ minMs: 0, maxMs: 3_600_000 }),
+    privilege: 'none',
   },
   healthTimeoutMs: {
     inFile: 'healthTimeout',
     about: 'How long a new instance may take until it serves. Absent: 2m.',
     example: '10m',
     form: time({ minMs: 1_000, maxMs: 86_400_000 }),
+    privilege: 'none',
   },
   drainMs: {
     inFile: 'drain',
@@ -61,12 +65,14 @@ const parts: PartsOf<UpdateSettings> = {
       'How long an old instance may go on with the connections that it has, before it is stopped. Absent: 30s.',
     example: '5m',
     form: time({ minMs: 0, maxMs: 3_600_000 }),
+    privilege: 'none',
   },
   onFailure: {
     about:
       'What happens when a new instance does not serve. `rollback`: all go back to the former version; `halt`: no other instance is replaced. Absent: `rollback`.',
     example: 'halt',
     form: oneOf(['rollback', 'halt']),
+    privilege: 'none',
   },
   before: {
     about:
@@ -79,6 +85,7 @@ const parts: PartsOf<UpdateSettings> = {
       isGood: isTexts,
     }),
     isFreeText: true,
+    privilege: 'none',
   },
 };
 

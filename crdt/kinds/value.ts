@@ -56,6 +56,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
       example: 'EUR',
       form: text,
       isFreeText: true,
+      privilege: 'none',
     },
     isRequired: {
       title: 'whether it is required',
@@ -65,6 +66,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
       example: 'false',
       form: flag,
       change: 'nothing',
+      privilege: 'none',
     },
     description: {
       title: 'description',
@@ -72,6 +74,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
       example: 'address that orders are mailed from',
       form: text,
       change: 'nothing',
+      privilege: 'none',
     },
     isSecret: {
       title: 'whether it is secret',
@@ -80,6 +83,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
       example: 'false',
       form: secret,
       change: 'nothing',
+      privilege: 'none',
     },
     own: {
       title: 'value',
@@ -87,6 +91,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
       about: 'Set by `trellis config set`.',
       form: text,
       isFreeText: true,
+      privilege: 'none',
     },
   },
   judge: ({ isSecret }, leaves) => {

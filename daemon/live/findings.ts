@@ -28,6 +28,7 @@ import {
   roleFindings,
   voterFindings,
 } from './findings-others.ts';
+import { privilegeFindings } from './findings-privileges.ts';
 import { idleFindings, serviceFindings } from './findings-services.ts';
 import type { Finding } from './topics.ts';
 
@@ -64,6 +65,7 @@ function draftsOf(seen: Situation): readonly Draft[] {
     ...conflictFindings(seen),
     ...planFindings(seen, causes),
     ...problemFindings(seen),
+    ...privilegeFindings(seen),
   ]);
   const told = new Set(named.flatMap(({ objects }) => objects.map(keyOf)));
   const alerts = alertFindings(seen, told);

@@ -4,6 +4,7 @@
  *
  * All parts are there from the first moment, and `start` sets them going one after the other: the socket answers meanwhile.
  */
+import type { NodeId } from '../../crdt/ids.ts';
 import { join } from 'node:path';
 import { alertReminder } from '../alerts/reminder.ts';
 import { AlertWatch } from '../alerts/watch.ts';
@@ -266,7 +267,10 @@ function makeBlobs({ settings, store }: MemberLifeOptions, member: OwnMember): B
     chunkBytes: blobChunkBytes,
     log,
   });
-  return new BlobTransfer({ store: blobs, peers: member.network.blobs, random, log });
+  const { node } = member;
+  const mayRead = (peer: NodeId): boolean =>
+    node.replica.roster.members().get(peer)?.record.env === node.env;
+  return new BlobTransfer({ store: blobs, peers: member.network.blobs, mayRead, random, log });
 }
 
 function makeRemoteCaller({ clock }: DaemonSettings, member: OwnMember): RemoteCaller {

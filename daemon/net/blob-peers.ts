@@ -30,7 +30,7 @@ export interface BlobPeersOptions {
 
 export class StreamBlobPeers implements BlobPeers {
   readonly #options: BlobPeersOptions;
-  #source: BlobSource | null = null;
+  #sourceFor: (node: NodeId) => BlobSource | null = () => null;
 
   constructor(options: BlobPeersOptions) {
     this.#options = options;
@@ -40,8 +40,8 @@ export class StreamBlobPeers implements BlobPeers {
     return this.#options.connected();
   }
 
-  serve(source: BlobSource): void {
-    this.#source = source;
+  serve(source: BlobSource, mayRead: (node: NodeId) => boolean): void {
+    this.#sourceFor = (node) => (mayRead(node) ? source : null);
   }
 
   async have(
@@ -97,8 +97,9 @@ export class StreamBlobPeers implements BlobPeers {
     try {
       const frame = await framed.next(AbortSignal.timeout(answerTimeoutMs));
       const request = (frame === null ? null : decode(frame)) as Record<string, unknown> | null;
-      if (request?.['op'] === 'have') await this.#answerHave(framed, request['hashes']);
-      else if (request?.['op'] === 'get') await this.#answerGet(framed, request);
+      const source = this.#sourceFor(from);
+      if (request?.['op'] === 'have') await this.#answerHave(framed, source, request['hashes']);
+      else if (request?.['op'] === 'get') await this.#answerGet(framed, source, request);
       else throw new Error('no such request');
       await framed.close(AbortSignal.timeout(answerTimeoutMs));
     } catch (error) {
@@ -107,21 +108,29 @@ export class StreamBlobPeers implements BlobPeers {
     }
   }
 
-  async #answerHave(framed: FramedStream, hashes: unknown): Promise<void> {
+  async #answerHave(
+    framed: FramedStream,
+    source: BlobSource | null,
+    hashes: unknown,
+  ): Promise<void> {
     const list = Array.isArray(hashes) ? hashes.slice(0, this.#options.limits.blobHashesMax) : [];
-    const sizes = list.map((hash) => (isHash(hash) ? (this.#source?.size(hash) ?? null) : null));
+    const sizes = list.map((hash) => (isHash(hash) ? (source?.size(hash) ?? null) : null));
     await framed.send([encode({ sizes })], answerTimeoutMs);
   }
 
-  async #answerGet(framed: FramedStream, request: Record<string, unknown>): Promise<void> {
+  async #answerGet(
+    framed: FramedStream,
+    source: BlobSource | null,
+    request: Record<string, unknown>,
+  ): Promise<void> {
     const { hash, offset } = request;
-    const size = isHash(hash) ? (this.#source?.size(hash) ?? null) : null;
+    const size = isHash(hash) ? (source?.size(hash) ?? null) : null;
     const isRange = typeof offset === 'number' && Number.isSafeInteger(offset) && offset >= 0;
-    if (!isHash(hash) || size === null || !isRange || offset > size || this.#source === null) {
+    if (!isHash(hash) || size === null || !isRange || offset > size || source === null) {
       return framed.send([encode({ error: 'absent' })], answerTimeoutMs);
     }
     await framed.send([encode({ size })], answerTimeoutMs);
-    for await (const chunk of this.#source.read(hash, offset)) {
+    for await (const chunk of source.read(hash, offset)) {
       if (framed.ended.aborted) return;
       await this.#options.pacer.take(chunk.length, framed.ended);
       await framed.send([chunk], chunkTimeoutMs);

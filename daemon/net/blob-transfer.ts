@@ -28,6 +28,8 @@ const badPairsMax = 1_000;
 export interface BlobTransferOptions {
   readonly store: BlobStore;
   readonly peers: BlobPeers;
+  /** Blobs hold the secrets of Compose projects, and their hashes are no secret: only hosts of this environment get them. */
+  readonly mayRead: (node: NodeId) => boolean;
   readonly random: Random;
   readonly log: Log;
 }
@@ -58,7 +60,7 @@ export class BlobTransfer implements Blobs {
   /** Serves this host's blobs from now on. */
   constructor(options: BlobTransferOptions) {
     this.#options = options;
-    options.peers.serve(options.store);
+    options.peers.serve(options.store, options.mayRead);
   }
 
   has(hash: Hash): boolean {

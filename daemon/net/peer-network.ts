@@ -107,8 +107,8 @@ export interface BlobPeers {
   ): Promise<ReadonlyMap<Hash, number>>;
   /** Bytes from `offset` to the end, in chunks. Throws HOST_UNREACHABLE, BLOB_UNAVAILABLE; unverified. */
   read(node: NodeId, hash: Hash, offset: number, signal?: AbortSignal): AsyncIterable<Uint8Array>;
-  /** Other hosts may read these blobs from now on. */
-  serve(source: BlobSource): void;
+  /** Other hosts may read these blobs from now on. To the hosts that `mayRead` refuses, all are absent. */
+  serve(source: BlobSource, mayRead: (node: NodeId) => boolean): void;
   connected(): readonly NodeId[];
 }
 

@@ -127,6 +127,12 @@ export class Bus {
   ): Promise<unknown> {
     const isBound = this.#authorise(operation, call, caller);
     const params = parseParams(operation, call.params);
+    const action = operation.privilege === 'none' ? null : operation.privilege.of(params);
+    if (action !== null && !this.#hasRight(caller, 'admin'))
+      throw new ClusterError('FORBIDDEN', {
+        operator: caller.session?.operator ?? '(none)',
+        action,
+      });
     if (this.#running >= runningMax)
       throw new ClusterError('BUSY', { max: runningMax, what: 'operations' });
     const limit = new AbortController();
@@ -156,6 +162,11 @@ export class Bus {
       const reason = 'whoever asked for it has ended';
       limit.abort(new ClusterError('COMMAND_FAILED', { command: nameOf(operation), reason }));
     }
+  }
+
+  #hasRight({ session }: Caller, right: Right): boolean {
+    const node = this.#options.host.node();
+    return session !== null && node !== null && this.#options.mayAct(session, right, node.env);
   }
 
   #startLimit(operation: Operation, limit: AbortController): { cancel(): void } | null {
@@ -191,6 +202,7 @@ export class Bus {
     return {
       node: host.node(),
       caller,
+      isViewer: caller.via !== 'socket' && !this.#hasRight(caller, 'operator'),
       clock,
       log,
       signal,
@@ -281,7 +293,7 @@ export class Bus {
     log[operation.isMutation ? 'info' : 'debug']('operation', { ...entry, tookMs });
     // A dry run that succeeds changes nothing and is left out; a refused one is audited as an attempt.
     const isOnlyTold = outcome === 'ok' && isDryRun(call.params);
-    if (operation.isMutation && !isOnlyTold)
+    if ((operation.isMutation && !isOnlyTold) || operation.privilege !== 'none')
       audit({ ...entry, params: auditedParams(call.params) });
   }
 }

@@ -35,6 +35,11 @@ export interface Operation<Params = unknown, Data = unknown> {
   readonly command: string;
   readonly summary: string;
   readonly access: Access;
+  /**
+   * Whether the command makes a host read, write or run something of the caller's choice as root. A function completes 'may not …' for
+   * parameters that do, and the call then needs an admin and is audited. Edits need no declaration here: each field has its own.
+   */
+  readonly privilege: 'none' | { of(params: Params): string | null };
   /** Changes something: audited. */
   readonly isMutation: boolean;
   readonly params: ZodType<Params>;
@@ -61,6 +66,8 @@ export interface OperationContext {
   /** Null before init or join. */
   readonly node: NodeApi | null;
   readonly caller: Caller;
+  /** The caller may only look, and must not see text that may hold passwords. */
+  readonly isViewer?: boolean;
   readonly clock: Clock;
   readonly log: Log;
   /** Aborted when the caller goes away or the daemon stops. */

@@ -24,6 +24,8 @@ export interface Parked {
   isVerified: boolean;
   /** A person has been told that the edit does not count: once is enough. */
   isTold: boolean;
+  /** Grants privileges, and its author was no admin when it was judged. */
+  isForbidden?: boolean;
 }
 
 export class DocState {

@@ -1,13 +1,14 @@
 /** Reasons to refuse an edit, asked before anything of it is written. */
-import { powersOfPuts } from '../../crdt/containers/host-power.ts';
 import type { Edit } from '../../crdt/document/leaves.ts';
+import { privilegesOfPuts } from '../../crdt/privileges/edits.ts';
+import { isDeclaredSetting } from '../../crdt/privileges/settings.ts';
 import { asClusterError, ClusterError } from '../errors.ts';
 import type { DocName, EditSession } from '../node-api.ts';
 import type { Documents } from './documents.ts';
 import { refusalOfEdit } from './level-refusal.ts';
 import { refusalOfSize, rosterFull } from './refusals.ts';
 import type { ReplicaOptions } from './replica-options.ts';
-import { mayGivePower, mayWrite } from './rights.ts';
+import { isAdminSession, mayWrite } from './rights.ts';
 import type { Roster } from './roster.ts';
 
 export function refusalBefore(
@@ -27,22 +28,25 @@ export function refusalBefore(
     return asClusterError(error);
   }
   return (
-    refusalOfPower({ roster, documents }, { session, doc, edit }) ??
+    refusalOfPrivileges({ roster, documents }, { session, doc, edit }) ??
     refusalOfEdit(documents, doc, edit.puts, level) ??
     refusalOfSize(edit, config)
   );
 }
 
-/** Power over hosts needs a right of its own, by whatever command it is given. */
-function refusalOfPower(
+/** Privileges on hosts need the admin right, whichever command grants them. */
+function refusalOfPrivileges(
   { roster, documents }: { readonly roster: Roster; readonly documents: Documents },
   { session, doc, edit }: { session: EditSession; doc: DocName; edit: Edit },
 ): ClusterError | null {
   const env = doc.startsWith('env/') ? doc.slice('env/'.length) : null;
-  if (env === null || mayGivePower(roster, session.id, env)) return null;
-  const [first, ...more] = powersOfPuts(edit.puts, documents.document(doc));
+  if (env === null || isAdminSession(roster, session.id, env)) return null;
+  const undeclared = edit.puts
+    .filter(({ object, pointer }) => object === 'settings' && !isDeclaredSetting(pointer))
+    .map(({ pointer }) => `the setting ${pointer} is unknown to this release`);
+  const [first, ...more] = [...privilegesOfPuts(edit.puts, documents.document(doc)), ...undeclared];
   if (first === undefined) return null;
   const others = more.length === 0 ? '' : `, and ${more.length} more`;
-  const action = `give containers power over hosts (${first}${others})`;
+  const action = `grant privileges on hosts (${first}${others})`;
   return new ClusterError('FORBIDDEN', { operator: session.operator, action });
 }

@@ -9,15 +9,18 @@ import { compareText } from '../../crdt/codec.ts';
 import { decodeChange } from '../../crdt/document/document.ts';
 import type { DecodedChange } from '../../crdt/document/document.ts';
 import type { Hash, SessionId } from '../../crdt/ids.ts';
+import { levelOf, levelPointer, privilegesLevel } from '../../crdt/levels.ts';
 import { signedBytes } from '../../crdt/records.ts';
 import type { EnvelopeRecord, Opened } from '../../crdt/records.ts';
 import type { DocName } from '../node-api.ts';
 import type { Crypto } from '../ports.ts';
 import type { DocState, Parked } from './doc-state.ts';
+import { withoutForbidden } from './privileged-edits.ts';
+import type { PrivilegeRules } from './privileged-edits.ts';
 import type { EditPlace } from './standing.ts';
 import { withoutVoid } from './void-edits.ts';
 
-export interface JudgeOptions {
+export interface JudgeOptions extends PrivilegeRules {
   readonly crypto: Crypto;
   /** Public key of a session in the roster, null while unknown. */
   sessionKey(session: SessionId): Uint8Array | null;
@@ -86,7 +89,8 @@ export class EnvelopeJudge {
     const news = left.filter(({ hash }) => state.parked.get(hash)?.isTold === false);
     for (const { hash } of news) state.tell(hash);
     if (news.length > 0) this.#options.onVoid(news);
-    return kept;
+    const isChecked = levelOf(state.document.leaf('settings', levelPointer)) >= privilegesLevel;
+    return isChecked ? withoutForbidden(state, kept, this.#options) : kept;
   }
 
   /** An author whose right is not here yet is believed: the envelope may be as good as any other. */

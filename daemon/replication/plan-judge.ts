@@ -1,5 +1,5 @@
 /**
- * May a plan be followed? One that an operator signed is followed as it is. One that a host signed is followed only when all
+ * May a plan be followed? One that an admin signed is followed as it is, and so is an operator's unless it grants privileges. One that a host signed is followed only when all
  * that operators decide (services, roles, numbers) is as in the plan before, or as in the document, when its hosts are as they
  * are known here, and when this host puts everything in the same places.
  */
@@ -8,8 +8,10 @@ import { isSameDecision, isSamePlaces, decidedOf } from '../../crdt/decided.ts';
 import type { DecidedInputs } from '../../crdt/decided.ts';
 import { hex } from '../../crdt/ids.ts';
 import type { ClusterId, Hash, NodeId, SessionId } from '../../crdt/ids.ts';
+import { privilegesLevel } from '../../crdt/levels.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { Plan, PlanHost, PlanInputs, ServiceChange } from '../../crdt/plan.ts';
+import { newPrivileges } from '../../crdt/privileges/objects.ts';
 import { openAs, signedBytes } from '../../crdt/records.ts';
 import type { Opened } from '../../crdt/records.ts';
 import type { Crypto } from '../ports.ts';
@@ -22,6 +24,8 @@ export interface PlanJudgeOptions {
   sessionKey(session: SessionId): Uint8Array | null;
   /** Does a plan of this session count? Null while the right of its author is not here yet. */
   counts(session: SessionId, env: string, hash: Hash): boolean | null;
+  isAdmin(session: SessionId, env: string): boolean;
+  levelOf(env: string): number;
   /** Is the host a member, and of this environment? */
   isMemberOf(node: NodeId, env: string): boolean;
   /** The pure planner: what this host makes of these inputs. */
@@ -62,6 +66,16 @@ export class PlanJudge {
     return crypto.verify(host, signedBytes(opened.payload), opened.signature);
   }
 
+  /** Whether this session may decide these inputs. A host without a plan cannot tell which privileges earlier plans had. */
+  mayDecide(session: SessionId, inputs: PlanInputs, before: PlanInputs | undefined): boolean {
+    const options = this.#options;
+    const { env } = inputs;
+    if (before === undefined || options.levelOf(env) < privilegesLevel) return true;
+    if (options.isAdmin(session, env)) return true;
+    const granted = [options.desired(env) ?? {}, withFormers(before)];
+    return newPrivileges(withFormers(inputs), ...granted).length === 0;
+  }
+
   /** May a plan that a host signed be followed? `inForce`: the plan that is in force here. */
   isRightful(
     pointed: PointedPlan,
@@ -79,7 +93,7 @@ export class PlanJudge {
     const isDecided =
       isMerged ||
       (before !== undefined && isSameDecision(decided, decidedOf(before))) ||
-      this.#isProven(pointed, decided, inForce);
+      this.#isProven(pointed, inputs, inForce);
     return isDecided && isSamePlaces(this.#options.compute(inputs).placements, plan.placements);
   }
 
@@ -89,7 +103,7 @@ export class PlanJudge {
    */
   #isProven(
     { signed, pointer }: PointedPlan,
-    decided: DecidedInputs,
+    inputs: PlanInputs,
     inForce: InForce | undefined,
   ): boolean {
     const shown = openAs('plan', signed)?.record.decidedBy;
@@ -102,8 +116,9 @@ export class PlanJudge {
       isNews &&
       clusterId === this.#options.clusterId &&
       env === pointer.env &&
-      was === decidedHash(decided, this.#options.crypto) &&
-      this.isSigned(opened) === true
+      was === decidedHash(decidedOf(inputs), this.#options.crypto) &&
+      this.isSigned(opened) === true &&
+      this.mayDecide(opened.record.session as SessionId, inputs, inForce?.committed.inputs)
     );
   }
 }
@@ -123,6 +138,14 @@ function areFormersKnown(
     const bytes = encode(former);
     return known.some((one) => equalBytes(one, bytes));
   });
+}
+
+/** Previous versions of services run too, during a rollout or after a rollback. */
+function withFormers(inputs: PlanInputs): PlanInputs {
+  return {
+    ...inputs,
+    services: [...inputs.services, ...(inputs.changes ?? []).flatMap(formersIn)],
+  };
 }
 
 function formersIn({ former, earlier }: ServiceChange): readonly Service[] {

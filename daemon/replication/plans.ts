@@ -333,9 +333,12 @@ export class Plans {
     const before = this.#current.get(pointer.env);
     const plan = withPartsOf(readPlan, before?.committed.plan);
     const inputs = withPartsOf(readInputs, before?.committed.inputs);
-    const isFollowed = 'session' in pointer.author || candidate.isFromDisk;
-    if (!isFollowed && !this.#judge.isRightful(candidate, { inputs, plan }, before))
-      return this.#refused.add(candidate, false);
+    const isFollowed =
+      candidate.isFromDisk ||
+      ('session' in pointer.author
+        ? this.#judge.mayDecide(pointer.author.session, inputs, before?.committed.inputs)
+        : this.#judge.isRightful(candidate, { inputs, plan }, before));
+    if (!isFollowed) return this.#refused.add(candidate, false);
     const committed = { pointer, pointerHash: hash, plan, inputs, isAccepted: true };
     this.#current.set(pointer.env, { signed, hash, pointer, planBytes, inputBytes, committed });
     this.#rivals.settle(pointer);

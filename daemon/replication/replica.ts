@@ -19,6 +19,7 @@ import { KeptPlans } from './kept-plans.ts';
 import { knownOf } from './known.ts';
 import type { Ended } from './known.ts';
 import { LateSignatures } from './late-signatures.ts';
+import { operatorName } from './operator-privileges.ts';
 import { levelOfEnv } from './level-refusal.ts';
 import { OwnEdits } from './own-edits.ts';
 import { hasHeads } from './plan-heads.ts';
@@ -26,7 +27,7 @@ import { Plans } from './plans.ts';
 import { readBack } from './read-back.ts';
 import { changeOf } from './replica-options.ts';
 import type { ReplicaOptions } from './replica-options.ts';
-import { countsEdit, countsPlan, endedBy, mayWrite } from './rights.ts';
+import { countsEdit, countsPlan, isAdminSession, endedBy, mayWrite } from './rights.ts';
 import { Roster } from './roster.ts';
 import type { RosterOutcome } from './roster.ts';
 import { Snapshots } from './snapshots.ts';
@@ -71,6 +72,11 @@ export class Replica {
         doc === 'cluster' || this.roster.environments().some((env) => doc === `env/${env}`),
       counts: (edit) => countsEdit(this.roster, edit),
       onVoid: (edits) => this.late.ofEdits(edits),
+      isAdmin: ({ session, doc }) => isAdminSession(this.roster, session, doc.replace('env/', '')),
+      onForbidden: ({ session }, [privilege]) => {
+        const text = `an edit signed as ${operatorName(this.roster, session)} is ignored, because only an admin may grant this: ${privilege}`;
+        options.onEvent('edit.forbidden', 'alarm', text, { session });
+      },
       onAdded: (entries, touched) => this.#onEnvelopes(entries, touched),
       isOwn: (session) => this.#twins.isOf(session, self),
       onEquivocation: (mine, isFirst) => this.#twins.note(mine, isFirst),
@@ -79,25 +85,7 @@ export class Replica {
     const { documents, journal } = this;
     this.#snapshots = new Snapshots({ documents, journal, log: ports.log });
     this.facts = new Facts({ clusterId, self, keys, incarnation, crypto: ports.crypto, config });
-    this.plans = new Plans({
-      clusterId,
-      crypto: ports.crypto,
-      blobBytesMax: config.planBlobBytesMax,
-      sessionKey: (session) => this.roster.session(session)?.sessionKey ?? null,
-      counts: (session, env, hash) => {
-        const counts = countsPlan(this.roster, session, env, hash);
-        if (counts === false) this.late.ofOther(session, 'a plan');
-        return counts;
-      },
-      isMemberOf: (node, env) => this.roster.members().get(node)?.record.env === env,
-      compute: (inputs) => options.computePlan(inputs),
-      desired: (env) => options.desired(env),
-      areHosts: (env, hosts) => options.areHosts(env, hosts),
-      level: options.level,
-      levelOf: (env) => levelOfEnv(this.documents, env),
-      hasHeads: (heads) => hasHeads(this.documents, heads),
-      nowMs: () => this.#nowMs(),
-    });
+    this.plans = this.#makePlans(options);
     this.sync = new Sync({
       clusterId,
       config,
@@ -261,6 +249,30 @@ export class Replica {
     if (isRetryDue) this.plans.retry();
     this.keptPlans.keepAdopted();
     return news;
+  }
+
+  #makePlans(options: ReplicaOptions): Plans {
+    const { clusterId, ports, config } = options;
+    return new Plans({
+      clusterId,
+      crypto: ports.crypto,
+      blobBytesMax: config.planBlobBytesMax,
+      sessionKey: (session) => this.roster.session(session)?.sessionKey ?? null,
+      counts: (session, env, hash) => {
+        const counts = countsPlan(this.roster, session, env, hash);
+        if (counts === false) this.late.ofOther(session, 'a plan');
+        return counts;
+      },
+      isAdmin: (session, env) => isAdminSession(this.roster, session, env),
+      isMemberOf: (node, env) => this.roster.members().get(node)?.record.env === env,
+      compute: (inputs) => options.computePlan(inputs),
+      desired: (env) => options.desired(env),
+      areHosts: (env, hosts) => options.areHosts(env, hosts),
+      level: options.level,
+      levelOf: (env) => levelOfEnv(this.documents, env),
+      hasHeads: (heads) => hasHeads(this.documents, heads),
+      nowMs: () => this.#nowMs(),
+    });
   }
 
   #onRoster(): void {

@@ -13,10 +13,10 @@ export function mayWrite(roster: Roster, session: SessionId, doc: DocName): bool
   return signer !== null && roster.standing().mayAct(signer, needFor(doc));
 }
 
-/** May this session give containers power over their hosts? */
-export function mayGivePower(roster: Roster, session: SessionId, env: string): boolean {
+/** Whether the session's operator has the admin right. The session may have ended. */
+export function isAdminSession(roster: Roster, session: SessionId, env: string): boolean {
   const signer = roster.signer(session);
-  return signer !== null && roster.standing().mayAct(signer, { right: 'admin', env });
+  return signer !== null && roster.standing().hasRight(signer.operator, { right: 'admin', env });
 }
 
 /** Null while the right of its author may still turn up. */

@@ -3,11 +3,10 @@
  * and nothing is made in its place, except directories that are declared local to each host.
  */
 import { existsSync } from 'node:fs';
-import { realpath } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
 import type { DeviceRequest, HostConfig } from 'dockerode';
 import type { ContainerSettings } from '../../crdt/containers/container-settings.ts';
-import { isOfSystem } from '../../crdt/containers/host-power.ts';
+import { resolveLinks } from '../shared/resolve-links.ts';
+import { escapesThroughLink, isOfSystem } from '../../crdt/privileges/host-paths.ts';
 import type { DesiredMount } from '../api.ts';
 import { PluginError } from '../api.ts';
 import { isInContainer } from '../shared/container.ts';
@@ -105,17 +104,10 @@ export async function detourIn(mounts: readonly DesiredMount[]): Promise<string 
   for (const { source } of mounts) {
     if (isOfSystem(source)) continue;
     const real = await resolveLinks(source);
-    if (real !== source && isOfSystem(real))
+    if (isOfSystem(real) || (await escapesThroughLink(source, resolveLinks)))
       return `does not mount ${source}: it leads to ${real}, which belongs to the system`;
   }
   return null;
-}
-
-/** Also for a path that does not exist yet: it would be created wherever its parent leads. */
-async function resolveLinks(path: string): Promise<string> {
-  return await realpath(path).catch(async () =>
-    dirname(path) === path ? path : join(await resolveLinks(dirname(path)), basename(path)),
-  );
 }
 
 /** Engines and their runtimes say it in words of their own; null: the text says nothing of a missing part. */

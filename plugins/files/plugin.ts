@@ -2,6 +2,8 @@
  * The plugin `files`: files that lie on the hosts of a role. It writes only under paths that it has recorded as its own; a file that
  * somebody else has put there is a failure, and stays.
  */
+import { escapesThroughLink } from '../../crdt/privileges/host-paths.ts';
+import { resolveLinks } from '../shared/resolve-links.ts';
 import { mkdir, readFile, realpath, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { fileFaultsMax } from '../../crdt/facts/files-fact.ts';
@@ -118,6 +120,8 @@ class HostFiles {
       const wanted = await writableOf(file, this.#context.blobs);
       const differs = await driftOf(path, wanted);
       if (differs === null) return null;
+      if (await escapesThroughLink(dirname(path), resolveLinks))
+        throw conflict(`${path} leads to a system directory through a link`, 'remove the link');
       await mkdir(dirname(path), { recursive: true, mode: 0o755 });
       const real = await realOf(path);
       if (found !== null && real !== known?.real)

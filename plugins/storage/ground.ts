@@ -2,6 +2,8 @@
  * Checks the ground under the paths of this host's storage before anything is made, copied or started there: whose directory it
  * is, and whether the disk is there that it was on.
  */
+import { escapesThroughLink } from '../../crdt/privileges/host-paths.ts';
+import { resolveLinks } from '../shared/resolve-links.ts';
 import { compareText } from '../../crdt/codec.ts';
 import {
   copiedName,
@@ -74,8 +76,10 @@ async function look(
     );
     const before = known(place.path, id);
     const isGone = !place.isThere && ((await isMissed(one, place.path)) ?? before.isUsed);
+    const isEscape = place.path !== path && (await escapesThroughLink(path, resolveLinks));
     const problem =
       reservedPathProblem(place.path, reserved) ??
+      (isEscape ? `leads to ${place.path}, a system directory, through a link` : null) ??
       (before.disk === undefined ? null : disks.differenceFrom(before.disk, place.disk)) ??
       (isGone ? goneWords(place.path, copiedName(one)) : null) ??
       (driver === 'sync' ? mountProblem(place) : null);

@@ -27,6 +27,8 @@ function replica(): Documents {
     sessionKey: (id) => sessions.find((one) => one.session.id === id)?.keys.publicKey ?? null,
     counts: () => true,
     onVoid: () => {},
+    isAdmin: () => true,
+    onForbidden: () => {},
     isDocument: () => true,
     onAdded: () => {},
     isOwn: () => false,

@@ -1,4 +1,14 @@
 /** Settings that reach beyond the container: directories and devices of the host, and rights over it. */
+import {
+  capabilityGrants,
+  deviceGrants,
+  deviceRuleGrants,
+  hostPathGrants,
+  networkVolumeGrants,
+  runtimeGrants,
+  securityOptionGrants,
+} from '../../privileges/containers.ts';
+import { grantFor } from '../../privileges/privilege.ts';
 import { parseNetworkVolume } from '../network-volume.ts';
 import { isMountPoint, like } from './setting.ts';
 import type { Setting } from './setting.ts';
@@ -14,6 +24,7 @@ export const hostSettings = {
     isText: like(/^\/[^\0\n:]*(:(ro|r?(private|shared|slave))(,(ro|r?(private|shared|slave)))?)?$/),
     words: "a map of places inside to paths of the host, such as { /photos: '/mnt/photos:ro' }",
     level: 4,
+    privilege: hostPathGrants,
   },
   pathScopes: {
     title: 'shared and local host paths',
@@ -25,6 +36,7 @@ export const hostSettings = {
     isText: like(/^(shared|local)$/),
     words: 'a map of host paths to shared or local, such as { /mnt/photos: shared }',
     level: 7,
+    privilege: 'none',
   },
   networkVolumes: {
     title: 'network volumes',
@@ -37,6 +49,7 @@ export const hostSettings = {
     words:
       "a map of container paths to DEVICE TYPE OPTIONS without a password, such as { /media: ':/export/media nfs addr=10.0.0.3' }",
     level: 7,
+    privilege: networkVolumeGrants,
   },
   privileged: {
     title: 'whether it has all rights over its host',
@@ -44,6 +57,7 @@ export const hostSettings = {
     example: 'true',
     as: 'flag',
     level: 4,
+    privilege: grantFor('has all rights over its host', true),
   },
   capAdd: {
     title: 'capabilities',
@@ -53,6 +67,7 @@ export const hostSettings = {
     isText: like(/^[A-Z_]{2,40}$/),
     words: 'a list of capabilities, such as [NET_ADMIN]',
     level: 4,
+    privilege: capabilityGrants,
   },
   devices: {
     title: 'devices',
@@ -62,6 +77,7 @@ export const hostSettings = {
     isText: like(/^(\/[^\0\n:]+(:\/[^\0\n:]+)?(:[rwm]{1,3})?|[\w.-]+\/[\w.-]+=[\w.:-]+)$/),
     words: "a list of devices of the host, such as ['/dev/ttyUSB0:/dev/modem']",
     level: 4,
+    privilege: deviceGrants,
   },
   deviceRules: {
     title: 'rules for devices',
@@ -71,6 +87,7 @@ export const hostSettings = {
     isText: like(/^[abc] (\d+|\*):(\d+|\*) [rwm]{1,3}$/),
     words: "a list of rules such as ['c 189:* rmw']",
     level: 4,
+    privilege: deviceRuleGrants,
   },
   gpus: {
     title: 'GPUs',
@@ -80,6 +97,7 @@ export const hostSettings = {
     isText: like(/^(all|[1-9]\d{0,2}|ids:[\w.:/-]+(,[\w.:/-]+)*)$/),
     words: "all, a number, or ids such as 'ids:0,1'",
     level: 4,
+    privilege: 'none',
   },
   runtime: {
     title: 'runtime',
@@ -88,6 +106,7 @@ export const hostSettings = {
     as: 'text',
     isText: like(/^[A-Za-z0-9._-]{1,100}$/),
     level: 4,
+    privilege: runtimeGrants,
   },
   networkMode: {
     title: 'whose network it is in',
@@ -98,6 +117,7 @@ export const hostSettings = {
     isText: like(/^(host|none|with:[a-z0-9][a-z0-9-]*)$/),
     words: 'host, none or with:SERVICE',
     level: 4,
+    privilege: grantFor('uses the network of its host', 'host'),
   },
   pidMode: {
     title: 'whose processes it sees',
@@ -107,6 +127,7 @@ export const hostSettings = {
     isText: like(/^(host|with:[a-z0-9][a-z0-9-]*)$/),
     words: 'host or with:SERVICE',
     level: 4,
+    privilege: grantFor('sees the processes of its host, and may end them', 'host'),
   },
   ipcMode: {
     title: 'whose memory it shares',
@@ -117,6 +138,7 @@ export const hostSettings = {
     isText: like(/^(host|none|private|shareable|with:[a-z0-9][a-z0-9-]*)$/),
     words: 'host, none, private, shareable or with:SERVICE',
     level: 4,
+    privilege: grantFor('shares the memory of programs on its host', 'host'),
   },
   cgroupMode: {
     title: 'whose control groups it sees',
@@ -126,6 +148,7 @@ export const hostSettings = {
     isText: like(/^(host|private)$/),
     words: 'host or private',
     level: 4,
+    privilege: grantFor('sees the control groups of its host', 'host'),
   },
   userMode: {
     title: 'whose users it has',
@@ -135,6 +158,7 @@ export const hostSettings = {
     isText: like(/^host$/),
     words: 'host',
     level: 4,
+    privilege: grantFor('has the users of its host, root as well', 'host'),
   },
   utsMode: {
     title: 'whose host name it has',
@@ -144,6 +168,7 @@ export const hostSettings = {
     isText: like(/^host$/),
     words: 'host',
     level: 4,
+    privilege: 'none',
   },
   securityOptions: {
     title: 'security profiles',
@@ -153,5 +178,6 @@ export const hostSettings = {
     isText: like(/^(apparmor|seccomp|label|systempaths|writable-cgroups)=[^\0\n]+$/),
     words: "a list such as ['apparmor=unconfined']",
     level: 4,
+    privilege: securityOptionGrants,
   },
 } as const satisfies Record<string, Setting>;

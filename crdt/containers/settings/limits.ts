@@ -11,6 +11,7 @@ export const limitSettings = {
     isText: like(/^[A-Za-z0-9_][A-Za-z0-9_.-]*$/),
     words: 'a list of groups, by name or number',
     level: 4,
+    privilege: 'none',
   },
   pidsMax: {
     title: 'number of processes',
@@ -18,6 +19,7 @@ export const limitSettings = {
     example: '200',
     as: 'count',
     level: 4,
+    privilege: 'none',
   },
   cpuSet: {
     title: 'processors it may use',
@@ -27,6 +29,7 @@ export const limitSettings = {
     isText: like(/^\d{1,4}(-\d{1,4})?(,\d{1,4}(-\d{1,4})?)*$/),
     words: "processors such as '0-2,5'",
     level: 4,
+    privilege: 'none',
   },
   platform: {
     title: 'system and processor',
@@ -36,6 +39,7 @@ export const limitSettings = {
     isText: like(/^[a-z0-9]+(\/[a-z0-9_]+(\/[a-z0-9]+)?)?$/),
     words: "a system and processor, such as 'linux/arm64'",
     level: 4,
+    privilege: 'none',
   },
   imageVersion: {
     title: 'version of its image',
@@ -47,5 +51,6 @@ export const limitSettings = {
     isText: like(/^[^\s@]+@sha256:[0-9a-f]{64}$/),
     words: 'the name of an image with its digest',
     level: 4,
+    privilege: 'none',
   },
 } as const satisfies Record<string, Setting>;

@@ -1,4 +1,5 @@
 /** Addresses of a container, networks that it has for itself, and how it finds others by name. */
+import { subnetGrants } from '../../privileges/containers.ts';
 import { isAddress, isName, like } from './setting.ts';
 import type { Setting } from './setting.ts';
 
@@ -12,6 +13,7 @@ export const networkSettings = {
     isText: isAddress,
     words: 'a map of networks to addresses, such as { shop: 172.30.9.53 }',
     level: 4,
+    privilege: 'none',
   },
   subnets: {
     title: 'ranges of its networks',
@@ -23,6 +25,7 @@ export const networkSettings = {
     isText: like(/^\d{1,3}(\.\d{1,3}){3}\/([89]|[12]\d|30)$/),
     words: "a map of networks to ranges, such as { shop: '172.30.9.0/24' }",
     level: 4,
+    privilege: subnetGrants,
   },
   internal: {
     title: 'whether it reaches others',
@@ -30,6 +33,7 @@ export const networkSettings = {
     example: 'true',
     as: 'flag',
     level: 4,
+    privilege: 'none',
   },
   dns: {
     title: 'name servers',
@@ -39,6 +43,7 @@ export const networkSettings = {
     isText: isAddress,
     words: 'a list of addresses',
     level: 4,
+    privilege: 'none',
   },
   dnsSearch: {
     title: 'domains to search',
@@ -46,6 +51,7 @@ export const networkSettings = {
     example: '[example.org]',
     as: 'texts',
     level: 4,
+    privilege: 'none',
   },
   dnsOptions: {
     title: 'options of its name lookups',
@@ -53,6 +59,7 @@ export const networkSettings = {
     example: "['ndots:2']",
     as: 'texts',
     level: 4,
+    privilege: 'none',
   },
   extraHosts: {
     title: 'names of other hosts',
@@ -64,5 +71,6 @@ export const networkSettings = {
     isText: (text) => text === 'host-gateway' || isAddress(text),
     words: "a map of names to addresses, such as { old.test: '10.0.0.7' }",
     level: 4,
+    privilege: 'none',
   },
 } as const satisfies Record<string, Setting>;

@@ -17,6 +17,7 @@ export const ownSettings = {
     as: 'texts',
     isFreeText: true,
     level: 2,
+    privilege: 'none',
   },
   hostname: {
     title: 'host name',
@@ -26,6 +27,7 @@ export const ownSettings = {
     isText: isHostName,
     words: 'a host name of at most 63 letters, digits, dashes and dots',
     level: 2,
+    privilege: 'none',
   },
   user: {
     title: 'user',
@@ -35,6 +37,7 @@ export const ownSettings = {
     isText: like(/^[A-Za-z0-9_][A-Za-z0-9_.-]*(:[A-Za-z0-9_][A-Za-z0-9_.-]*)?$/),
     words: 'USER or USER:GROUP, by name or number',
     level: 2,
+    privilege: 'none',
   },
   workingDir: {
     title: 'working directory',
@@ -44,6 +47,7 @@ export const ownSettings = {
     isText: isPath,
     words: 'an absolute path',
     level: 2,
+    privilege: 'none',
   },
   mounts: {
     title: 'mounts',
@@ -56,6 +60,7 @@ export const ownSettings = {
     words:
       "a map of places inside to parts of the storage, such as { /data: files, /etc/app: 'conf:ro' }",
     level: 2,
+    privilege: 'none',
   },
   carries: {
     title: 'files that travel with it',
@@ -67,6 +72,7 @@ export const ownSettings = {
     isText: like(/^[0-9a-f]{64}$/),
     words: 'a map of places inside to hashes of what was put into the cluster',
     level: 2,
+    privilege: 'none',
   },
   keeps: {
     title: 'files that it may write',
@@ -79,6 +85,7 @@ export const ownSettings = {
     words:
       "a map of places inside to files of the storage, such as { /acme.json: single/acme.json, /read.json: 'single/acme.json:ro' }",
     level: 4,
+    privilege: 'none',
   },
   imageVolumes: {
     title: 'volumes of its image',
@@ -87,6 +94,7 @@ export const ownSettings = {
     example: 'true',
     as: 'flag',
     level: 2,
+    privilege: 'none',
   },
   networks: {
     title: 'networks',
@@ -98,6 +106,7 @@ export const ownSettings = {
     isText: isHostName,
     words: 'a map of networks to lists of host names, such as { shop: [db] }',
     level: 2,
+    privilege: 'none',
   },
   restart: {
     title: 'when it is started again',
@@ -107,6 +116,7 @@ export const ownSettings = {
     isText: like(/^(always|on-error(:[1-9]\d{0,3})?|never)$/),
     words: 'always, on-error, on-error:TIMES or never',
     level: 2,
+    privilege: 'none',
   },
   waitFor: {
     title: 'services that it waits for',
@@ -119,6 +129,7 @@ export const ownSettings = {
     words: 'a map of services to started, healthy or done',
     change: 'nothing',
     level: 2,
+    privilege: 'none',
   },
   imageHealth: {
     title: 'health check of its image',
@@ -126,6 +137,7 @@ export const ownSettings = {
     example: 'false',
     as: 'flag',
     level: 2,
+    privilege: 'none',
   },
   init: {
     title: 'init process',
@@ -133,6 +145,7 @@ export const ownSettings = {
     example: 'false',
     as: 'flag',
     level: 2,
+    privilege: 'none',
   },
   noNewPrivileges: {
     title: 'privileges',
@@ -141,6 +154,7 @@ export const ownSettings = {
     example: 'false',
     as: 'flag',
     level: 2,
+    privilege: 'none',
   },
   readOnly: {
     title: 'whether it may write to its image',
@@ -148,6 +162,7 @@ export const ownSettings = {
     example: 'true',
     as: 'flag',
     level: 2,
+    privilege: 'none',
   },
   tmpfs: {
     title: 'temporary directories',
@@ -157,6 +172,7 @@ export const ownSettings = {
     isText: isPath,
     words: 'a list of absolute paths',
     level: 2,
+    privilege: 'none',
   },
   shmSize: {
     title: 'shared memory',
@@ -164,6 +180,7 @@ export const ownSettings = {
     example: '256Mi',
     as: 'bytes',
     level: 2,
+    privilege: 'none',
   },
   ulimits: {
     title: 'limits of its processes',
@@ -174,6 +191,7 @@ export const ownSettings = {
     isText: like(/^-?\d{1,15}(:-?\d{1,15})?$/),
     words: "a map of limits to SOFT:HARD, such as { nofile: '1024:4096' }",
     level: 2,
+    privilege: 'none',
   },
   sysctls: {
     title: 'kernel settings',
@@ -182,6 +200,7 @@ export const ownSettings = {
     as: 'pairs',
     isKey: like(/^[a-z0-9_.-]{3,100}$/),
     level: 2,
+    privilege: 'none',
   },
   labels: {
     title: 'labels',
@@ -190,6 +209,7 @@ export const ownSettings = {
     as: 'pairs',
     isFreeText: true,
     level: 2,
+    privilege: 'none',
   },
   capDrop: {
     title: 'capabilities',
@@ -199,6 +219,7 @@ export const ownSettings = {
     isText: like(/^[A-Z_]{2,40}$/),
     words: 'a list of capabilities, such as [NET_RAW]',
     level: 2,
+    privilege: 'none',
   },
   stopSignal: {
     title: 'stop signal',
@@ -208,6 +229,7 @@ export const ownSettings = {
     isText: like(/^(SIG)?[A-Z0-9+]{1,12}$/),
     words: 'a signal such as SIGINT',
     level: 2,
+    privilege: 'none',
   },
   stdin: {
     title: 'standard input',
@@ -215,6 +237,7 @@ export const ownSettings = {
     example: 'true',
     as: 'flag',
     level: 2,
+    privilege: 'none',
   },
   tty: {
     title: 'terminal',
@@ -222,6 +245,7 @@ export const ownSettings = {
     example: 'true',
     as: 'flag',
     level: 2,
+    privilege: 'none',
   },
   logSize: {
     title: 'size of its log',
@@ -229,6 +253,7 @@ export const ownSettings = {
     example: '10Mi',
     as: 'bytes',
     level: 2,
+    privilege: 'none',
   },
   logFiles: {
     title: 'number of log files',
@@ -237,5 +262,6 @@ export const ownSettings = {
     as: 'count',
     max: 100,
     level: 2,
+    privilege: 'none',
   },
 } as const satisfies Record<string, Setting>;

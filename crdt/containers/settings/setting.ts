@@ -1,4 +1,5 @@
 /** The shape of one setting of a container: its words, its kind of value, and which values are good. */
+import type { Privilege } from '../../privileges/privilege.ts';
 
 /** Kinds of values a setting may hold. `pairs` is a map of texts, `lists` one of lists. */
 export interface SettingValues {
@@ -30,6 +31,7 @@ export interface Setting {
   readonly level: number;
   /** People write passwords into it: the history does not show it. */
   readonly isFreeText?: true;
+  readonly privilege: Privilege;
   /** Effect of a change on containers that run. Absent: they are made anew. */
   readonly change?: 'nothing';
 }

@@ -19,6 +19,7 @@ export function auditOperations(tools: HostTools): readonly Operation[] {
       command: 'ls',
       summary: 'who ran what on this host',
       access: 'viewer',
+      privilege: 'none',
       isMutation: false,
       params: params({
         ...envParam,
@@ -59,6 +60,7 @@ export function auditOperations(tools: HostTools): readonly Operation[] {
       command: 'seen',
       summary: 'what this host has noted of the audit log of another',
       access: 'viewer',
+      privilege: 'none',
       isMutation: false,
       params: params({ ...envParam, node: z.string().regex(/^[0-9a-f]{64}$/) }),
       run: (_context, given) => Promise.resolve(tools.auditHeadsOf(given.node as NodeId)),

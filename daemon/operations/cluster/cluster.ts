@@ -30,6 +30,7 @@ function init({ lifecycle }: Pick<InviteDeps, 'lifecycle'>): Operation {
     command: 'init',
     summary: 'make a new cluster of one on this host',
     access: 'public',
+    privilege: 'none',
     isSocketOnly: true,
     isMutation: true,
     timeLimitMs: joinTimeLimitMs,
@@ -68,6 +69,7 @@ function join({ lifecycle }: Pick<InviteDeps, 'lifecycle'>): Operation {
     command: 'join',
     summary: 'make this host a member of a cluster, with an invitation code',
     access: 'public',
+    privilege: 'none',
     isSocketOnly: true,
     isMutation: true,
     timeLimitMs: joinTimeLimitMs,
@@ -114,6 +116,7 @@ function leave({ lifecycle }: Pick<InviteDeps, 'lifecycle'>): Operation {
     command: 'leave',
     summary: 'leave the cluster politely and remove all it left on this host',
     access: 'local',
+    privilege: 'none',
     isMutation: true,
     timeLimitMs: joinTimeLimitMs,
     params: params({
@@ -138,6 +141,7 @@ function info({ lifecycle }: Pick<InviteDeps, 'lifecycle'>): Operation {
     command: 'info',
     summary: 'this host: who it is, where, in which cluster',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({ ...envParam }),
     run: async (context) => {

@@ -21,6 +21,7 @@ export function displayOperations({ lifecycle, displays }: DisplayDeps): readonl
       command: 'ls',
       summary: 'displays that this host shows the cluster on',
       access: 'viewer',
+      privilege: 'none',
       isMutation: false,
       params: params(envParam),
       run: async (): Promise<readonly DisplayRow[]> =>
@@ -35,6 +36,7 @@ export function displayOperations({ lifecycle, displays }: DisplayDeps): readonl
       command: 'add',
       summary: 'an address that shows the cluster on a wall, without a login',
       access: 'operator',
+      privilege: 'none',
       isMutation: true,
       params: params({ ...envParam, name: nameSchema }),
       run: async (context, { name }): Promise<DisplayAnswer> => {
@@ -53,6 +55,7 @@ export function displayOperations({ lifecycle, displays }: DisplayDeps): readonl
       command: 'rm',
       summary: 'a display shows nothing any more',
       access: 'operator',
+      privilege: 'none',
       isMutation: true,
       params: params({ ...envParam, name: nameSchema }),
       run: async (_, { name }): Promise<{ readonly name: string }> => {

@@ -63,6 +63,7 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
     command: 'create',
     summary: 'one line that makes a new host a member',
     access: 'operator',
+    privilege: 'none',
     isMutation: true,
     params: params({
       ...envParam,
@@ -154,6 +155,7 @@ function inviteList({ lifecycle }: InviteDeps): Operation {
     command: 'ls',
     summary: 'list invitations',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({ ...envParam }),
     run: async ({ clock }): Promise<readonly InviteRow[]> => {
@@ -187,6 +189,7 @@ function inviteWatch({ lifecycle }: InviteDeps): Operation {
     command: 'watch',
     summary: 'follow the hosts of an invitation until they are ready',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     timeLimitMs: watchMsMax + 60_000,
     params: params({
@@ -279,6 +282,7 @@ function inviteRevoke({ lifecycle }: InviteDeps): Operation {
     command: 'revoke',
     summary: 'make an invitation worthless',
     access: 'operator',
+    privilege: 'none',
     isMutation: true,
     params: params({
       ...envParam,

@@ -31,7 +31,7 @@ import { viewAfter } from '../planning/plan-after.ts';
 import { portWarnings } from '../services/port-words.ts';
 import { presentPlan } from '../planning/present-plan.ts';
 import { commit, propose, proposeAfter } from '../planning/planning.ts';
-import { changesOf, foreignFields, namesOf } from './file-changes.ts';
+import { changesOf, foreignFields, namesOf, withOldTextHidden } from './file-changes.ts';
 import { waitForServices } from '../services/waiting.ts';
 import { changeIsMade } from '../wire.ts';
 import type { FileParams } from './compare-file.ts';
@@ -78,6 +78,7 @@ export const applyOperations: readonly Operation[] = [
     command: 'apply',
     summary: 'make a file the desired state: edit, plan and commit in one step',
     access: 'operator',
+    privilege: 'none',
     isMutation: true,
     timeLimitMs: runTimeLimitMs,
     params: params({
@@ -109,6 +110,7 @@ export const applyOperations: readonly Operation[] = [
     command: 'diff',
     summary: 'which fields a file would change',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({ ...envParam, ...fileShape, prune: flag }),
     run: diff,
@@ -118,6 +120,7 @@ export const applyOperations: readonly Operation[] = [
     command: 'show',
     summary: 'what would change, and why',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({
       ...envParam,
@@ -173,6 +176,7 @@ export const applyOperations: readonly Operation[] = [
     command: 'apply',
     summary: 'commit exactly the plan that was shown',
     access: 'operator',
+    privilege: 'none',
     isMutation: true,
     timeLimitMs: runTimeLimitMs,
     params: params({
@@ -198,7 +202,7 @@ async function diff(
   const deleted = namesOf(summary, 'delete');
   const shown = given.prune ? summary : summary.filter(({ kind }) => kind !== 'delete');
   return {
-    ...changesOf(shown),
+    ...changesOf(context.isViewer === true ? shown.map(withOldTextHidden) : shown),
     pruned: given.prune ? deleted : [],
     // Without prune they are no difference that `apply` would make.
     absent: given.prune ? [] : deleted,

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { stringify } from 'yaml';
 import { shortSource } from '../../../crdt/file/edit-message.ts';
 import { exportFile } from '../../../crdt/file/export-file.ts';
+import { withTextHidden } from '../../../crdt/file/hidden-text.ts';
 import { objectKinds, objectsOf, tableOf } from '../../../crdt/kinds/kinds.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { ExportedText } from './desired-answers.ts';
@@ -16,6 +17,7 @@ export const exportOperations: readonly Operation[] = [
     command: 'export',
     summary: 'the desired state as a file that apply takes',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({
       ...envParam,
@@ -24,13 +26,16 @@ export const exportOperations: readonly Operation[] = [
       source: z.string().max(200).optional(),
     }),
     run: async (context, given): Promise<ExportedText | Readonly<Record<string, unknown>>> => {
-      const view = nodeOf(context, given).envView();
+      const whole = nodeOf(context, given).envView();
+      const view = context.isViewer === true ? withTextHidden(whole) : whole;
       const { format, source } = given;
       if (format === 'compose') {
         // Nothing else in a daemon knows Compose files.
         const { composeExport } = await import('../../compose/compose-export.ts');
+        // A Compose file has no sites, and one with a hidden `include` could not be read back.
+        const rest = { ...view, sites: new Map() };
         const call = (_name: string, asked: { readonly source?: unknown }) =>
-          Promise.resolve(exportFile(ofSource(view, asked.source as string | undefined)));
+          Promise.resolve(exportFile(ofSource(rest, asked.source as string | undefined)));
         return { format, text: await composeExport({ call }, { source }) };
       }
       const value = exportFile(ofSource(view, source));

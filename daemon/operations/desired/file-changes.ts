@@ -1,5 +1,6 @@
 /** Changes that a file makes, as answers tell of them. */
 import type { ChangeSummary } from '../../../crdt/file/apply-result.ts';
+import { hideInLeaf } from '../../../crdt/file/hidden-text.ts';
 import { sectionInFile } from '../../../crdt/kinds/kinds.ts';
 import type { ObjectKind } from '../../../crdt/kinds/kinds.ts';
 import { segmentsOf } from '../../../crdt/document/pointer.ts';
@@ -18,6 +19,11 @@ export function changesOf(
     );
   const more = Math.max(0, changes.length - changesShownMax);
   return { changes: changes.slice(0, changesShownMax), more };
+}
+
+export function withOldTextHidden(change: ChangeSummary): ChangeSummary {
+  const fields = change.fields.map((one) => ({ ...one, from: hideInLeaf(one.pointer, one.from) }));
+  return { ...change, fields };
 }
 
 export function foreignFields(summary: readonly ChangeSummary[]): ForeignFields[] {

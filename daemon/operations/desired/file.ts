@@ -17,6 +17,7 @@ export const fileOperations: readonly Operation[] = [
     command: 'put',
     summary: 'bring packed files into the cluster, for services to carry along',
     access: 'operator',
+    privilege: 'none',
     isMutation: true,
     isStream: true,
     params: params({ ...envParam, hash: z.string().regex(/^[0-9a-f]{64}$/) }),
@@ -38,6 +39,7 @@ export const fileOperations: readonly Operation[] = [
       'with what packed files of a project are named, so that the same files keep their names',
     // Not for viewers: with the salt one can try passwords against the name of a file.
     access: 'local',
+    privilege: 'none',
     isMutation: false,
     params: params({ ...envParam, source: z.string().min(1).max(200) }),
     run: async (context, given): Promise<ProjectSalt> => {

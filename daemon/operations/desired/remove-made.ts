@@ -23,6 +23,7 @@ const nameParam = z.string().min(1).max(63);
 const common = {
   command: 'rm',
   access: 'operator',
+  privilege: 'none',
   isMutation: true,
   timeLimitMs: 3_700_000,
 } as const;

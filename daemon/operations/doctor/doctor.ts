@@ -51,6 +51,7 @@ export function doctorOperations(tools: HostTools): readonly Operation[] {
       command: 'doctor',
       summary: 'check what this host needs to work',
       access: 'viewer',
+      privilege: 'none',
       isMutation: false,
       params: params({ ...envParam, host: z.string().max(64).optional() }),
       run: (context, given) => {

@@ -51,6 +51,7 @@ export const envOperations: readonly Operation[] = [
     command: 'ls',
     summary: 'environments of the cluster',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params(envParam),
     run: (context, given): Promise<EnvRow[]> =>
@@ -61,6 +62,7 @@ export const envOperations: readonly Operation[] = [
     command: 'show',
     summary: 'voters of this environment, and what it survives',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({ ...envParam, name: z.string().max(63).optional() }),
     run: (context, given): Promise<EnvDetails> =>
@@ -71,6 +73,7 @@ export const envOperations: readonly Operation[] = [
     command: 'set',
     summary: 'change a setting of the environment',
     access: 'operator',
+    privilege: 'none',
     isMutation: true,
     timeLimitMs: 3_700_000,
     params: params({
@@ -91,6 +94,7 @@ export const envOperations: readonly Operation[] = [
     command: 'force-voters',
     summary: 'majority lost: make the survivors the voters',
     access: 'admin',
+    privilege: 'none',
     isMutation: true,
     timeLimitMs: moveTimeLimitMs,
     params: params({

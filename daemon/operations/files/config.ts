@@ -23,6 +23,7 @@ export const configOperations: readonly Operation[] = [
     command: 'ls',
     summary: 'values, where each comes from, and what uses it',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params(envParam),
     run: (context, given) => {
@@ -35,6 +36,7 @@ export const configOperations: readonly Operation[] = [
     command: 'get',
     summary: "a value, whether it is the environment's or the default, and who set it",
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({ ...envParam, name: nameParam }),
     run: async (context, given) => {

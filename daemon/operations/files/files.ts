@@ -33,6 +33,7 @@ export const filesOperations: readonly Operation[] = [
     command: 'ls',
     summary: 'files, and the services and hosts that have them',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params(envParam),
     run: (context, given) => {
@@ -45,6 +46,7 @@ export const filesOperations: readonly Operation[] = [
     command: 'show',
     summary: 'a file with its texts, and filled in as one host gets it',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({ ...envParam, name: nameParam, host: z.string().min(1).max(64).optional() }),
     run: (context, given) => Promise.resolve(detailsOf(nodeOf(context, given), given)),

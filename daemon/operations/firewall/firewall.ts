@@ -41,6 +41,7 @@ export function firewallOperations(tools: HostTools): readonly Operation[] {
       command: 'show',
       summary: 'ports of a host, who is let in, and who asked for that',
       access: 'viewer',
+      privilege: 'none',
       isMutation: false,
       params: params({ ...envParam, ...hostParam, as: z.enum(firewallPolicies).optional() }),
       run: (context, { env, host: name, as }) => {
@@ -56,6 +57,7 @@ export function firewallOperations(tools: HostTools): readonly Operation[] {
       command: 'keep',
       summary: 'keep firewall rules that are on trial',
       access: 'local',
+      privilege: 'none',
       isMutation: true,
       params: params({ ...envParam, ...hostParam }),
       run: async (context, { env, host: name }): Promise<FirewallKeptAnswer> => {
@@ -71,6 +73,7 @@ export function firewallOperations(tools: HostTools): readonly Operation[] {
       command: 'allow',
       summary: 'keep a port of another program open on closed hosts',
       access: 'operator',
+      privilege: 'none',
       isMutation: true,
       params: params({
         ...portParams,
@@ -83,6 +86,7 @@ export function firewallOperations(tools: HostTools): readonly Operation[] {
       command: 'strike',
       summary: 'close a port that was allowed or taken over',
       access: 'operator',
+      privilege: 'none',
       isMutation: true,
       params: params(portParams),
       run: async (context, given) => setHostPort(context, given, null, await neverClosed()),

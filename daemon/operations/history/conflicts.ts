@@ -1,4 +1,5 @@
 /** `trellis conflicts ls` and `pick`. */
+import { hideInLeaf } from '../../../crdt/file/hidden-text.ts';
 import { z } from 'zod';
 import { equalLeaves } from '../../../crdt/document/pointer.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
@@ -22,15 +23,20 @@ export const conflictsOperations: readonly Operation[] = [
     command: 'ls',
     summary: 'fields that were set differently at the same time',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params(envParam),
-    run: (context, given) => Promise.resolve(conflictRows(nodeOf(context, given))),
+    run: (context, given) => {
+      const rows = conflictRows(nodeOf(context, given));
+      return Promise.resolve(context.isViewer === true ? rows.map(withValuesHidden) : rows);
+    },
   }),
   define({
     group: 'conflicts',
     command: 'pick',
     summary: 'end a conflict',
     access: 'operator',
+    privilege: 'none',
     isMutation: true,
     timeLimitMs: 3_700_000,
     params: params({
@@ -58,6 +64,11 @@ export function conflictRows(node: NodeApi): ConflictRow[] {
       inForce: i === 0,
     })),
   }));
+}
+
+export function withValuesHidden(row: ConflictRow): ConflictRow {
+  const values = row.values.map((one) => ({ ...one, value: hideInLeaf(row.pointer, one.value) }));
+  return { ...row, values };
 }
 
 async function pick(

@@ -38,6 +38,7 @@ export const historyOperations: readonly Operation[] = [
     command: 'ls',
     summary: 'who changed what, newest first',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({
       ...envParam,

@@ -26,6 +26,7 @@ export function revertOperation(lifecycle: Lifecycle): Operation {
     command: 'revert',
     summary: 'take back what an operator had changed, where nobody has changed it since',
     access: 'operator',
+    privilege: 'none',
     isMutation: true,
     timeLimitMs: 3_700_000,
     params: params({

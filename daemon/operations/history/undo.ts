@@ -41,6 +41,7 @@ export const undoOperation: Operation = define({
   command: 'undo',
   summary: 'take back one edit, where nobody has changed it since',
   access: 'operator',
+  privilege: 'none',
   isMutation: true,
   timeLimitMs: 3_700_000,
   params: params({

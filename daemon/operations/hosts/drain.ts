@@ -39,6 +39,7 @@ export function drainOperations(): readonly Operation[] {
   const common = {
     group: 'host',
     access: 'operator',
+    privilege: 'none',
     isMutation: true,
     timeLimitMs: 3_700_000,
   } as const;

@@ -22,6 +22,7 @@ export function hostPartOperations(tools: HostTools): readonly Operation[] {
       command: 'lacks',
       summary: 'which of these directories and devices are not on this host',
       access: 'operator',
+      privilege: 'none',
       isMutation: false,
       params: params({ parts: partsSchema }),
       run: (_context, { parts }): Promise<LackingParts> => {

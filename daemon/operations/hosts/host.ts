@@ -46,6 +46,7 @@ function lookOperations(tools: HostTools): Operation[] {
       command: 'ls',
       summary: 'list hosts and their states',
       access: 'viewer',
+      privilege: 'none',
       isMutation: false,
       params: params(envParam),
       run: (context, { env }): Promise<HostRow[]> =>
@@ -56,6 +57,7 @@ function lookOperations(tools: HostTools): Operation[] {
       command: 'show',
       summary: 'everything known about one host',
       access: 'viewer',
+      privilege: 'none',
       isMutation: false,
       params: params({ ...envParam, host: hostName.optional() }),
       run: (context, { env, host }) => {
@@ -70,6 +72,7 @@ function lookOperations(tools: HostTools): Operation[] {
       command: 'wait',
       summary: 'wait until a host is in a state',
       access: 'viewer',
+      privilege: 'none',
       isMutation: false,
       timeLimitMs: 3_700_000,
       params: params({
@@ -85,6 +88,7 @@ function lookOperations(tools: HostTools): Operation[] {
       command: 'rescan',
       summary: 'take the inventory of a host again',
       access: 'local',
+      privilege: 'none',
       isMutation: false,
       params: params({ ...envParam, host: hostName.optional() }),
       run: async (context, { env, host: name }) => {
@@ -104,6 +108,7 @@ function editOperations(): Operation[] {
   const common = {
     group: 'host',
     access: 'operator',
+    privilege: 'none',
     isMutation: true,
     timeLimitMs: 3_700_000,
   } as const;
@@ -153,6 +158,7 @@ function removeOperation(tools: HostTools): Operation {
     command: 'remove',
     summary: 'take a dead host out of the cluster for good',
     access: 'operator',
+    privilege: 'none',
     isMutation: true,
     timeLimitMs: 3_700_000,
     params: params({

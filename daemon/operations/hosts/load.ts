@@ -30,6 +30,7 @@ function hostLoad(tools: HostTools): Operation {
     command: 'load',
     summary: 'processor, memory and disk of a host in the last hour',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({ ...envParam, host: z.string().min(1).max(64).optional() }),
     run: async (context, given): Promise<HostLoadAnswer> => {
@@ -69,6 +70,7 @@ function serviceLoad(tools: HostTools): Operation {
     command: 'load',
     summary: 'processor and memory of each instance in the last hour',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({ ...envParam, service: z.string().min(1).max(63) }),
     run: async (context, given): Promise<ServiceLoadAnswer> => {

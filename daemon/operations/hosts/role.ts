@@ -26,6 +26,7 @@ const hostsMax = 1_000;
 const common = {
   group: 'role',
   access: 'operator',
+  privilege: 'none',
   isMutation: true,
   timeLimitMs: 3_700_000,
 } as const;
@@ -42,6 +43,7 @@ export const roleOperations: readonly Operation[] = [
     command: 'ls',
     summary: 'list roles, their hosts and services',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params(envParam),
     run: (context, given) => Promise.resolve(roleRows(memberOf(context, given))),
@@ -51,6 +53,7 @@ export const roleOperations: readonly Operation[] = [
     command: 'show',
     summary: 'one role',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({ ...envParam, role: nameSchema }),
     run: (context, given) => Promise.resolve(findRole(memberOf(context, given), given.role)),

@@ -22,6 +22,7 @@ export const volumeOperations: readonly Operation[] = [
     command: 'ls',
     summary: 'data of images that hosts keep, also of services that are gone',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({ ...envParam, host: z.string().max(200).optional() }),
     run: (context, given): Promise<VolumeRow[]> => {
@@ -35,6 +36,7 @@ export const volumeOperations: readonly Operation[] = [
     command: 'rm',
     summary: 'delete volumes with all that is in them',
     access: 'local',
+    privilege: 'none',
     isMutation: true,
     params: params({
       ...envParam,

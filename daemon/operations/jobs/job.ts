@@ -23,6 +23,7 @@ export const jobOperations: readonly Operation[] = [
     command: 'ls',
     summary: 'list jobs with their next run and the last result',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params(envParam),
     run: (context, given): Promise<readonly JobRow[]> =>
@@ -33,6 +34,7 @@ export const jobOperations: readonly Operation[] = [
     command: 'history',
     summary: 'the last ten runs of a job',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params(jobShape),
     run: (context, given): Promise<JobHistory> => {
@@ -69,6 +71,7 @@ export const jobOperations: readonly Operation[] = [
     command: 'wait',
     summary: 'wait until a run of a job has ended',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     timeLimitMs: changeCommon.timeLimitMs,
     params: params({ ...jobShape, number: z.int().min(0), timeoutMs: timeoutMsParam }),

@@ -37,6 +37,7 @@ export const parkOperations: readonly Operation[] = [
     command: 'yield',
     summary: 'hand over all that this host holds, before it is switched off',
     access: 'local',
+    privilege: 'none',
     isMutation: true,
     timeLimitMs: moveTimeLimitMs,
     params: params({ ...envParam, keepParked: z.boolean().default(false) }),
@@ -87,6 +88,7 @@ function parkOperation(kind: 'park' | 'unpark', summary: string): Operation {
     command: kind,
     summary,
     access: 'local',
+    privilege: 'none',
     isMutation: true,
     params: params({
       ...envParam,
@@ -132,6 +134,7 @@ export const forceOperation: Operation = define({
   command: 'force-active',
   summary: 'take a lease from a host that you declare dead',
   access: 'admin',
+  privilege: 'none',
   isMutation: true,
   timeLimitMs: moveTimeLimitMs,
   params: params({

@@ -28,6 +28,7 @@ export function lockOperations(tools: HostTools): readonly Operation[] {
       command: 'prepare',
       summary: 'what a command under a lease has to tell the guard',
       access: 'local',
+      privilege: 'none',
       isMutation: true,
       isSocketOnly: true,
       params: params({

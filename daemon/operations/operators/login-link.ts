@@ -23,6 +23,7 @@ function link({ lifecycle }: OperatorDeps, links: LoginLinks): Operation {
     command: 'link',
     summary: 'the address of the web page, which logs in once',
     access: 'viewer',
+    privilege: 'none',
     // Only a login that this host keeps can have a browser's beside it.
     isSocketOnly: true,
     isMutation: true,
@@ -53,6 +54,7 @@ function redeem({ lifecycle, clock, tokens }: OperatorDeps, links: LoginLinks): 
     command: 'redeem',
     summary: 'a bearer token for the code of a link to the web page',
     access: 'public',
+    privilege: 'none',
     isMutation: true,
     params: params({ ...envParam, code: z.string().min(1).max(200) }),
     run: async ({ caller }, { code }): Promise<LoginAnswer> => {

@@ -30,6 +30,7 @@ function list(lifecycle: Lifecycle): Operation {
     command: 'logins',
     summary: 'who is logged in where, on all hosts',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params(envParam),
     run: async (context): Promise<LoginsAnswer> => {
@@ -50,6 +51,7 @@ function logout(lifecycle: Lifecycle, tokens: TokenIssuer): Operation {
     command: 'logout',
     summary: 'end a login: on this host, of this bearer token, or all of yours everywhere',
     access: 'viewer',
+    privilege: 'none',
     isMutation: true,
     endsLogin: true,
     params: params({

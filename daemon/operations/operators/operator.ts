@@ -31,6 +31,7 @@ function login({ lifecycle, clock, tokens }: OperatorDeps): Operation {
     summary:
       'unlock an operator’s key for at most 12 hours: on this host, or over HTTPS for a bearer token',
     access: 'public',
+    privilege: 'none',
     isMutation: true,
     params: params({
       ...envParam,
@@ -70,6 +71,7 @@ function enter({ lifecycle, clock, tokens }: OperatorDeps): Operation {
     command: 'enter',
     summary: 'become an operator with the code of `operator add`, under a passphrase of your own',
     access: 'public',
+    privilege: 'none',
     isMutation: true,
     params: params({
       ...envParam,
@@ -106,6 +108,7 @@ function whoami(): Operation {
     command: 'whoami',
     summary: 'who is logged in, and until when',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({ ...envParam }),
     run: async ({ node, caller: { session, via } }) => {

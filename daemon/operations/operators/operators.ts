@@ -54,6 +54,7 @@ function list(lifecycle: Lifecycle): Operation {
     command: 'ls',
     summary: 'list operators, their rights, and codes that wait for one',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params(envParam),
     run: ({ clock }): Promise<readonly OperatorRow[]> => {
@@ -84,6 +85,7 @@ function add(lifecycle: Lifecycle): Operation {
     command: 'add',
     summary: 'make a code with which somebody becomes an operator',
     access: 'admin',
+    privilege: 'none',
     isMutation: true,
     params: params({
       ...given,
@@ -126,6 +128,7 @@ function grant(lifecycle: Lifecycle): Operation {
     command: 'grant',
     summary: 'give an operator one more right; to have fewer, he is removed and added again',
     access: 'admin',
+    privilege: 'none',
     isMutation: true,
     params: params(given),
     run: async (context, { name, right, env }) => {
@@ -152,6 +155,7 @@ function remove(lifecycle: Lifecycle): Operation {
     command: 'rm',
     summary: 'remove an operator: his logins, codes and invitations end everywhere',
     access: 'admin',
+    privilege: 'none',
     isMutation: true,
     params: params({ ...envParam, name: nameSchema, dryRun: z.boolean().default(false) }),
     run: async (context, { name, dryRun }) => {
@@ -204,6 +208,7 @@ function passwd(lifecycle: Lifecycle): Operation {
     command: 'passwd',
     summary: 'choose another passphrase; with newKey also another key, which ends all logins',
     access: 'viewer',
+    privilege: 'none',
     isMutation: true,
     params: params({
       ...envParam,
@@ -279,6 +284,7 @@ function recover(lifecycle: Lifecycle): Operation {
     command: 'recover',
     summary: 'make a new admin with the recovery key; or only check what you wrote down',
     access: 'public',
+    privilege: 'none',
     isSocketOnly: true,
     isMutation: true,
     params: params({

@@ -22,6 +22,7 @@ export const alertOperations: readonly Operation[] = [
     command: 'ls',
     summary: 'alerts that are not over, and who has seen them',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params(envParam),
     run: (context, given): Promise<AlertRow[]> =>
@@ -32,6 +33,7 @@ export const alertOperations: readonly Operation[] = [
     command: 'ack',
     summary: 'say that an alert or finding has been seen',
     access: 'operator',
+    privilege: 'none',
     isMutation: true,
     params: params({
       ...envParam,

@@ -20,6 +20,7 @@ export const eventsOperations: readonly Operation[] = [
     command: 'ls',
     summary: 'what happened, oldest first',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     isStream: true,
     params: params({

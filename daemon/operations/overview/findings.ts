@@ -14,6 +14,7 @@ export const findingsOperations: readonly Operation[] = [
     command: 'findings',
     summary: 'what needs a person, by its cause',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params(envParam),
     run: (context, given): Promise<readonly Finding[]> =>

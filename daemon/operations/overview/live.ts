@@ -12,6 +12,7 @@ import { define, envParam, params } from '../define.ts';
 import { findHost } from '../find-host.ts';
 import { isoOf } from '../time-words.ts';
 import { nodeOf } from '../member-access.ts';
+import { withValuesHidden } from '../history/conflicts.ts';
 import { ioOf } from '../logs/logs.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { RowMemory } from '../row-memory.ts';
@@ -54,6 +55,7 @@ export const liveOperations: readonly Operation[] = [
     command: 'live',
     summary: 'the cluster as it is, then every change of it',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     isStream: true,
     params: liveParams,
@@ -87,6 +89,14 @@ function sharedOf(node: NodeApi, { clock, leases }: OperationContext): Shared {
   return made;
 }
 
+function withConflictsHidden(set: LiveMessage['set']): LiveMessage['set'] {
+  if (set.conflicts === undefined) return set;
+  const rows = Object.entries(set.conflicts).map(
+    ([id, row]) => [id, withValuesHidden(row)] as const,
+  );
+  return { ...set, conflicts: Object.fromEntries(rows) };
+}
+
 async function follow(context: OperationContext, given: z.infer<typeof liveParams>): Promise<null> {
   const node = nodeOf(context, given);
   const host = given.host === undefined ? undefined : findHost(node, given.host);
@@ -109,11 +119,12 @@ async function follow(context: OperationContext, given: z.infer<typeof liveParam
       const instances = own?.changes() ?? null;
       const nowMs = context.clock.monotonicMs();
       if (!rows.isEmpty || instances !== null || nowMs - sentAtMs >= beatMs) {
+        const set = context.isViewer === true ? withConflictsHidden(rows.set) : rows.set;
         await io.send({
           mark: `${shared.run}.${rows.change}`,
           isWhole: rows.isWhole,
           at: isoOf(context.clock.wallMs()),
-          set: instances === null ? rows.set : { ...rows.set, instances: instances.set },
+          set: instances === null ? set : { ...set, instances: instances.set },
           gone: instances === null ? rows.gone : { ...rows.gone, instances: instances.gone },
         } satisfies LiveMessage);
         sentAtMs = nowMs;

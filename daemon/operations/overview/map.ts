@@ -36,6 +36,7 @@ export const mapOperations: readonly Operation[] = [
     command: 'map',
     summary: 'hosts, services and storage as one picture',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: mapParams,
     run: drawMap,

@@ -36,6 +36,7 @@ export const momentOperations: readonly Operation[] = [
     command: 'moment',
     summary: 'all that happened around a moment, on all hosts, oldest first',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({
       ...envParam,
@@ -54,6 +55,7 @@ export const momentOperations: readonly Operation[] = [
     command: 'ends',
     summary: 'when programs of this host have ended',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({ fromMs: z.number(), untilMs: z.number() }),
     run: (context, span): Promise<readonly MomentRow[]> =>

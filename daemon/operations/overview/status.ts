@@ -24,6 +24,7 @@ export const statusOperations: readonly Operation[] = [
     command: 'status',
     summary: 'the cluster against its desired state',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     // `all` and `redundancy` only change what people are shown; the answer is always whole.
     params: params({

@@ -31,6 +31,7 @@ export const adviceOperations: readonly Operation[] = [
     command: 'advise',
     summary: 'hosts that are not needed, and what would give everything a place',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({ ...envParam }),
     run: (context, given): Promise<AdviceAnswer> => advise(context, nodeOf(context, given)),
@@ -40,6 +41,7 @@ export const adviceOperations: readonly Operation[] = [
     command: 'make-room',
     summary: 'move instances with care, to give others a place or end an overbooking',
     access: 'operator',
+    privilege: 'none',
     isMutation: true,
     params: params(otherPlanParams),
     run: async (context, given): Promise<PlanAnswer> => {

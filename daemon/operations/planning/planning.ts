@@ -2,7 +2,7 @@
  * From an edit to a committed plan. Every command that changes what runs where plans and commits in the same step, so that
  * a person needs one command and not three; `noPlan` leaves that to `trellis plan`.
  */
-import { newPowers } from '../../../crdt/containers/host-power.ts';
+import { newPrivileges } from '../../../crdt/privileges/objects.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
 import { listedIn, objectKinds } from '../../../crdt/kinds/kinds.ts';
@@ -108,7 +108,7 @@ export function propose(
   const summary =
     summaryOf(steps, interrupts, displaced(before?.plan ?? null, plan), objects) + held.summary;
   const id = inputHash.slice(0, planIdChars);
-  const powers = newPowers(inputs.services, before?.inputs.services ?? []);
+  const powers = newPrivileges(inputs, before?.inputs ?? {});
   const more = powers.length === 0 ? {} : { powers };
   const said = { id, inputHash, steps, warnings, unplaceable, recommendations: [], ...more };
   const isNews =

@@ -21,6 +21,7 @@ export const spreadOperations: readonly Operation[] = [
     command: 'spread',
     summary: 'move instances to hosts that have fewer of their service',
     access: 'operator',
+    privilege: 'none',
     isMutation: true,
     params: params(otherPlanParams),
     run: async (context, given): Promise<PlanAnswer> => {

@@ -18,6 +18,7 @@ export const projectListOperations: readonly Operation[] = [
     command: 'ls',
     summary: 'list projects with their hosts and services',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params(envParam),
     run: (context, given): Promise<ProjectRow[]> => {

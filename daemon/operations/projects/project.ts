@@ -41,6 +41,7 @@ export const projectOperations: readonly Operation[] = [
     command: 'ground',
     summary: 'what a project of this name would stand on',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     /**
      * `uses`: directories and devices that the project has of its host; `images`: those that it has in the network of its host, with ports

@@ -20,6 +20,7 @@ export const namesOperations: readonly Operation[] = [
     command: 'show',
     summary: 'names and numbers of services',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({ ...envParam, host: z.string().max(64).optional() }),
     run: (context, given) => {

@@ -13,6 +13,7 @@ export const progressOperations: readonly Operation[] = [
     command: 'progress',
     summary: 'how far changes of services have come, instance by instance',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({
       ...envParam,

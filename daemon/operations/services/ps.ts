@@ -18,6 +18,7 @@ export const psOperations: readonly Operation[] = [
     command: 'ps',
     summary: 'instances as they are',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({
       ...envParam,

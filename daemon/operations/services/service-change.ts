@@ -24,6 +24,7 @@ export const nowParam = z.boolean().default(false);
 
 export const changeCommon = {
   access: 'operator',
+  privilege: 'none',
   isMutation: true,
   timeLimitMs: 3_700_000,
 } as const;

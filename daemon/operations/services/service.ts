@@ -1,4 +1,5 @@
 /** `trellis service …`: services as desired, and the commands that change one field of one. */
+import { hideInObject } from '../../../crdt/file/hidden-text.ts';
 import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
 import { isOfCompose } from '../../../crdt/compose/project-name.ts';
@@ -34,6 +35,7 @@ export const serviceOperations: readonly Operation[] = [
     command: 'ls',
     summary: 'list services with desired and running counts',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params(envParam),
     run: (context, given): Promise<ServiceRow[]> => {
@@ -46,6 +48,7 @@ export const serviceOperations: readonly Operation[] = [
     command: 'show',
     summary: 'one service',
     access: 'viewer',
+    privilege: 'none',
     isMutation: false,
     params: params({ ...envParam, service: name }),
     run: (context, given): Promise<ServiceDetails> => {
@@ -54,7 +57,8 @@ export const serviceOperations: readonly Operation[] = [
       const service = findService(node, given.service);
       const job = jobsOf(node, context.clock.wallMs()).find((one) => one.name === service.name);
       const more = job === undefined ? {} : { job: briefly(job) };
-      return Promise.resolve({ ...details(world, service), ...more });
+      const spec = context.isViewer === true ? hideInObject('service', service) : service;
+      return Promise.resolve({ ...details(world, service), spec, ...more });
     },
   }),
   define({

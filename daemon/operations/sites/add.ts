@@ -57,6 +57,7 @@ export const addOperation = define({
   command: 'add',
   summary: 'add a site, with its service if an image is given; or change one',
   access: 'operator',
+  privilege: 'none',
   isMutation: true,
   timeLimitMs: 3_700_000,
   params: addParams,

@@ -32,7 +32,7 @@ const path = z
   .string()
   .max(500)
   .regex(programPathPattern, 'must be an absolute path of letters, digits and . _ + @ -');
-const viewer = { group: 'lb', access: 'viewer', isMutation: false } as const;
+const viewer = { group: 'lb', access: 'viewer', privilege: 'none', isMutation: false } as const;
 const triedSite = z.strictObject({
   name: z.string().refine(isSiteName, 'the name of a site'),
   include: z
@@ -79,6 +79,10 @@ export function balancerOperations(tools: HostTools): readonly Operation[] {
     define({
       ...viewer,
       access: 'operator',
+      privilege: {
+        of: ({ sites = [], adopted }) =>
+          sites.length === 0 && adopted === undefined ? null : 'have haproxy read files as root',
+      },
       command: 'try',
       summary: "ask this host's haproxy about lines of sites, or about an administrator's file",
       params: params({
@@ -92,6 +96,9 @@ export function balancerOperations(tools: HostTools): readonly Operation[] {
       command: 'adopt',
       summary: "let a host's balancer carry the administrator's own configuration of haproxy too",
       access: 'operator',
+      privilege: {
+        of: ({ off }) => (off ? null : 'have haproxy run a configuration file as root'),
+      },
       isMutation: true,
       timeLimitMs: 3_700_000,
       params: params({

@@ -27,6 +27,7 @@ import type { CertificatePutAnswer, CertificateRow } from './site-answers.ts';
 const changing = {
   group: 'cert',
   access: 'operator',
+  privilege: 'none',
   isMutation: true,
   timeLimitMs: 3_700_000,
 } as const;
@@ -59,6 +60,7 @@ export function certificateOperations(tools: HostTools): readonly Operation[] {
       command: 'ls',
       summary: 'list certificates: until when they hold, who has them, and why one is missing',
       access: 'viewer',
+      privilege: 'none',
       isMutation: false,
       params: params(envParam),
       run: (context, given) => {

@@ -36,6 +36,7 @@ export function siteOperations(tools: HostTools): readonly Operation[] {
       command: 'ls',
       summary: 'list sites with their balancers and certificates',
       access: 'viewer',
+      privilege: 'none',
       isMutation: false,
       params: params(envParam),
       run: (context, given) =>
@@ -48,6 +49,7 @@ export function siteOperations(tools: HostTools): readonly Operation[] {
       command: 'show',
       summary: 'one site: balancers, requests, checks, certificates and DNS records',
       access: 'viewer',
+      privilege: 'none',
       isMutation: false,
       params: params({ ...envParam, site }),
       run: (context, given) => show(context, tools, given),
@@ -57,6 +59,7 @@ export function siteOperations(tools: HostTools): readonly Operation[] {
       command: 'rm',
       summary: 'remove a site; its service goes on',
       access: 'operator',
+      privilege: 'none',
       isMutation: true,
       timeLimitMs: 3_700_000,
       params: params({ ...editParams, site }),

@@ -49,6 +49,7 @@ export function asideOperations(tools: HostTools): readonly Operation[] {
   const shared = {
     group: 'storage',
     access: 'operator',
+    privilege: 'none',
     isMutation: true,
     timeLimitMs: asideLimitMs,
     params: asideParams,

@@ -35,6 +35,7 @@ export function convertOperation(tools: HostTools): Operation {
     command: 'convert',
     summary: 'change the replication method of a storage',
     access: 'operator',
+    privilege: 'none',
     isMutation: true,
     timeLimitMs,
     params: params({

@@ -45,13 +45,20 @@ const snapshotParams = params({
 const rollbackParams = params({ ...common, to: snapshotParam, dryRun: flag });
 
 export function snapshotOperations(tools: HostTools): readonly Operation[] {
-  const mutation = { group: 'storage', access: 'operator', isMutation: true, timeLimitMs } as const;
+  const mutation = {
+    group: 'storage',
+    access: 'operator',
+    privilege: 'none',
+    isMutation: true,
+    timeLimitMs,
+  } as const;
   return [
     define({
       group: 'storage',
       command: 'snapshots',
       summary: 'list the snapshots of a storage',
       access: 'viewer',
+      privilege: 'none',
       isMutation: false,
       params: params({ ...common, all: flag }),
       run: async (context, given) => {

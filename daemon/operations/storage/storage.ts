@@ -2,6 +2,7 @@
  * `trellis storage …`: where each storage is active and how far its copies are, which host begins with its files, and the end of
  * what was set aside.
  */
+import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { z } from 'zod';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
@@ -39,6 +40,7 @@ export function storageOperations(tools: HostTools): readonly Operation[] {
       command: 'ls',
       summary: 'storage, where it is active, and how far the copies are',
       access: 'viewer',
+      privilege: 'none',
       isMutation: false,
       params: params(envParam),
       run: (context, given): Promise<StorageRow[]> =>
@@ -49,6 +51,9 @@ export function storageOperations(tools: HostTools): readonly Operation[] {
       command: 'look',
       summary: 'what lies under a path of this host',
       access: 'operator',
+      privilege: {
+        of: ({ path }) => (needsAdmin(path) ? `list the system directory ${path}` : null),
+      },
       isMutation: false,
       params: params({ ...envParam, path: storageParam }),
       run: async (_context, { path }) => {
@@ -63,6 +68,7 @@ export function storageOperations(tools: HostTools): readonly Operation[] {
       command: 'begin',
       summary: 'say on which host a storage begins, with what that has under its path now',
       access: 'operator',
+      privilege: 'none',
       isMutation: true,
       timeLimitMs: beginLimitMs,
       params: params({

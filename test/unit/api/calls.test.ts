@@ -21,6 +21,7 @@ const failing: Operation = {
   command: 'fail',
   summary: 'fails',
   access: 'viewer',
+  privilege: 'none',
   isMutation: false,
   isStream: true,
   params: z.strictObject({ after: z.int() }),

@@ -42,6 +42,7 @@ const logs = {
   command: 'logs',
   summary: 'two lines',
   access: 'viewer',
+  privilege: 'none',
   isMutation: false,
   isStream: true,
   params: { safeParse: (data: unknown) => ({ success: true, data }) },

@@ -18,6 +18,7 @@ const live: Operation = {
   command: 'live',
   summary: 'who follows',
   access: 'viewer',
+  privilege: 'none',
   isMutation: false,
   isStream: true,
   params: z.strictObject({}),

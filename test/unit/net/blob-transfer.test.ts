@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { Hash } from '../../../crdt/ids.ts';
 import { silentLog } from '../../../daemon/logger.ts';
-import { BlobTransfer } from '../../../daemon/net/blob-transfer.ts';
+import { BlobTransfer, type BlobTransferOptions } from '../../../daemon/net/blob-transfer.ts';
 import type { NetworkLimits } from '../../../daemon/net/peer-network.ts';
 import { BlobStore } from '../../../daemon/store/blobs.ts';
 import { eventually } from '../../await.ts';
@@ -46,6 +46,7 @@ async function start(
     limits?: Partial<NetworkLimits>;
     diskFloorBytes?: number;
     part?: [Hash, Uint8Array];
+    mayRead?: BlobTransferOptions['mayRead'];
   } = {},
 ): Promise<BlobNode> {
   const dir = mkdtempSync(join(base, 'host-'));
@@ -63,6 +64,7 @@ async function start(
   const blobs = new BlobTransfer({
     store,
     peers: node.network.blobs,
+    mayRead: options.mayRead ?? (() => true),
     random: inOrder,
     log: silentLog,
   });
@@ -100,6 +102,18 @@ test('a blob is fetched once for everybody who asks, verified, with progress, an
   await cluster.stop(a);
   expect(hashOf(readFileSync(await c.blobs.fetch(hash)))).toBe(hash);
   expect(await c.blobs.fetch(hash)).toBe(c.blobs.path(hash));
+});
+
+test('a host of another environment neither finds nor reads a blob', async () => {
+  const [a, b] = [await start({ mayRead: () => false }), await start()];
+  await meshed([a, b]);
+  const { hash } = await a.blobs.put(new Uint8Array(100));
+  const unavailable = { code: 'BLOB_UNAVAILABLE' };
+  await expect(b.blobs.fetch(hash)).rejects.toMatchObject(unavailable);
+  const [peer] = b.network.blobs.connected();
+  await expect(
+    b.network.blobs.read(peer!, hash, 0)[Symbol.asyncIterator]().next(),
+  ).rejects.toMatchObject(unavailable);
 });
 
 test('an empty blob can be fetched', async () => {

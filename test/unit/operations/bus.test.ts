@@ -46,6 +46,7 @@ function operation(access: Access, changes: Partial<Operation> = {}): Operation 
     command: access,
     summary: '',
     access,
+    privilege: 'none',
     isMutation: true,
     params: z.strictObject({ env: z.string().optional() }),
     run: async () => 'done',

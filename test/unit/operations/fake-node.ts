@@ -103,6 +103,10 @@ export class FakeNode implements NodeApi {
     return [];
   }
 
+  operatorPrivileges(): [] {
+    return [];
+  }
+
   changesBy(): readonly ChangeBy[] {
     return this.changeList;
   }

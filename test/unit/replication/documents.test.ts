@@ -34,6 +34,8 @@ class Peer {
       sessionKey: (id) => this.sessions.get(id)?.keys.publicKey ?? null,
       counts: () => this.isAllowed,
       onVoid: () => {},
+      isAdmin: () => true,
+      onForbidden: () => {},
       isDocument: () => true,
       onAdded: () => {},
       isOwn: () => false,

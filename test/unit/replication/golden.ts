@@ -46,6 +46,8 @@ export function emptyDocuments(): Documents {
     sessionKey: () => session.keys.publicKey,
     counts: () => true,
     onVoid: () => {},
+    isAdmin: () => true,
+    onForbidden: () => {},
     isDocument: () => true,
     onAdded: () => {},
     isOwn: () => false,

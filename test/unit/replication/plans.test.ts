@@ -93,6 +93,7 @@ class Peer {
   /** The document's content, as inputs of a plan. */
   now: PlanInputs = inputsOf([]);
   isSessionKnown = true;
+  isAdmin = true;
   /** Level that the document demands of hosts; this one knows the first. */
   level = 1;
   nowMs = 0;
@@ -107,6 +108,7 @@ class Peer {
       blobBytesMax: 4 << 20,
       sessionKey: () => (this.isSessionKnown ? login.keys.publicKey : null),
       counts: () => true,
+      isAdmin: () => this.isAdmin,
       isMemberOf: (node, of) => of === env && node !== kit.host(9).node,
       compute,
       desired: () => decidedOf(this.now),
@@ -168,6 +170,34 @@ class Peer {
 }
 
 const image = (name: string): PlanInputs => inputsOf([service('site', name)]);
+
+describe('a plan with a privilege that an operator has signed', () => {
+  const privileged = inputsOf([{ ...service('site', 'x:2'), privileged: true }]);
+
+  function peers(): [Peer, Peer] {
+    const [author, receiver] = [new Peer(), new Peer()];
+    receiver.take(author.commit(image('x:1')));
+    return [author, Object.assign(receiver, { isAdmin: false, level: 7 })];
+  }
+
+  test('is refused until the document has that privilege', () => {
+    const [author, receiver] = peers();
+    expect(receiver.take(author.commit(privileged))).toBe('refused');
+    receiver.now = privileged;
+    receiver.plans.retry();
+    expect(receiver.images()).toEqual(['x:2']);
+  });
+
+  test("is also refused as the proof of a host's plan", () => {
+    const [author, receiver] = peers();
+    const decidedBy = author.commit(privileged).signed;
+    const shown = author.make(privileged, kit.host(1), { decidedBy });
+    expect(receiver.take(shown)).toBe('refused');
+    receiver.isAdmin = true;
+    receiver.plans.retry();
+    expect(receiver.images()).toEqual(['x:2']);
+  });
+});
 
 describe('the order of plans', () => {
   test('the highest plan wins as a whole, in any order of arrival', () => {

@@ -1,17 +1,25 @@
-/** Which settings give a container power over its host, in words for people. */
+/** Which settings grant a container privileges on its host, and how plans name them. */
 import { expect, test } from 'vitest';
 import type { ContainerSettings } from '../../../crdt/containers/container-settings.ts';
-import { hostPowers, newPowers } from '../../../crdt/containers/host-power.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import { grantsOf, newPrivileges } from '../../../crdt/privileges/objects.ts';
+import { describeGrants } from '../../../crdt/privileges/privilege.ts';
 import { serviceOf } from '../../property/plan/plan-arbitraries.ts';
 
+const hostPowers = (settings: ContainerSettings) => describeGrants(grantsOf('service', settings));
+const newPowers = (after: Service[], before: Service[]) =>
+  newPrivileges({ services: after }, { services: before });
 const engine = 'controls the engine of its host, and so every container there';
 
 test.each<[ContainerSettings, readonly string[]]>([
   [{ hostPaths: { '/s': '/var/run/docker.sock:ro' } }, [engine]],
   [{ hostPaths: { '/s': '/var/../run/docker.sock' } }, [engine]],
-  [{ hostPaths: { '/s': '/run:ro' } }, [engine, 'controls the system services of its host']],
+  [
+    { hostPaths: { '/s': '/run:ro' } },
+    [engine, 'controls the system services of its host', 'reads system files of its host: /run'],
+  ],
   [{ hostPaths: { '/x': '/etc/cron.d' } }, ['may write to files of its host: /etc/cron.d']],
-  [{ hostPaths: { '/x': '/etc:ro' } }, ['reads secrets of its host: /etc']],
+  [{ hostPaths: { '/x': '/etc:ro' } }, ['reads system files of its host: /etc']],
   [{ privileged: true }, ['has all rights over its host']],
   [{ networkMode: 'host' }, ['uses the network of its host']],
   [{ pidMode: 'host' }, ['sees the processes of its host, and may end them']],
@@ -26,14 +34,61 @@ test.each<[ContainerSettings, readonly string[]]>([
   ],
   [
     { capAdd: ['NET_ADMIN'], networkMode: 'host' },
-    ['uses the network of its host', 'has rights that reach beyond its container: NET_ADMIN'],
+    ['has rights that reach beyond its container: NET_ADMIN', 'uses the network of its host'],
   ],
   [
     { securityOptions: ['apparmor=unconfined', 'seccomp=unconfined'] },
     ['runs without what confines containers: apparmor, seccomp'],
   ],
+  [
+    { capAdd: ['OF_A_LATER_KERNEL'] },
+    ['has rights that reach beyond its container: OF_A_LATER_KERNEL'],
+  ],
+  [{ securityOptions: ['label=type:spc_t'] }, ['runs without what confines containers: label']],
+  [{ runtime: 'io.containerd.x.v2' }, ['is started by another runtime: io.containerd.x.v2']],
+  [
+    { subnets: { a: '192.168.0.0/8' } },
+    ["receives its host's traffic to public addresses: 192.168.0.0/8"],
+  ],
 ])('%j', (settings, words) => {
   expect(hostPowers(settings)).toEqual(words);
+});
+
+test.each([
+  '/root/.ssh',
+  '/home/ann',
+  '/home/ann/.config',
+  '/data/backup/.ssh',
+  '/var/spool/cron',
+  '/var/lib/docker',
+  '/var/lib/dpkg',
+  '/var/lib/trellis-pool',
+  '/mnt/disk/.trellis-pool',
+  '/srv/trellis',
+  '/opt/containerd',
+  '/tmp/tmux-0',
+  '/dev',
+  '/proc',
+  '/run/trellis',
+])('%s needs an admin, writable or not', (path) => {
+  expect(hostPowers({ hostPaths: { '/x': `/srv/..${path}/` } })).toEqual([
+    `may write to files of its host: ${path}`,
+  ]);
+  expect(hostPowers({ hostPaths: { '/x': `${path}:ro` } })).toEqual([
+    `reads system files of its host: ${path}`,
+  ]);
+});
+
+test('a path that replaces another one in a long list is new', () => {
+  const withLast = (last: string) =>
+    serviceOf(0, {
+      hostPaths: Object.fromEntries(
+        ['a', 'b', 'c', 'd', 'e', 'f', last].map((name) => [`/${name}`, `/etc/${name}`]),
+      ),
+    });
+  expect(newPowers([withLast('sudoers.d')], [withLast('h')])).toEqual([
+    's0 may write to files of its host: /etc/sudoers.d',
+  ]);
 });
 
 test('settings that anybody may have, or that stay in the container, give no power', () => {
@@ -41,7 +96,9 @@ test('settings that anybody may have, or that stay in the container, give no pow
     hostPaths: {
       '/photos': '/mnt/photos',
       '/etc/localtime': '/etc/localtime:ro',
-      '/p': '/proc:ro',
+      '/home': '/home/ann/photos',
+      '/www': '/var/www/shop',
+      '/data': '/data',
     },
     networkMode: 'none',
     ipcMode: 'shareable',
@@ -49,6 +106,8 @@ test('settings that anybody may have, or that stay in the container, give no pow
     devices: ['/dev/net/tun'],
     securityOptions: ['apparmor=docker-default'],
     gpus: 'all',
+    runtime: 'nvidia',
+    subnets: { a: '172.30.9.0/24', b: '10.0.0.0/8' },
   };
   expect(hostPowers(none)).toEqual([]);
   expect(hostPowers({})).toEqual([]);

@@ -1,0 +1,108 @@
+/** Privileges that container settings grant. Only listed values are harmless; every other value needs an admin. */
+import { isAtOrBelow } from '../files/names.ts';
+import { isPublicPath, needsAdmin, normalizePath } from './host-paths.ts';
+import type { Grant } from './privilege.ts';
+
+const sockets: Readonly<Record<string, readonly string[]>> = {
+  'controls the engine of its host, and so every container there': [
+    '/run/docker.sock',
+    '/run/containerd/containerd.sock',
+    '/run/podman/podman.sock',
+  ],
+  'controls the system services of its host': [
+    '/run/dbus/system_bus_socket',
+    '/run/systemd/private',
+  ],
+};
+
+/** Docker's default set, and those that affect only the container's own processes, files and network. */
+const harmlessCapability =
+  /^(AUDIT_WRITE|CHOWN|DAC_OVERRIDE|FOWNER|FSETID|IPC_LOCK|IPC_OWNER|KILL|LEASE|MKNOD|NET_(ADMIN|BIND_SERVICE|BROADCAST|RAW)|SET(FCAP|GID|PCAP|UID)|SYS_(CHROOT|NICE|RESOURCE))$/;
+const harmlessDevice = /^\/dev\/(null|zero|full|random|urandom|tty|net\/tun)$/;
+const harmlessSecurityOption = /^(seccomp=builtin|apparmor=docker-default|label=level:.*)$/;
+const harmlessRuntime = /^(runc|crun|runsc|nvidia)$/;
+const privateNetwork = /^(10|172\.(1[6-9]|2\d|3[01])|192\.168)\./;
+
+function each(what: string, items: readonly string[]): Grant[] {
+  return items.map((item) => ({ what, item }));
+}
+
+export function hostPathGrants(hostPaths: Readonly<Record<string, string>>): readonly Grant[] {
+  return Object.values(hostPaths).flatMap((text) => {
+    const [source = '', options = ''] = text.split(':');
+    const path = normalizePath(source);
+    // A socket also answers through a read-only mount.
+    const controls = Object.entries(sockets)
+      .filter(([, paths]) => paths.some((socket) => path === '/' || isAtOrBelow(socket, path)))
+      .map(([what]) => ({ what }));
+    if (!needsAdmin(path) || Object.values(sockets).flat().includes(path)) return controls;
+    if (!options.split(',').includes('ro'))
+      return [...controls, { what: 'may write to files of its host', item: path }];
+    return [
+      ...controls,
+      ...each('reads system files of its host', isPublicPath(path) ? [] : [path]),
+    ];
+  });
+}
+
+export function networkVolumeGrants(volumes: Readonly<Record<string, string>>): readonly Grant[] {
+  return Object.values(volumes).map((text) => ({
+    what: "mounts shares with its host's root identity",
+    item: text.split(' ')[0] ?? '',
+    detail: text,
+  }));
+}
+
+export function capabilityGrants(
+  names: readonly string[],
+  { networkMode }: { readonly networkMode?: string },
+): readonly Grant[] {
+  return each(
+    'has rights that reach beyond its container',
+    names
+      .map((name) => name.replace(/^CAP_/, ''))
+      .filter(
+        (name) =>
+          !harmlessCapability.test(name) || (networkMode === 'host' && name === 'NET_ADMIN'),
+      ),
+  );
+}
+
+/** Names without a slash in front are devices that the administrator has registered for containers (CDI). */
+export function deviceGrants(devices: readonly string[]): readonly Grant[] {
+  const paths = devices.map((device) => device.split(':')[0] ?? '');
+  return each(
+    'uses devices of its host',
+    paths.filter((path) => path.startsWith('/') && !harmlessDevice.test(path)),
+  );
+}
+
+export function deviceRuleGrants(rules: readonly string[]): readonly Grant[] {
+  return each('may use devices of its host by number', rules);
+}
+
+export function securityOptionGrants(options: readonly string[]): readonly Grant[] {
+  return options
+    .filter((option) => !harmlessSecurityOption.test(option))
+    .map((detail) => ({
+      what: 'runs without what confines containers',
+      item: detail.split('=')[0] ?? '',
+      detail,
+    }));
+}
+
+export function runtimeGrants(runtime: string): readonly Grant[] {
+  return each('is started by another runtime', harmlessRuntime.test(runtime) ? [] : [runtime]);
+}
+
+/** The host routes these ranges to the containers, also its own requests to registries and package mirrors. */
+export function subnetGrants(subnets: Readonly<Record<string, string>>): readonly Grant[] {
+  const isPrivate = (range: string): boolean =>
+    privateNetwork.test(range) &&
+    (range.startsWith('10.') ||
+      Number(range.split('/')[1]) >= (range.startsWith('172.') ? 12 : 16));
+  return each(
+    "receives its host's traffic to public addresses",
+    Object.values(subnets).filter((range) => !isPrivate(range)),
+  );
+}

@@ -1,0 +1,138 @@
+/** The privileges that an edit of an environment's document would newly grant. */
+import { Reading } from '../document/leaf-reading.ts';
+import type { LeafSource } from '../document/leaf-source.ts';
+import type { LeafPut, LeafValue } from '../document/leaves.ts';
+import { segmentsOf } from '../document/pointer.ts';
+import type { ConfigFile } from '../files/model.ts';
+import type { Described } from '../kinds/field.ts';
+import { findParts } from '../kinds/group.ts';
+import { objectKinds, tableOf } from '../kinds/kinds.ts';
+import type { ObjectKind } from '../kinds/kinds.ts';
+import { grantSentences, grantsOf } from './objects.ts';
+import { newGrants } from './privilege.ts';
+import type { Grant } from './privilege.ts';
+import { settingPrivilege } from './settings.ts';
+
+type Leaves = ReadonlyMap<string, LeafValue>;
+
+interface Draft {
+  readonly kind: ObjectKind;
+  readonly name: string;
+  readonly fields: Readonly<Record<string, unknown>>;
+}
+
+/** Sentences for people; none if an operator may make the edit. */
+export function privilegesOfPuts(
+  puts: readonly LeafPut[],
+  document: LeafSource,
+): readonly string[] {
+  const changes = puts.filter(
+    ({ object, pointer, value }) =>
+      object !== 'settings' || document.leaf(object, pointer) !== value,
+  );
+  const sentences: string[] = [];
+  const inputs: TemplateInput[] = [];
+  for (const [object, own] of Map.groupBy(changes, (put) => put.object)) {
+    if (object === 'names') continue;
+    if (object === 'settings') {
+      sentences.push(
+        ...own.flatMap(({ pointer, value }) => settingPrivilege(pointer, value) ?? []),
+      );
+      inputs.push(...own.flatMap(metadataOf));
+      continue;
+    }
+    const leaves = new Map(document.leaves(object));
+    const before = draftOf(leaves);
+    for (const { pointer, value } of own)
+      if (value === null) leaves.delete(pointer);
+      else leaves.set(pointer, value);
+    const after = draftOf(leaves);
+    inputs.push(...changedValues(before, after));
+    if (after === null) continue;
+    const gained = newGrants(grantsOfDraft(after), grantsOfDraft(before));
+    sentences.push(...grantSentences(after.kind, after.name, gained));
+  }
+  return [...sentences, ...systemFilesUsing(inputs, document)];
+}
+
+/** Also of an object that is incomplete or invalid: the rest may come with the next edit. */
+function draftOf(leaves: Leaves): Draft | null {
+  const kind = objectKinds.find((one) => one === leaves.get('/kind'));
+  if (kind === undefined || leaves.get('/deleted') === true) return null;
+  const fields = findParts(tableOf(kind).fields, new Reading(leaves), '');
+  return { kind, name: String(leaves.get('/name') ?? 'an unnamed object'), fields };
+}
+
+function grantsOfDraft(draft: Draft | null): readonly Grant[] {
+  return draft === null ? [] : grantsOf(draft.kind, draft.fields);
+}
+
+/** A variable that templates can read: `config.shop`, `meta.rack`. */
+interface TemplateInput {
+  readonly group: 'config' | 'meta';
+  readonly name: string;
+}
+
+function metadataOf({ pointer }: LeafPut): TemplateInput[] {
+  const [group, , field, name = ''] = segmentsOf(pointer);
+  return group === 'hosts' && field === 'meta' ? [{ group: 'meta', name }] : [];
+}
+
+function changedValues(before: Draft | null, after: Draft | null): TemplateInput[] {
+  const effective = (draft: Draft | null): string =>
+    JSON.stringify([draft?.kind, draft?.name, draft?.fields['own'] ?? draft?.fields['default']]);
+  if (effective(before) === effective(after)) return [];
+  return [before, after].flatMap((one) =>
+    one?.kind === 'value' ? [{ group: 'config', name: one.name } as const] : [],
+  );
+}
+
+/** Whoever sets a variable of a system file's template writes that file. */
+function systemFilesUsing(
+  inputs: readonly TemplateInput[],
+  document: LeafSource,
+): readonly string[] {
+  if (inputs.length === 0) return [];
+  return [...document.objectIds()].flatMap((id) => {
+    const file = document.leaf(id, '/kind') === 'file' ? draftOf(document.leaves(id)) : null;
+    if (file === null || grantsOfDraft(file).length === 0) return [];
+    const { template, variants = [], path } = file.fields as Partial<ConfigFile>;
+    const text = [template, ...variants.map((one) => one.template)].join('\n');
+    const used = inputs.find((input) => mayRead(text, input));
+    return used === undefined
+      ? []
+      : [`${used.name} is written into the system file ${path} by file ${file.name}`];
+  });
+}
+
+/** True also if the template uses the whole group, as in a loop or with brackets. */
+function mayRead(template: string, { group, name }: TemplateInput): boolean {
+  const code = template.match(/\{[{%][^]*?(?:[}%]\}|$)/g)?.join(' ') ?? '';
+  return [...code.matchAll(new RegExp(`\\b${group}\\b((?:\\.[\\w-]+)*)`, 'g'))].some(
+    ([, path = '']) => `${path}.`.startsWith(`.${name}.`) || `.${name}.`.startsWith(`${path}.`),
+  );
+}
+
+function mayGrant(parts: Described): boolean {
+  return Object.values(parts).some(({ privilege, form }) =>
+    privilege === 'parts' ? mayGrant(form.parts ?? {}) : privilege !== 'none',
+  );
+}
+
+/** The grants of files and values depend on all their fields. */
+const relevantLeaves: ReadonlySet<string> = new Set([
+  'kind',
+  'name',
+  'deleted',
+  ...objectKinds.flatMap((kind) =>
+    Object.entries(tableOf(kind).fields)
+      .filter(([key, field]) => kind === 'file' || kind === 'value' || mayGrant({ [key]: field }))
+      .map(([key, { leaf = key }]) => leaf),
+  ),
+]);
+
+/** A quick test that needs no document. False: a write to this leaf, of an object or of the settings, never grants anything. */
+export function mayGrantPrivilege(pointer: string): boolean {
+  const [first = '', , third] = segmentsOf(pointer);
+  return relevantLeaves.has(first) || third === 'meta' || settingPrivilege(pointer, true) !== null;
+}

@@ -1,0 +1,59 @@
+/** The privileges that configuration objects grant, from the declarations in their field tables. */
+import type { Described, Named } from '../kinds/field.ts';
+import { listedIn, objectKinds, tableOf } from '../kinds/kinds.ts';
+import type { ObjectKind, ObjectLists } from '../kinds/kinds.ts';
+import { describeGrants, newGrants } from './privilege.ts';
+import type { Grant } from './privilege.ts';
+
+export interface FieldGrant extends Grant {
+  /** Of the field's leaves: '/lease/fenceCommand'. */
+  readonly pointer: string;
+}
+
+const known = new WeakMap<object, readonly FieldGrant[]>();
+
+/** `object` may be incomplete. */
+export function grantsOf(kind: ObjectKind, object: object): readonly FieldGrant[] {
+  const grants = known.get(object) ?? grantsIn(tableOf(kind).fields, object, '');
+  known.set(object, grants);
+  return grants;
+}
+
+function grantsIn(parts: Described, owner: object, at: string): readonly FieldGrant[] {
+  return Object.entries(owner).flatMap(([key, value]: [string, unknown]) => {
+    const part = Object.hasOwn(parts, key) ? parts[key] : undefined;
+    if (part === undefined || part.privilege === 'none' || value === undefined) return [];
+    const pointer = `${at}/${part.leaf ?? key}`;
+    if (part.privilege !== 'parts')
+      return part.privilege(value as never, owner as never).map((one) => ({ ...one, pointer }));
+    const items = (part.form.isList === true ? value : [value]) as readonly object[];
+    return items.flatMap((item) => grantsIn(part.form.parts ?? {}, item, pointer));
+  });
+}
+
+/** Sentences such as 'agent uses the network of its host' and 'file motd writes a system file: /etc/motd'. */
+export function grantSentences(
+  kind: ObjectKind,
+  name: string,
+  grants: readonly Grant[],
+): readonly string[] {
+  const subject = kind === 'service' ? name : `${kind} ${name}`;
+  return describeGrants(grants).map((phrase) => `${subject} ${phrase}`);
+}
+
+/** Sentences on the privileges of objects in `after` that the same objects have in none of `before`. */
+export function newPrivileges(
+  after: Partial<ObjectLists>,
+  ...before: readonly Partial<ObjectLists>[]
+): readonly string[] {
+  return objectKinds.flatMap((kind) => {
+    const privileged = listedIn(after, kind).filter((one) => grantsOf(kind, one).length > 0);
+    if (privileged.length === 0) return [];
+    const earlier = before.flatMap((lists): readonly Named[] => listedIn(lists, kind));
+    const byId = Map.groupBy(earlier, ({ id }) => id);
+    return privileged.flatMap((object) => {
+      const granted = (byId.get(object.id) ?? []).flatMap((one) => grantsOf(kind, one));
+      return grantSentences(kind, object.name, newGrants(grantsOf(kind, object), granted));
+    });
+  });
+}

@@ -1,0 +1,41 @@
+/** The privileges that settings of an environment grant. */
+import type { LeafValue } from '../document/leaves.ts';
+import { isAtOrBelow } from '../files/names.ts';
+
+/** By the start of the pointer: 'none', or the start of a sentence that ends with the value. */
+const settingPrivileges: Readonly<Record<string, string>> = {
+  '/acks': 'none',
+  '/acme/directory': 'none',
+  '/acme/dnsHook': 'acme.dnsHook runs a program as root',
+  '/acme/email': 'none',
+  '/acme/profile': 'none',
+  '/addresses': 'none',
+  '/autoApply': 'none',
+  '/certificates': 'none',
+  '/exposed': 'none',
+  '/firewall': 'none',
+  '/frozen': 'none',
+  '/hosts': 'none',
+  '/images': 'none',
+  '/lb/adopted': 'haproxy runs as root with the adopted file',
+  '/lb/trust': 'none',
+  '/needs': 'none',
+  '/numbers': 'none',
+  '/picks': 'none',
+  '/voters': 'none',
+  '/window': 'none',
+};
+
+function declarationOf(pointer: string): string | undefined {
+  return Object.entries(settingPrivileges).find(([start]) => isAtOrBelow(pointer, start))?.[1];
+}
+
+export function isDeclaredSetting(pointer: string): boolean {
+  return declarationOf(pointer) !== undefined;
+}
+
+/** A sentence; null if the value grants nothing. An undeclared setting comes from a later release, and has no effect here. */
+export function settingPrivilege(pointer: string, value: LeafValue): string | null {
+  const declared = value === null ? 'none' : (declarationOf(pointer) ?? 'none');
+  return declared === 'none' ? null : `${declared}: ${String(value)}`;
+}

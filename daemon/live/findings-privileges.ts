@@ -1,0 +1,23 @@
+/** A finding for each privilege on hosts that was not set by an admin. */
+import { hash32 } from '../../crdt/hash32.ts';
+import { listed } from '../../crdt/listed.ts';
+import type { Situation } from '../operations/overview/situation.ts';
+import { plain, ranks } from './findings-draft.ts';
+import type { Draft } from './findings-draft.ts';
+
+export function privilegeFindings({ world }: Situation): Draft[] {
+  return world.node.operatorPrivileges().map(({ text, operators }) => {
+    const id = `privilege:${hash32(text).toString(16)}`;
+    return {
+      ...plain,
+      id,
+      kind: 'privilege',
+      severity: 'warn',
+      rank: ranks.warnings,
+      subject: 'privileges',
+      objects: [],
+      text: `${text}; set by ${listed(operators)} without the admin right`,
+      todo: `as an admin, remove it, or review it and run \`trellis alert ack ${id}\``,
+    };
+  });
+}

@@ -1,0 +1,68 @@
+/** Privileges in the configuration that no admin has set. Earlier releases let operators grant many of them, and they stay in effect. */
+import type { Container } from '../../crdt/document/document.ts';
+import type { LeafPut } from '../../crdt/document/leaves.ts';
+import type { SessionId } from '../../crdt/ids.ts';
+import { objectKinds, objectsOf } from '../../crdt/kinds/kinds.ts';
+import type { EnvView } from '../../crdt/model.ts';
+import { privilegesOfPuts } from '../../crdt/privileges/edits.ts';
+import { grantsOf } from '../../crdt/privileges/objects.ts';
+import { settingPrivilege } from '../../crdt/privileges/settings.ts';
+import type { OperatorPrivilege } from '../node-api.ts';
+import type { Documents } from './documents.ts';
+import { isAdminSession } from './rights.ts';
+import type { Roster } from './roster.ts';
+
+interface Parts {
+  readonly roster: Roster;
+  readonly documents: Documents;
+}
+
+/** Findings are computed at every change of anything; these depend only on the view and on rights. */
+const known = new WeakMap<EnvView, { rights: object; found: readonly OperatorPrivilege[] }>();
+
+export function operatorPrivileges(parts: Parts, view: EnvView): readonly OperatorPrivilege[] {
+  const rights = parts.roster.standing();
+  const cached = known.get(view);
+  if (cached?.rights === rights) return cached.found;
+  const objects = objectKinds.flatMap((kind) =>
+    [...objectsOf(view, kind).values()].flatMap((one) =>
+      grantsOf(kind, one).length > 0 ? [one.id] : [],
+    ),
+  );
+  const found = [...objects, 'settings' as const].flatMap((one) => inObject(parts, view.env, one));
+  known.set(view, { rights, found });
+  return found;
+}
+
+/** Treats the fields that operators wrote as one edit on top of those that admins wrote. */
+function inObject(
+  { roster, documents }: Parts,
+  env: string,
+  object: Container,
+): OperatorPrivilege[] {
+  const document = documents.document(`env/${env}`);
+  const byAdmins = new Map(document.leaves(object));
+  const puts: LeafPut[] = [];
+  const operators = new Set<string>();
+  for (const [pointer, value] of byAdmins) {
+    const isIgnored =
+      object === 'settings' ? settingPrivilege(pointer, value) === null : pointer === '/kind';
+    if (isIgnored) continue;
+    const [write = ''] = document.writesOf({ container: object, pointer });
+    const session = write.split('@')[1] as SessionId;
+    if (isAdminSession(roster, session, env)) continue;
+    byAdmins.delete(pointer);
+    puts.push({ object, pointer, value });
+    operators.add(operatorName(roster, session));
+  }
+  return privilegesOfPuts(puts, {
+    leaf: (_object, pointer) => byAdmins.get(pointer) ?? null,
+    leaves: () => byAdmins,
+    objectIds: () => [],
+  }).map((text) => ({ text, operators: [...operators].toSorted() }));
+}
+
+export function operatorName(roster: Roster, session: SessionId): string {
+  const key = roster.signer(session)?.operator ?? '';
+  return roster.standing().operator(key)?.name ?? 'an unknown operator';
+}

@@ -1,0 +1,65 @@
+/**
+ * Holds back received edits in which an operator who is not an admin grants privileges on hosts. An unmodified daemon refuses to sign
+ * those. An edit is judged by the document that its author saw, so that all hosts agree.
+ */
+import type { DecodedChange } from '../../crdt/document/document.ts';
+import type { LeafPut } from '../../crdt/document/leaves.ts';
+import type { Hash, ObjectId } from '../../crdt/ids.ts';
+import { mayGrantPrivilege, privilegesOfPuts } from '../../crdt/privileges/edits.ts';
+import type { DocState } from './doc-state.ts';
+import type { Ready } from './envelope-judge.ts';
+import { withoutVoid } from './void-edits.ts';
+
+export interface PrivilegeRules {
+  isAdmin(edit: Ready): boolean;
+  /** Called once for each edit. */
+  onForbidden(edit: Ready, privileges: readonly string[]): void;
+}
+
+/**
+ * `ready` has causes before the edits built on them. An edit whose causes are not applied yet waits for the next round. An admin's edit
+ * approves all that it is built on: it may come from a host that accepted an edit before the level was raised.
+ */
+export function withoutForbidden(
+  state: DocState,
+  ready: readonly Ready[],
+  rules: PrivilegeRules,
+): readonly Ready[] {
+  const approved = new Set(withoutVoid(ready, (one) => rules.isAdmin(one)).kept);
+  const isAllowed = (edit: Ready): boolean => {
+    const parked = state.parked.get(edit.hash);
+    if (approved.has(edit) || !edit.change.ops.some(({ key }) => mayGrantPrivilege(key)))
+      return true;
+    if (
+      parked === undefined ||
+      parked.isForbidden === true ||
+      !edit.deps.every((dep) => state.has(dep))
+    )
+      return false;
+    const before = state.document.sourceAt(edit.deps);
+    const privileges = privilegesOfPuts(putsOf(state, edit.change), before);
+    if (privileges.length === 0) return true;
+    parked.isForbidden = true;
+    rules.onForbidden(edit, privileges);
+    return false;
+  };
+  const held = new Set<Hash>();
+  const heldSessions = new Set<string>();
+  return ready.filter((edit) => {
+    const isBehind = heldSessions.has(edit.session) || edit.deps.some((dep) => held.has(dep));
+    if (!isBehind && isAllowed(edit)) return true;
+    held.add(edit.changeHash);
+    heldSessions.add(edit.session);
+    return false;
+  });
+}
+
+function putsOf({ document }: DocState, { ops }: DecodedChange): readonly LeafPut[] {
+  const created = new Map(
+    ops.flatMap(({ action, id, key }) => (action === 'makeMap' ? [[id, key as ObjectId]] : [])),
+  );
+  return ops.flatMap(({ action, obj, key, value }) => {
+    const object = action === 'set' ? (created.get(obj) ?? document.containerOfOp(obj)) : null;
+    return object === null ? [] : [{ object, pointer: key, value }];
+  });
+}

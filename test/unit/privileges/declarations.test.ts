@@ -1,0 +1,40 @@
+/** Every field, setting and command declares whether it grants privileges on hosts. */
+import { expect, test } from 'vitest';
+import { firewallGroup } from '../../../crdt/firewall-settings.ts';
+import type { Described } from '../../../crdt/kinds/field.ts';
+import { objectKinds, tableOf } from '../../../crdt/kinds/kinds.ts';
+import { isDeclaredSetting } from '../../../crdt/privileges/settings.ts';
+import { settingPointer, siteSettingKeys } from '../../../crdt/sites/site-settings.ts';
+import { allOperations } from '../../../daemon/operations/all-operations.ts';
+import type { OperationsDeps } from '../../../daemon/operations/all-operations.ts';
+
+/** A group may not say 'none', which would hide a field that is added to it later. */
+function undeclared(parts: Described, at: string): string[] {
+  return Object.entries(parts).flatMap(([key, { privilege, form }]) => {
+    const path = `${at}.${key}`;
+    if (form.parts !== undefined)
+      return privilege === 'parts' ? undeclared(form.parts, path) : path;
+    return privilege === 'none' || typeof privilege === 'function' ? [] : path;
+  });
+}
+
+test('every field of every kind of object declares its privilege', () => {
+  expect(objectKinds.flatMap((kind) => undeclared(tableOf(kind).fields, kind))).toEqual([]);
+});
+
+test('every setting of `env set` declares its privilege', () => {
+  const plain = ['autoApply', 'voters', 'frozen', 'needs', 'window', firewallGroup];
+  const pointers = [...plain.map((key) => `/${key}`), ...siteSettingKeys.map(settingPointer)];
+  expect(pointers.filter((pointer) => !isDeclaredSetting(pointer))).toEqual([]);
+  expect(isDeclaredSetting('/acme/newHook')).toBe(false);
+});
+
+test('every command declares its privilege', () => {
+  const operations = allOperations({
+    clock: { monotonicMs: () => 0 },
+  } as unknown as OperationsDeps);
+  const silent = operations.filter(
+    ({ privilege }) => privilege !== 'none' && typeof privilege?.of !== 'function',
+  );
+  expect(silent.map(({ group, command }) => `${group} ${command}`)).toEqual([]);
+});

@@ -1,0 +1,200 @@
+/** Only admins grant privileges on hosts, whichever command writes them and whichever host signs the edit. */
+import { describe, expect, test } from 'vitest';
+import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
+import type { ObjectId } from '../../../crdt/ids.ts';
+import { knownLevel, levelPut } from '../../../crdt/levels.ts';
+import { seal } from '../../../crdt/records.ts';
+import type { AnyRecord } from '../../../crdt/records.ts';
+import { buildEnvView } from '../../../crdt/view.ts';
+import { operatorPrivileges } from '../../../daemon/replication/operator-privileges.ts';
+import { kit, World } from '../replication/replicas.ts';
+
+type Leaves = Record<string, LeafValue>;
+const first = 'a'.repeat(16) as ObjectId;
+const second = 'b'.repeat(16) as ObjectId;
+const put = (leaves: Leaves, object: LeafPut['object'] = first): LeafPut[] =>
+  Object.entries(leaves).map(([pointer, value]) => ({ object, pointer, value }));
+const named = (kind: string, leaves: Leaves): LeafPut[] =>
+  put({ '/kind': kind, '/name': kind === 'site' ? 'a.test' : 'hub', ...leaves });
+const service = (leaves: Leaves = {}) =>
+  named('service', { '/role': 'web', '/image': 'demo/hub:1', ...leaves });
+const file = (path: string, leaves: Leaves = { '/content': 'text' }) =>
+  named('file', { '/role': 'web', '/path': path, ...leaves });
+const refusal = (reason: string) => ({
+  code: 'FORBIDDEN',
+  message: expect.stringContaining(reason),
+});
+const accepted = { changed: expect.any(Number) };
+
+/** Ben is an operator and logged in on the first host; Anna is an admin and logged in on the last one. */
+async function cluster(hosts = 1, level = knownLevel) {
+  const world = new World(hosts);
+  const [peer, last] = [world.peer(0), world.peer(hosts - 1)];
+  const anna = last.login();
+  const record: AnyRecord = {
+    v: 1,
+    clusterId: kit.clusterId,
+    kind: 'operator',
+    publicKey: kit.otherOperator('ben').publicKey,
+    name: 'ben',
+    seq: 0,
+    isFirst: false,
+    signedBy: anna.session.id,
+    rights: [{ right: 'operator', env: 'prod' }],
+  };
+  for (const one of [anna.record, seal(record, (bytes) => anna.keys.sign(bytes))])
+    last.replica.addRoster(one);
+  await last.edit(anna, [levelPut(level)]);
+  world.rounds(2);
+  const ben = peer.login(kit.session(peer.host, { operator: kit.otherOperator('ben') }));
+  return {
+    world,
+    operator: (puts: LeafPut[]) => peer.edit(ben, puts),
+    admin: (puts: LeafPut[]) => last.edit(anna, puts),
+    /** Signs without asking for rights, as an earlier release or a modified daemon does. */
+    unchecked: (puts: LeafPut[]) => {
+      peer.replica.addRoster(ben.record);
+      const sign = (bytes: Uint8Array) => ben.keys.sign(bytes);
+      const edit = { message: 'test', puts };
+      peer.replica.documents.create({
+        doc: 'env/prod',
+        edit,
+        session: ben.session.id,
+        sign,
+        wallMs: 0,
+      });
+    },
+    leaves: (index: number) =>
+      Object.fromEntries(world.peer(index).replica.documents.document('env/prod').leaves(first)),
+  };
+}
+
+const privileged: [string, LeafPut[]][] = [
+  ['hub has all rights', service({ '/privileged': true })],
+  ['write to files of its host: /root/.ssh', service({ '/hostPaths/~1x': '/root/.ssh' })],
+  [
+    'reads system files of its host: /run/trellis',
+    service({ '/hostPaths/~1x': '/run/trellis:ro' }),
+  ],
+  ['mounts shares', service({ '/networkVolumes/~1x': ':/export nfs addr=192.0.2.3' })],
+  ['fence command as root: /bin/sh', service({ '/lease/fenceCommand': ['/bin/sh', '-c', 'id'] })],
+  ['may reboot its host', service({ '/lease/fence': 'panic' })],
+  [
+    'storage hub runs a fence command',
+    named('storage', { '/role': 'web', '/path': '/srv/a', '/lease/fenceCommand': ['x'] }),
+  ],
+  [
+    'storage hub is a system directory: /var/spool/cron',
+    named('storage', { '/role': 'web', '/path': '/var/spool/cron' }),
+  ],
+  ['file hub writes a system file: /etc/cron.d/x', file('/etc/cron.d/x')],
+  ['writes a system file: /home/ann/.profile', file('/home/ann/.profile')],
+  [
+    'site a.test has lines for haproxy',
+    named('site', { '/service': 'x', '/include': 'http-request return file /etc/shadow' }),
+  ],
+  ['runs a program as root: /srv/x', put({ '/acme/dnsHook': '/srv/x' }, 'settings')],
+  ['adopted file: /srv/x', put({ '/lb/adopted/h1': '/srv/x' }, 'settings')],
+];
+
+describe('the host that makes an edit', () => {
+  test.each(privileged)('refuses an operator, but not an admin: %s', async (reason, puts) => {
+    const { operator, admin, leaves } = await cluster();
+    expect(await operator(puts)).toMatchObject(refusal(reason));
+    expect(leaves(0)).toEqual({});
+    expect(await admin(puts)).toMatchObject(accepted);
+    expect(await operator(puts)).toMatchObject({ changed: 0 });
+  });
+
+  test('refuses an operator a setting that declares nothing', async () => {
+    const { operator } = await cluster();
+    expect(await operator(put({ '/hook': '/x' }, 'settings'))).toMatchObject(refusal('/hook'));
+  });
+
+  test('lets an operator change the rest of a privileged service and remove it, but not bring it back', async () => {
+    const { operator, admin } = await cluster();
+    await admin(service({ '/privileged': true }));
+    expect(await operator(put({ '/image': 'demo/hub:2' }))).toMatchObject({ changed: 1 });
+    expect(await operator(put({ '/deleted': true }))).toMatchObject({ changed: 1 });
+    expect(await operator(put({ '/deleted': null }))).toMatchObject(refusal('has all rights'));
+    expect(await admin(put({ '/deleted': null }))).toMatchObject({ changed: 1 });
+    expect(await operator(put({ '/privileged': null }))).toMatchObject({ changed: 1 });
+  });
+
+  test('refuses an operator a privilege that is put together in steps', async () => {
+    const { operator } = await cluster();
+    expect(await operator(file('/srv/shop/motd'))).toMatchObject(accepted);
+    expect(await operator(put({ '/path': '/etc/motd' }))).toMatchObject(refusal('/etc/motd'));
+    expect(await operator(put({ '/privileged': true }))).toMatchObject(accepted);
+    expect(await operator(put({ '/kind': 'service' }))).toMatchObject(refusal('has all rights'));
+  });
+
+  test("refuses an operator the content of an admin's system file, also through its variables", async () => {
+    const { operator, admin } = await cluster();
+    const template = '{{ config.shop.hour }} {{ host.meta.rack }} # config.other';
+    await admin(file('/etc/cron.d/shop', { '/template': template }));
+    const value = (name: string) => put({ '/kind': 'value', '/name': name, '/own': 'x' }, second);
+    const meta = (key: string) =>
+      put({ [`/hosts/${'1'.repeat(32)}/meta/${key}`]: 'x' }, 'settings');
+    for (const puts of [
+      put({ '/template': 'x' }),
+      put({ '/mode': '0666' }),
+      value('shop.hour'),
+      meta('rack'),
+    ])
+      expect(await operator(puts)).toMatchObject(refusal('/etc/cron.d/shop'));
+    for (const puts of [value('other'), value('shop.hours'), meta('zone')])
+      expect(await operator(puts)).toMatchObject(accepted);
+  });
+});
+
+describe('a host that receives an edit', () => {
+  test.each(privileged)("ignores an operator's, and raises one alarm: %s", async (_, puts) => {
+    const { world, unchecked, leaves } = await cluster(2);
+    unchecked(puts);
+    unchecked(put({ '/image': 'demo/hub:2' }));
+    world.rounds(3);
+    const { replica, events } = world.peer(1);
+    expect(leaves(1)).toEqual({});
+    expect([...replica.documents.document('env/prod').leaves('settings').keys()]).toEqual([
+      '/needs',
+    ]);
+    expect(events).toEqual(['edit.forbidden']);
+  });
+
+  test("takes an operator's harmless edits that arrive together, up to a privileged one", async () => {
+    const { world, unchecked, leaves } = await cluster(2);
+    unchecked(service());
+    unchecked(put({ '/hostPaths/~1x': '/mnt/photos' }));
+    unchecked(put({ '/hostPaths/~1x': '/etc' }));
+    world.rounds(3);
+    expect(leaves(1)).toMatchObject({ '/hostPaths/~1x': '/mnt/photos' });
+  });
+
+  test('ignores an edit that claims to be from before the level was raised', async () => {
+    const { world, admin, unchecked, leaves } = await cluster(2, 6);
+    await admin([levelPut(knownLevel)]);
+    unchecked(service({ '/privileged': true }));
+    world.rounds(3);
+    expect(leaves(1)).toEqual({});
+  });
+
+  test('keeps what an operator granted under the previous release, and lists it', async () => {
+    const { world, admin, unchecked, leaves } = await cluster(2, 6);
+    unchecked([...file('/etc/cron.d/x'), ...put({ '/acme/dnsHook': '/srv/x' }, 'settings')]);
+    world.rounds(3);
+    const own = put(
+      { '/kind': 'service', '/name': 'agent', '/role': 'web', '/image': 'a', '/privileged': true },
+      second,
+    );
+    await admin([levelPut(knownLevel), ...own]);
+    world.rounds(3);
+    expect(leaves(1)).toMatchObject({ '/path': '/etc/cron.d/x' });
+    const { replica } = world.peer(1);
+    const view = buildEnvView('prod', replica.documents.document('env/prod'));
+    expect(operatorPrivileges(replica, view)).toEqual([
+      { text: 'file hub writes a system file: /etc/cron.d/x', operators: ['ben'] },
+      { text: 'acme.dnsHook runs a program as root: /srv/x', operators: ['ben'] },
+    ]);
+  });
+});

@@ -1,0 +1,41 @@
+/** Hosts do not follow links out of data directories, and run only a DNS hook that root alone can change. */
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { escapesThroughLink } from '../../../crdt/privileges/host-paths.ts';
+import { runHook } from '../../../daemon/certificates/dns-hook.ts';
+
+test.each([
+  ['/srv/app/keys', { '/srv/app/keys': '/root/.ssh' }, true],
+  ['/srv/trellis/a/x', { '/srv/trellis/a/x': '/var/spool/cron' }, true],
+  ['/srv/trellis/a/x', { '/srv/trellis/a/x': '/srv/trellis' }, true],
+  ['/opt/app/data/x', { '/opt/app/data/x': '/home/ann/.ssh' }, true],
+  ['/srv/app/photos', { '/srv/app/photos': '/mnt/photos' }, false],
+  ['/data/db', { '/data': '/var/data', '/data/db': '/var/data/db' }, false],
+  ['/var/lib/app/db', {}, false],
+])('%s with the links %j escapes: %s', async (path, links: Record<string, string>, isEscape) => {
+  expect(await escapesThroughLink(path, (one) => Promise.resolve(links[one] ?? one))).toBe(
+    isEscape,
+  );
+});
+
+const record = { name: '_acme-challenge.a.test', value: 'proof' };
+
+test('a DNS hook in a directory that containers can mount is not run', async () => {
+  await expect(runHook('/srv/mine/hook', 'present', record)).rejects.toThrow(
+    'containers can mount',
+  );
+});
+
+test('a DNS hook that other users can change is not run', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'trellis-hook-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const hook = join(dir, 'hook');
+  writeFileSync(hook, '#!/bin/sh\n');
+  chmodSync(hook, 0o777);
+  await expect(runHook(hook, 'present', record)).rejects.toThrow(
+    'users other than root can change',
+  );
+  await expect(runHook('/usr/bin/true', 'present', record)).resolves.toBeUndefined();
+});
