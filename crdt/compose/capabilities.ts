@@ -26,7 +26,7 @@ const ofEveryContainer: readonly string[] = [
 export function capabilitiesOf(service: ServiceReading): DesiredFields {
   const added = (service.texts('cap_add') ?? []).map(plainName);
   const power = added.filter((name) => !ofEveryContainer.includes(name));
-  const dropped = service.texts('cap_drop');
+  const dropped = service.texts('cap_drop')?.map((name) => name.toUpperCase());
   const more = given('capAdd', power.length === 0 ? undefined : power);
   if (dropped === undefined || dropped.length === 0) return more;
   if (added.length === 0) return { capDrop: dropped, ...more };

@@ -2,8 +2,8 @@
  * The text of `.env` and of an `env_file`: the same lines with two uses. `.env` gives the variables that a Compose file may
  * name; an `env_file` gives what a container finds in its environment.
  *
- * `NAME=value` or `NAME: value` a line, `export` before it is passed over, `#` begins a comment at the start of a line, after a blank
- * and after a closing quote. In single quotes `\'` is a quote, and all else stays as it is; in other values variables are replaced, by what
+ * `NAME=value` or `NAME: value` a line, `export` before it is passed over, `#` begins a comment at the start of a line, after a space
+ * inside a value and after a closing quote. In single quotes `\'` is a quote, and all else stays as it is; in other values variables are replaced, by what
  * was set above them too. Quoted ones may go over several lines, and nothing but a comment may follow them. A name alone takes the
  * caller's value.
  */
@@ -20,61 +20,71 @@ export interface EnvLine {
   readonly line: number;
   /** Variables in it that nobody has set: nothing stands in their place. */
   readonly unset: readonly string[];
+  /** `NAME= # text`: the text looks like a comment, but is the value. */
+  readonly isCommentLike?: boolean;
 }
 
 const linesMax = 10_000;
-const assignment = /^\s*(?:export\s+)?([A-Za-z_][A-Za-z0-9_.-]*)\s*([=:]|$)[^\S\n]*/;
+const charsMax = 8 << 20;
+const assignment = /^\s*(?:export\s+)?([\p{L}\p{N}_.[\]-]+)\s*([=:]|$)[^\S\n]*/u;
+const rawAssignment = /^\s*([^\s=]+)(=|\r?$)/;
 
-/** `caller`: variables that win over those of the text where both are named. `isRaw`: values are what stands there. */
+interface EnvOptions {
+  /** `format: raw`: values are taken literally. */
+  readonly isRaw?: boolean;
+  /** Variables of earlier files, which this text may use and redefine. */
+  readonly earlier?: Variables;
+}
+
+/** `caller`: variables that win over those of the text where both are named. */
 export function readEnvText(
   text: string,
   caller: Variables,
   errors: FileErrors,
-  isRaw = false,
+  { isRaw = false, earlier = {} }: EnvOptions = {},
 ): EnvLine[] {
-  const lines = text
-    .replace(/^\uFEFF/, '')
-    .replaceAll('\r\n', '\n')
-    .split('\n');
+  const lines = text.replace(/^\uFEFF/, '').split('\n');
   const found: EnvLine[] = [];
-  const above: Record<string, string> = {};
+  const visible: Record<string, string> = Object.assign(Object.create(null), earlier, caller);
+  let chars = 0;
   for (let at = 0; at < lines.length; at++) {
     const line = lines[at] ?? '';
     const place = { line: at + 1, column: 1 };
     if (/^\s*(#|$)/.test(line)) continue;
-    const [head, name = '', sign] = assignment.exec(line) ?? [];
-    if (head === undefined || found.length >= linesMax) {
-      const words = head === undefined ? 'is not NAME=value' : `has more than ${linesMax} lines`;
-      errors.add(place, '', `${JSON.stringify(line.trim().slice(0, 40))} ${words}`);
-      if (head !== undefined) break;
+    if (found.length >= linesMax || chars > charsMax) {
+      const limit = `${linesMax} variables or ${charsMax >> 20} MiB`;
+      errors.add(place, '', `the file has more than ${limit}; move large data to a mounted file`);
+      break;
+    }
+    const [head, name = '', sign = ''] = (isRaw ? rawAssignment : assignment).exec(line) ?? [];
+    if (head === undefined) {
+      errors.add(place, '', `${JSON.stringify(line.trim().slice(0, 40))} is not NAME=value`);
       continue;
     }
-    if (sign === '') {
-      found.push({ name, value: caller[name] ?? null, line: at + 1, unset: [] });
+    if (sign.trim() === '') {
+      found.push({ name, value: visible[name] ?? null, line: at + 1, unset: [] });
       continue;
     }
     const rest = line.slice(head.length);
     const unset = new Set<string>();
     const replaced = (raw: string): string =>
-      replaceVariables(
-        raw,
-        { ...above, ...caller },
-        {
-          unset: (variable) => unset.add(variable),
-          error: (words) => errors.add(place, name, `${name}: ${words}`),
-        },
-      );
+      replaceVariables(raw, visible, {
+        unset: (variable) => unset.add(variable),
+        error: (words) => errors.add(place, name, `${name}: ${words}`),
+      });
     const quoted = isRaw ? null : quotedValue(lines, at, rest);
     let value: string;
-    if (quoted === null) value = isRaw ? rest : replaced(unquoted(rest));
+    if (quoted === null) value = isRaw ? rest.replace(/\r$/, '') : replaced(unquoted(rest));
     else {
       value = quoted.quote === "'" ? withQuotes(quoted.text) : replaced(unescaped(quoted.text));
       at = quoted.lastLine;
       const fault = faultOf(quoted, place.line);
       if (fault !== null) errors.add({ line: at + 1, column: 1 }, name, `${name}: ${fault}`);
     }
-    above[name] = value;
-    found.push({ name, value, line: place.line, unset: [...unset] });
+    if (!Object.hasOwn(caller, name)) visible[name] = value;
+    chars += value.length;
+    const isCommentLike = /\s$/.test(head) && rest.startsWith('#');
+    found.push({ name, value, line: place.line, unset: [...unset], isCommentLike });
   }
   return found;
 }
@@ -128,7 +138,7 @@ function withQuotes(text: string): string {
 }
 
 function unquoted(rest: string): string {
-  return rest.replace(/(^|\s)#.*$/, '').trim();
+  return (rest.split(' #', 1)[0] ?? '').trimEnd();
 }
 
 const escapes: Readonly<Record<string, string>> = {
@@ -144,22 +154,24 @@ const escapes: Readonly<Record<string, string>> = {
 };
 
 function unescaped(text: string): string {
-  // An escaped dollar is one that begins no variable.
-  return text.replaceAll(/\\([abfnrtv"\\$])/g, (_, letter: string) =>
-    letter === '$' ? '$$' : (escapes[letter] ?? letter),
-  );
+  return text.replaceAll(/\\([abfnrtv"\\$]|0\d{0,3})/g, (_, code: string) => {
+    // An escaped dollar sign starts no variable.
+    if (code === '$') return '$$';
+    if (/^0[0-3][0-7]{2}$/.test(code)) return String.fromCodePoint(Number.parseInt(code, 8));
+    // Docker Compose drops the zero of an incomplete octal escape.
+    return escapes[code] ?? `\\${code.slice(1)}`;
+  });
 }
 
-/** Warnings about values that have lost a part. */
-export function unsetIn(lines: readonly EnvLine[], file: string): ComposeWarning[] {
+/** Warnings about values that probably differ from what their author meant. */
+export function envWarnings(lines: readonly EnvLine[], file: string): ComposeWarning[] {
   const todo = 'put the value in single quotes if a $ is meant';
-  return lines.flatMap(({ name, line, unset }) =>
-    unset.map((variable) => ({
-      file,
-      line,
-      path: name,
-      message: `${name}: ${unsetWords(variable)}; ${todo}`,
-    })),
+  const comment = `the text from # on is the value, as in Docker Compose; write "" before a comment for an empty value`;
+  return lines.flatMap(({ name, line, unset, isCommentLike }) =>
+    [
+      ...unset.map((variable) => `${unsetWords(variable)}; ${todo}`),
+      ...(isCommentLike === true ? [comment] : []),
+    ].map((words) => ({ file, line, path: name, message: `${name}: ${words}` })),
   );
 }
 
@@ -185,14 +197,14 @@ export function readAllVariables(
   const faults: FileError[] = [];
   for (const { text, fileName } of files) {
     const errors = new FileErrors(fileName);
-    const lines = readEnvText(text, { ...own, ...caller }, errors);
+    const lines = readEnvText(text, caller, errors, { earlier: own });
     faults.push(...errors.sorted());
     const said = lines.flatMap(({ name, value }) =>
       value === null ? [] : [[name, value] as const],
     );
     const used = lines.filter(({ name }) => !Object.hasOwn(caller, name));
     own = { ...own, ...Object.fromEntries(said) };
-    warnings.push(...unsetIn(used, fileName));
+    warnings.push(...envWarnings(used, fileName));
   }
   return { ok: { ...own, ...caller }, warnings, errors: faults };
 }

@@ -2,34 +2,58 @@
 import { fieldsOf, FileErrors, join } from '../file/file-tree.ts';
 import type { FileNode } from '../file/file-tree.ts';
 import { literal } from '../file/templates.ts';
-import { readEnvText, unsetIn } from './env-text.ts';
-import { itemsOf, textOf } from './nodes.ts';
+import { envWarnings, readEnvText } from './env-text.ts';
+import { itemsOf, textIn, textOf } from './nodes.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
 import { templatesIn } from './swarm-templates.ts';
+import type { Variables } from './variables.ts';
 
 export function environmentOf(service: ServiceReading): DesiredFields {
-  const found = new Map<string, string>();
-  for (const [name, value] of fromFiles(service, 'env_file')) found.set(name, value);
-  for (const [name, value] of service.pairs('environment') ?? []) {
-    const { variables } = service;
-    const own = value ?? (Object.hasOwn(variables, name) ? variables[name] : undefined);
+  const { variables } = service;
+  const own = new Map(
+    (service.pairs('environment') ?? []).map(([name, value]) => [
+      name,
+      value ?? (Object.hasOwn(variables, name) ? variables[name] : undefined),
+    ]),
+  );
+  const set = [...own].filter((pair): pair is [string, string] => pair[1] !== undefined);
+  const found = fromFiles(service, 'env_file', { ...Object.fromEntries(set), ...variables });
+  for (const [name, value] of own) {
     // Without a value anywhere the container does not get it, also not from a file.
-    if (own === undefined) {
+    if (value === undefined) {
       found.delete(name);
       service.project.unpassed.add(name);
-    } else found.set(name, own);
+    } else found.set(name, value);
   }
   if (found.size === 0) return {};
   return { env: Object.fromEntries([...found].map(([name, value]) => [name, literal(value)])) };
 }
 
-/** Of `env_file`, or of another field with such files; a later one wins. */
-export function fromFiles(service: ServiceReading, field: string): [string, string][] {
-  return itemsOf(service.node(field)).flatMap((item) => fromFile(service, field, item));
+/** Reads `env_file` or `label_file`. A file may use `variables` and the values of earlier files; a later file wins. */
+export function fromFiles(
+  service: ServiceReading,
+  field: string,
+  variables: Variables = service.variables,
+): Map<string, string> {
+  // A file that is listed twice is read once, at its first position.
+  const files = new Map(
+    itemsOf(service.node(field)).map((item) => [textOf(item) ?? textIn(item, 'path'), item]),
+  );
+  const found = new Map<string, string>();
+  for (const item of files.values()) {
+    const visible = { variables, earlier: Object.fromEntries(found) };
+    for (const [name, value] of fromFile(service, field, item, visible)) found.set(name, value);
+  }
+  return found;
 }
 
-function fromFile(service: ServiceReading, field: string, node: FileNode): [string, string][] {
-  const { project, variables } = service;
+function fromFile(
+  service: ServiceReading,
+  field: string,
+  node: FileNode,
+  { variables, earlier }: { readonly variables: Variables; readonly earlier: Variables },
+): [string, string][] {
+  const { project } = service;
   const isShort = node.kind === 'scalar';
   const fields = isShort
     ? null
@@ -47,7 +71,7 @@ function fromFile(service: ServiceReading, field: string, node: FileNode): [stri
     return [];
   }
   const errors = new FileErrors(path);
-  const lines = readEnvText(text, variables, errors, of('format') === 'raw');
+  const lines = readEnvText(text, variables, errors, { isRaw: of('format') === 'raw', earlier });
   for (const { line, message } of errors.sorted())
     service.error(node, field, `${path}, line ${line}: ${message}`);
   for (const { name, value, unset } of lines) {
@@ -58,7 +82,7 @@ function fromFile(service: ServiceReading, field: string, node: FileNode): [stri
   const isTold = project.warnings.some(({ file }) => file === path);
   if (!isTold)
     project.warnings.push(
-      ...unsetIn(lines, path),
+      ...envWarnings(lines, path),
       ...(field === 'env_file' ? templatesIn(lines, path) : []),
     );
   return lines.flatMap(({ name, value }) => (value === null ? [] : [[name, value]]));

@@ -19,11 +19,12 @@ interface Source {
   readonly file: string;
 }
 
-export function withExtends(tree: FileNode, loading: Loading): FileNode {
+/** `names`: the services of all files of the project. */
+export function withExtends(tree: FileNode, loading: Loading, names: readonly string[]): FileNode {
   const services = entryOf(tree, 'services')?.value;
   if (tree.kind !== 'map' || services?.kind !== 'map') return tree;
   if (!services.entries.some(({ value }) => entryOf(value, field) !== undefined)) return tree;
-  const work = new Extending(loading);
+  const work = new Extending(loading, names);
   const own = { services: services.entries, file: '' };
   const extended = services.entries.map((entry) => ({ ...entry, value: work.whole(entry, own) }));
   return withEntry(tree, 'services', { ...services, entries: extended });
@@ -31,11 +32,13 @@ export function withExtends(tree: FileNode, loading: Loading): FileNode {
 
 class Extending {
   readonly #loading: Loading;
+  readonly #names: readonly string[];
   /** Services of other files, by path; null: it cannot be read, which was said. */
   readonly #others = new Map<string, readonly MapEntry[] | null>();
 
-  constructor(loading: Loading) {
+  constructor(loading: Loading, names: readonly string[]) {
     this.#loading = loading;
+    this.#names = names;
   }
 
   /** `trail`: what was extended on the way here. */
@@ -69,7 +72,7 @@ class Extending {
     const isOther = file !== from.file;
     const replaced = isOther || from.file !== '' ? this.#replaced(found) : found;
     const base = this.whole(replaced, { services, file }, way);
-    return mergeService(isOther ? withoutNeighbours(base, from.services) : base, own);
+    return mergeService(isOther ? withoutNeighbours(base, this.#names) : base, own);
   }
 
   /** Only those that are used: others may name variables that nobody needs here. */
@@ -95,9 +98,9 @@ class Extending {
 }
 
 /** Order and links of another file are for services that may not be in this one. */
-function withoutNeighbours(service: FileNode, here: readonly MapEntry[]): FileNode {
+function withoutNeighbours(service: FileNode, here: readonly string[]): FileNode {
   if (service.kind !== 'map') return service;
-  const isHere = (name: string): boolean => here.some(({ key }) => key === name);
+  const isHere = (name: string): boolean => here.includes(name);
   const kept = (node: FileNode): FileNode => {
     if (node.kind === 'map')
       return { ...node, entries: node.entries.filter(({ key }) => isHere(key)) };

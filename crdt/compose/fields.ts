@@ -4,10 +4,10 @@
  */
 import { allowOf } from './allow.ts';
 import { formatDuration } from '../durations.ts';
-import { literal } from '../file/templates.ts';
 import { imageOf } from './build.ts';
 import { capabilitiesOf } from './capabilities.ts';
 import { carriedFilesOf } from './carried-files.ts';
+import { commandsOf } from './command.ts';
 import { environmentOf, fromFiles } from './environment.ts';
 import { durationMs, healthOf } from './health.ts';
 import { insteadOf } from './instead.ts';
@@ -27,15 +27,13 @@ import { warnOfTemplates } from './swarm-templates.ts';
 import { warnOfUnreadable } from './unreadable-files.ts';
 import { updateOf } from './update.ts';
 import { volumesOf } from './volumes.ts';
-import { splitWords } from './words.ts';
 
 type Reader = (service: ServiceReading) => DesiredFields;
 
 /** Each reader with the fields that it reads. What several of them say of one map is put together. */
 const readers: readonly { readonly fields: readonly string[]; readonly read: Reader }[] = [
   { fields: ['image', 'build', 'pull_policy'], read: imageOf },
-  { fields: ['command'], read: (service) => given('command', command(service)) },
-  { fields: ['entrypoint'], read: (service) => given('entrypoint', entrypoint(service)) },
+  { fields: ['command', 'entrypoint'], read: commandsOf },
   { fields: ['environment', 'env_file'], read: environmentOf },
   { fields: ['ports', 'expose'], read: portsOf },
   { fields: [], read: allowOf },
@@ -57,7 +55,10 @@ const readers: readonly { readonly fields: readonly string[]; readonly read: Rea
   { fields: ['read_only'], read: (service) => given('readOnly', service.flag('read_only')) },
   { fields: ['stdin_open'], read: (service) => given('stdin', service.flag('stdin_open')) },
   { fields: ['tty'], read: (service) => given('tty', service.flag('tty')) },
-  { fields: ['stop_signal'], read: (service) => given('stopSignal', service.text('stop_signal')) },
+  {
+    fields: ['stop_signal'],
+    read: (service) => given('stopSignal', service.text('stop_signal')?.toUpperCase()),
+  },
   { fields: ['stop_grace_period'], read: stopGrace },
   { fields: ['shm_size'], read: (service) => given('shmSize', size(service, 'shm_size')) },
   { fields: ['ulimits'], read: ulimits },
@@ -136,24 +137,6 @@ export function readFields(service: ServiceReading): DesiredFields {
 function some(service: ServiceReading, field: string): readonly string[] | undefined {
   const texts = service.texts(field);
   return texts?.length === 0 ? undefined : texts;
-}
-
-/** One text is split into words, and no shell is asked. */
-function words(service: ServiceReading, field: string): string[] | undefined {
-  const node = service.node(field);
-  if (node === undefined) return undefined;
-  if (node.kind !== 'scalar') return service.texts(field);
-  return splitWords(node.text) ?? service.error(node, field, 'has a quote that is not closed');
-}
-
-function command(service: ServiceReading): string[] | undefined {
-  return words(service, 'command')?.map(literal);
-}
-
-/** Said to be empty, the image's own is dropped. */
-function entrypoint(service: ServiceReading): string[] | undefined {
-  const found = words(service, 'entrypoint');
-  return found?.length === 0 ? [''] : found;
 }
 
 function labels(service: ServiceReading): DesiredFields {

@@ -86,7 +86,7 @@ function wordsOf(test: FileNode): string[] | null {
 
 function commandOf([kind, ...words]: readonly string[]): string[] | null {
   if (kind === 'CMD' && words.length > 0) return words;
-  return kind === 'CMD-SHELL' && words.length === 1 ? ['/bin/sh', '-c', words[0] ?? ''] : null;
+  return kind === 'CMD-SHELL' && words.length > 0 ? ['/bin/sh', '-c', ...words] : null;
 }
 
 function timeOf(
@@ -99,20 +99,36 @@ function timeOf(
   const ms = durationMs(text);
   if (ms === null && node !== undefined)
     service.error(node, `healthcheck.${key}`, `must be a duration such as '30s'`);
-  return formatDuration(ms ?? 0);
+  // Docker takes zero for its default.
+  return ms === null || ms === 0 ? defaults[key] : formatDuration(ms);
 }
 
-/** As Go writes them. Less than a millisecond is one. */
+const unitsMs: Readonly<Record<string, number>> = {
+  ns: 1e-6,
+  us: 1e-3,
+  µs: 1e-3,
+  μs: 1e-3,
+  ms: 1,
+  s: 1_000,
+  m: 60_000,
+  h: 3_600_000,
+  d: 86_400_000,
+  w: 604_800_000,
+};
+const durationPart = /(\d{1,15}(?:\.\d{0,15})?|\.\d{1,15})(ns|[uµμ]s|ms|[smhdw])/gy;
+
+/** A duration in Go's syntax or in that of desired-state files, in whole milliseconds. Less than a millisecond is one. */
 export function durationMs(text: string): number | null {
-  const whole = text.replaceAll(/\d+(\.\d+)?(us|µs|ns)/g, '');
-  const ms = whole === '' && text !== '' ? 1 : parseDuration(whole);
-  return ms === null ? null : Math.round(ms);
+  const parts = [...text.matchAll(durationPart)];
+  if (text === '' || parts.map(([part]) => part).join('') !== text) return parseDuration(text);
+  const ms = parts.reduce((sum, [, amount, unit = '']) => sum + Number(amount) * unitsMs[unit]!, 0);
+  return ms === 0 ? 0 : Math.max(1, Math.round(ms));
 }
 
 function retriesOf(service: ServiceReading, entry: MapEntry | undefined): number {
   if (entry === undefined) return retriesDefault;
   const count = Number(textOf(entry.value) ?? Number.NaN);
-  if (Number.isInteger(count) && count >= 0) return Math.max(1, count);
+  if (Number.isInteger(count) && count >= 0) return count === 0 ? retriesDefault : count;
   service.error(entry.value, 'healthcheck.retries', 'must be a whole number');
   return retriesDefault;
 }

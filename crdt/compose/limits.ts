@@ -22,14 +22,16 @@ export function limitsOf(service: ServiceReading): DesiredFields {
   const limits = entryOf(resources, 'limits')?.value;
   checkFields(service);
   const cpus = textIn(limits, 'cpus') ?? service.text('cpus');
-  const cpu = Number(cpus ?? cpuShare(service));
+  const cpu = thousandths(Number(cpus ?? cpuShare(service)));
   if (Number.isNaN(cpu))
     service.error(service.at('cpus'), 'cpus', `must be a number such as 0.5, not ${cpus}`);
   const memory = textIn(limits, 'memory') ?? service.text('mem_limit');
-  const bytes = memory === undefined ? 0 : sizeText(memory);
+  const bytes = memory === undefined || memory === '-1' ? 0 : sizeText(memory);
   if (bytes === null)
     service.error(service.at('mem_limit'), 'mem_limit', "must be a size such as '512m'");
   const pids = Number(textIn(limits, 'pids') ?? service.text('pids_limit') ?? 0);
+  if (!Number.isInteger(pids))
+    service.error(service.at('pids_limit'), 'pids_limit', 'must be a whole number');
   const said = {
     ...(cpu === 0 || Number.isNaN(cpu) ? {} : { cpu }),
     ...(bytes === null || bytes <= 0 ? {} : { memory: formatSize(bytes) }),
@@ -68,11 +70,16 @@ function checkFields(service: ServiceReading): void {
     );
 }
 
+/** Plans count CPU in thousandths of a core. A tiny limit is kept, to be refused: zero would mean no limit. */
+function thousandths(cores: number): number {
+  return Math.round(cores * 1_000) / 1_000 || cores;
+}
+
 const periodDefault = 100_000;
 
 /** A quota is so much of every period; a count is so many whole processors. */
 function cpuShare(service: ServiceReading): number {
   const quota = Number(service.text('cpu_quota') ?? 0);
-  if (quota > 0) return quota / Number(service.text('cpu_period') ?? periodDefault);
+  if (quota > 0) return quota / (Number(service.text('cpu_period') ?? 0) || periodDefault);
   return Number(service.text('cpu_count') ?? 0);
 }

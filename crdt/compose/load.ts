@@ -1,8 +1,10 @@
 /** The files of a project as one tree: each with what it extends and includes, and the later ones laid over the first. */
 import type { FileNode } from '../file/file-tree.ts';
 import { withExtends } from './extend.ts';
+import { withPlainFlags } from './flags.ts';
 import { withIncluded } from './include.ts';
-import { mergeFiles, withoutReset } from './merge.ts';
+import { mergeFiles, withoutTags } from './merge.ts';
+import { entryOf } from './nodes.ts';
 import { treeOf, withVariables } from './one-file.ts';
 import type { ComposeText, Loading } from './one-file.ts';
 import { rebased } from './rebase.ts';
@@ -10,14 +12,18 @@ import { rebased } from './rebase.ts';
 /** Null: one of them cannot be read at all; what is wrong with any of them is among the errors. */
 export function loadFiles(texts: readonly ComposeText[], loading: Loading): FileNode | null {
   const trees = texts.flatMap((one) => (isNothing(one.text) ? [] : treeOf(one, loading.errors)));
+  const names = trees.flatMap((tree) => {
+    const services = entryOf(tree ?? undefined, 'services')?.value;
+    return services?.kind === 'map' ? services.entries.map(({ key }) => key) : [];
+  });
   let whole: FileNode | null = null;
   for (const tree of trees) {
     if (tree === null) return null;
     const own = rebased(withVariables(tree, loading), loading.base);
-    const made = withIncluded(withExtends(own, loading), loading, loadFiles);
+    const made = withIncluded(withExtends(own, loading, names), loading, loadFiles);
     whole = whole === null ? made : mergeFiles(whole, made);
   }
-  if (whole !== null) return withoutReset(whole);
+  if (whole !== null) return withPlainFlags(withoutTags(whole), loading.errors);
   const [first] = texts;
   loading.errors.add({ line: 1, column: 1, file: first?.fileName ?? '' }, '', 'is empty');
   return null;

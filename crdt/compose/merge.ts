@@ -3,6 +3,7 @@
  * extends: maps are merged, lists get longer, and what is one value, also a command, is replaced. `!override` replaces whatever it
  * stands before, and `!reset` takes it away. Variables are replaced before.
  */
+import { isNull } from '../file/field-reader.ts';
 import type { FileNode, ListNode, MapEntry, MapNode } from '../file/file-tree.ts';
 import { itemsOf, placeOf, textIn, textOf } from './nodes.ts';
 
@@ -10,61 +11,71 @@ const replacing = '!override';
 const removing = '!reset';
 export const mergeTags: readonly string[] = [replacing, removing];
 
-type Merge = (base: FileNode, over: FileNode) => FileNode;
+/** `path`: the keys that lead to the two values. */
+type Merge = (base: FileNode, over: FileNode, path: readonly string[]) => FileNode;
 
-/** Of a service. Others are merged by their kind. */
+const replace: Merge = (_, over) => over;
+const mergePairs: Merge = (base, over, path) => mergeMaps(pairs(base), pairs(over), path, replace);
+
+/** By path, with `*` for the name of a service, network or volume. Other values are merged by their kind. */
 const special: Readonly<Record<string, Merge>> = {
-  additional_contexts: (base, over) => mergeMaps(pairs(base), pairs(over)),
-  annotations: (base, over) => mergeMaps(pairs(base), pairs(over)),
-  args: (base, over) => mergeMaps(pairs(base), pairs(over)),
-  build: (base, over) => mergeMaps(contextOf(base), contextOf(over), mergeField),
-  command: (_, over) => over,
-  configs: mergeFileMounts,
-  depends_on: (base, over) => mergeMaps(names(base, started), names(over, started)),
-  dns: append,
-  dns_search: append,
-  entrypoint: (_, over) => over,
-  env_file: append,
-  environment: (base, over) => mergeMaps(pairs(base), pairs(over)),
-  extra_hosts: (base, over) => mergeMaps(pairs(base, /[=:]/), pairs(over, /[=:]/)),
-  label_file: append,
-  labels: (base, over) => mergeMaps(pairs(base), pairs(over)),
-  logging: mergeLogging,
-  networks: (base, over) => mergeMaps(names(base, nothing), names(over, nothing)),
-  secrets: mergeFileMounts,
-  sysctls: (base, over) => mergeMaps(pairs(base), pairs(over)),
-  test: (_, over) => over,
-  tmpfs: append,
-  volumes: mergeMounts,
+  'networks.*.ipam.config': mergeSubnets,
+  'networks.*.labels': mergePairs,
+  'services.*.annotations': mergePairs,
+  'services.*.build': (base, over, path) => mergeMaps(contextOf(base), contextOf(over), path),
+  'services.*.build.additional_contexts': mergePairs,
+  'services.*.build.args': mergePairs,
+  'services.*.build.extra_hosts': mergeHosts,
+  'services.*.build.labels': mergePairs,
+  'services.*.command': replace,
+  'services.*.configs': mergeFileMounts,
+  'services.*.depends_on': (base, over, path) =>
+    mergeMaps(names(base, started), names(over, started), path),
+  'services.*.deploy.labels': mergePairs,
+  'services.*.devices': mergeMounts,
+  'services.*.dns': append,
+  'services.*.dns_search': append,
+  'services.*.entrypoint': replace,
+  'services.*.env_file': append,
+  'services.*.environment': mergePairs,
+  'services.*.extra_hosts': mergeHosts,
+  'services.*.healthcheck.test': replace,
+  'services.*.label_file': append,
+  'services.*.labels': mergePairs,
+  'services.*.logging': mergeLogging,
+  'services.*.networks': (base, over, path) =>
+    mergeMaps(names(base, nothing), names(over, nothing), path),
+  'services.*.secrets': mergeFileMounts,
+  'services.*.sysctls': mergePairs,
+  'services.*.tmpfs': append,
+  'services.*.ulimits': (base, over, path) => mergeMaps(base, over, path, replace),
+  'services.*.volumes': mergeMounts,
+  'volumes.*.labels': mergePairs,
 };
 
 export function mergeFiles(base: FileNode, over: FileNode): FileNode {
-  return mergeMaps(base, over, (key, below, above) =>
-    key === 'services'
-      ? mergeMaps(below, above, (_, service, more) => mergeService(service, more))
-      : mergeField('', below, above),
-  );
+  return mergeMaps(withoutTags(base), over, []);
 }
 
 export function mergeService(base: FileNode, over: FileNode): FileNode {
-  return mergeMaps(base, over, mergeField);
+  return mergeMaps(withoutTags(base), over, ['services', '*']);
 }
 
-/** The tree without fields marked `!reset`, which a single file may have as well. */
-export function withoutReset(node: FileNode): FileNode {
+/** Removes the fields marked `!reset`, and the tags of all others: a tag only affects the layers below its own. */
+export function withoutTags({ tag: _tag, ...node }: FileNode): FileNode {
   if (node.kind !== 'map') return node;
   const kept = node.entries.filter(({ value }) => value.tag !== removing);
   return {
     ...node,
-    entries: kept.map((entry) => ({ ...entry, value: withoutReset(entry.value) })),
+    entries: kept.map((entry) => ({ ...entry, value: withoutTags(entry.value) })),
   };
 }
 
-function mergeField(key: string, base: FileNode, over: FileNode): FileNode {
-  const merge = Object.hasOwn(special, key) ? special[key] : undefined;
-  if (merge !== undefined) return merge(base, over);
-  if (key.startsWith('x-') && key !== 'x-trellis') return over;
-  if (base.kind === 'map') return mergeMaps(base, over, mergeField);
+function mergeField(base: FileNode, over: FileNode, path: readonly string[]): FileNode {
+  const pattern = path.map((key, i) => (i === 1 ? '*' : key)).join('.');
+  const merge = Object.hasOwn(special, pattern) ? special[pattern] : undefined;
+  if (merge !== undefined) return merge(base, over, path);
+  if (base.kind === 'map' || isNull(over)) return mergeMaps(base, over, path);
   if (base.kind !== 'list' && over.kind !== 'list') return over;
   return append(base, over);
 }
@@ -77,30 +88,32 @@ function append(base: FileNode, over: FileNode): FileNode {
 function mergeMaps(
   base: FileNode,
   over: FileNode,
-  merge: (key: string, base: FileNode, over: FileNode) => FileNode = (_, __, value) => value,
+  path: readonly string[],
+  merge: Merge = mergeField,
 ): FileNode {
-  if (base.kind !== 'map' || over.kind !== 'map')
-    return over.kind === 'scalar' && over.value === null ? base : over;
+  if (base.kind !== 'map' || over.kind !== 'map') return isNull(over) ? base : over;
   const more = new Map(over.entries.map((entry) => [entry.key, entry]));
   const merged = base.entries.map((entry) => {
     const found = more.get(entry.key);
     more.delete(entry.key);
     if (found === undefined || found.value.tag !== undefined) return found ?? entry;
-    return { ...found, value: merge(entry.key, entry.value, found.value) };
+    return { ...found, value: merge(entry.value, found.value, [...path, entry.key]) };
   });
   return { ...base, entries: [...merged, ...more.values()] };
 }
 
 /** `[A=b]` as `{ A: b }`. */
-function pairs(node: FileNode, separator = /=/): FileNode {
+function pairs(node: FileNode, separator = /=/, twice: Merge = replace): FileNode {
   if (node.kind !== 'list') return node;
-  return mapOf(node, (text, at) => {
-    const equals = text.search(separator);
-    if (equals < 0) return { key: text, at, value: nothing(at) };
-    const value = text.slice(equals + 1);
-    const key = text.slice(0, equals);
-    return { key, at, value: { ...placeOf(at), kind: 'scalar', value, text: value } };
-  });
+  return mapOf(
+    node,
+    (text, at) => {
+      const equals = text.search(separator);
+      if (equals < 0) return { key: text, at, value: nothing(at) };
+      return { key: text.slice(0, equals), at, value: scalar(at, text.slice(equals + 1)) };
+    },
+    twice,
+  );
 }
 
 /** `[a]` as `{ a: … }`. */
@@ -109,17 +122,37 @@ function names(node: FileNode, value: (at: FileNode) => FileNode): FileNode {
   return mapOf(node, (text, at) => ({ key: text, at, value: value(at) }));
 }
 
-function mapOf(list: ListNode, entry: (text: string, at: FileNode) => MapEntry): MapNode {
-  const entries = list.items.map((item) => entry(textOf(item) ?? '', item));
-  return { kind: 'map', ...placeOf(list), entries };
+/** `twice` combines the values of a key that the list has more than once. */
+function mapOf(
+  list: ListNode,
+  entry: (text: string, at: FileNode) => MapEntry,
+  twice: Merge = replace,
+): MapNode {
+  const entries = new Map<string, MapEntry>();
+  for (const item of list.items) {
+    const next = entry(textOf(item) ?? '', item);
+    const first = entries.get(next.key);
+    const value = first === undefined ? next.value : twice(first.value, next.value, []);
+    entries.set(next.key, { ...next, value });
+  }
+  return { kind: 'map', ...placeOf(list), entries: [...entries.values()] };
+}
+
+function scalar(at: FileNode, text: string): FileNode {
+  return { kind: 'scalar', value: text, text, ...placeOf(at) };
 }
 
 function nothing(at: FileNode): FileNode {
   return { kind: 'scalar', value: null, text: '', ...placeOf(at) };
 }
 
+/** The long form of an item of `depends_on: [db]`. */
 function started(at: FileNode): FileNode {
-  return { kind: 'map', entries: [], ...placeOf(at) };
+  const entries = [
+    { key: 'condition', at, value: scalar(at, 'service_started') },
+    { key: 'required', at, value: scalar(at, 'true') },
+  ];
+  return { kind: 'map', entries, ...placeOf(at) };
 }
 
 /** `build: ./web` as a map. */
@@ -130,13 +163,29 @@ function contextOf(build: FileNode): FileNode {
 }
 
 /** Options are those of a driver. */
-function mergeLogging(base: FileNode, over: FileNode): FileNode {
+function mergeLogging(base: FileNode, over: FileNode, path: readonly string[]): FileNode {
   const [before, after] = [textIn(base, 'driver'), textIn(over, 'driver')];
   const isOther = before !== undefined && after !== undefined && before !== after;
-  return isOther ? over : mergeMaps(base, over, mergeField);
+  return isOther ? over : mergeMaps(base, over, path);
 }
 
-/** One place in a container has one mount. */
+/** A name keeps the addresses of both layers. Only the first is used, with a warning, so that of the upper layer comes first. */
+function mergeHosts(base: FileNode, over: FileNode, path: readonly string[]): FileNode {
+  const [below, above] = [pairs(base, /[=:]/, append), pairs(over, /[=:]/, append)];
+  return mergeMaps(below, above, path, (first, second) => append(second, first));
+}
+
+/** The upper layer's subnets replace the others; an entry for the same subnet is merged. */
+function mergeSubnets(base: FileNode, over: FileNode, path: readonly string[]): FileNode {
+  if (over.kind !== 'list') return over;
+  const items = over.items.map((item) => {
+    const same = itemsOf(base).find((one) => textIn(one, 'subnet') === textIn(item, 'subnet'));
+    return same === undefined ? item : mergeMaps(same, item, [...path, '*']);
+  });
+  return { ...over, items };
+}
+
+/** One path in a container has one mount or device. */
 function mergeMounts(base: FileNode, over: FileNode): FileNode {
   return mergeBy(targetOf, base, over);
 }
@@ -156,9 +205,10 @@ function mergeBy(key: (item: FileNode) => string, base: FileNode, over: FileNode
 }
 
 function targetOf(mount: FileNode): string {
-  const entry = mount.kind === 'map' ? mount.entries.find(({ key }) => key === 'target') : null;
   const [first = '', second = first] = (textOf(mount) ?? '').split(':');
-  return (entry == null ? second : (textOf(entry.value) ?? '')).replace(/(?<=.)\/+$/, '');
+  // The second part of a device may be its permissions.
+  const short = second.startsWith('/') ? second : first;
+  return (textIn(mount, 'target') ?? textIn(mount, 'source') ?? short).replace(/(?<=.)\/+$/, '');
 }
 
 /** The same port twice is one port. */

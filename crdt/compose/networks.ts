@@ -9,6 +9,7 @@ import { itemsOf, textOf } from './nodes.ts';
 import { given } from './reading.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
 import { swarmTemplate } from './swarm-templates.ts';
+import { isNothing } from './top.ts';
 import { defaultNetwork } from './top-networks.ts';
 import type { DeclaredNetwork } from './top-networks.ts';
 
@@ -107,7 +108,7 @@ function joined(service: ServiceReading): readonly Joined[] {
         `names ${name}, which is not declared under \`networks\` at the top`,
       );
   };
-  if (node === undefined) add(service.at('image'), defaultNetwork);
+  if (node === undefined || isNothing(node)) add(service.at('image'), defaultNetwork);
   else if (node.kind !== 'map') for (const name of service.texts('networks') ?? []) add(node, name);
   else
     for (const { key, at, value } of node.entries) {

@@ -39,12 +39,26 @@ export function treeOf({ text, fileName }: ComposeText, errors: FileErrors): Fil
   return tree;
 }
 
+/** Maps whose keys the user chooses: `x-ui` is a name there, not an extension. */
+const nameMaps: ReadonlySet<string> = new Set([
+  'args',
+  'configs',
+  'depends_on',
+  'environment',
+  'extra_hosts',
+  'labels',
+  'networks',
+  'secrets',
+  'services',
+  'volumes',
+]);
+
 /** In every text, but not in the keys of maps, nor in what is for other programs. */
 export function withVariables(tree: FileNode, loading: Loading): FileNode {
   const { errors, warnings, unset, variables } = loading;
-  const replace = (node: FileNode): FileNode => {
-    if (node.kind === 'list') return { ...node, items: node.items.map(replace) };
-    if (node.kind === 'map') return replaceIn(node);
+  const replace = (node: FileNode, key = ''): FileNode => {
+    if (node.kind === 'list') return { ...node, items: node.items.map((item) => replace(item)) };
+    if (node.kind === 'map') return replaceIn(node, nameMaps.has(key));
     if (typeof node.value !== 'string' || !node.value.includes('$')) return node;
     const text = replaceVariables(node.value, variables, {
       unset: (name) => {
@@ -59,14 +73,14 @@ export function withVariables(tree: FileNode, loading: Loading): FileNode {
       },
       error: (words) => errors.add(node, '', words),
     });
-    return { ...node, value: text, text };
+    return { ...node, value: text, text, isPlain: false };
   };
-  const replaceIn = (node: MapNode): MapNode => ({
+  const replaceIn = (node: MapNode, hasNames: boolean): MapNode => ({
     ...node,
     entries: node.entries.map((entry) =>
-      entry.key.startsWith('x-') && entry.key !== ours
+      !hasNames && entry.key.startsWith('x-') && entry.key !== ours
         ? entry
-        : { ...entry, value: replace(entry.value) },
+        : { ...entry, value: replace(entry.value, entry.key) },
     ),
   });
   return replace(tree);

@@ -7,6 +7,7 @@ import { fieldsOf, join } from '../file/file-tree.ts';
 import type { FileNode } from '../file/file-tree.ts';
 import { isHostAddress, readHostAddress } from '../addresses/host-address.ts';
 import type { PortReach } from '../objects.ts';
+import { portsMax } from '../kinds/ports.ts';
 import { asPortText } from '../file/short-forms.ts';
 import { textOf } from './nodes.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
@@ -19,7 +20,6 @@ interface Published {
   readonly reach: PortReach | 'host';
 }
 
-const rangeMax = 64;
 const portMax = 65_535;
 const portWords = `ports are numbers from 1 to ${portMax}, and ranges such as 8000-8010`;
 
@@ -28,16 +28,34 @@ export function portsOf(service: ServiceReading): DesiredFields {
   const items = (ports === undefined ? [] : ports.kind === 'list' ? ports.items : [ports]).map(
     asPortText,
   );
-  const published = items.flatMap((item) =>
-    item.kind === 'scalar' ? shortPort(service, item) : longPort(service, item),
+  const published = distinct(
+    items.flatMap((item) =>
+      item.kind === 'scalar' ? shortPort(service, item) : longPort(service, item),
+    ),
   );
   const taken = new Set(published.map(({ container, protocol }) => `${container}/${protocol}`));
   const exposed = (service.texts('expose') ?? [])
     .flatMap((text) => exposedPort(service, text))
     .filter(({ container, protocol }) => !taken.has(`${container}/${protocol}`));
-  const all = [...published, ...exposed];
+  const all = [...published, ...distinct(exposed)];
   if (all.length === 0) return {};
+  if (all.length > portsMax) {
+    const field = published.length > portsMax || exposed.length === 0 ? 'ports' : 'expose';
+    const todo =
+      field === 'ports'
+        ? 'use a smaller range, or `network_mode: host` without `ports`'
+        : 'remove the range: services of one project reach each other on every port';
+    const words = `has more than ${portsMax} ports, the limit for one service; ${todo}`;
+    return service.error(service.at(field), field, words) ?? {};
+  }
   return { ports: service.text('network_mode') === 'host' ? ofHost(service, all) : named(all) };
+}
+
+/** A port that is listed twice, in any syntax, counts once; the later entry wins. */
+function distinct(ports: readonly Published[]): Published[] {
+  const keyOf = ({ container, host, protocol, reach }: Published): string =>
+    `${reach === 'host' || host === null ? 'cluster' : reach} ${host}:${container}/${protocol}`;
+  return [...new Map(ports.map((port) => [keyOf(port), port])).values()];
 }
 
 /** In the network of its host a program has its ports there, under their own numbers. */
@@ -49,18 +67,17 @@ function ofHost(service: ServiceReading, ports: readonly Published[]): DesiredFi
         'ports',
         `port ${host} is not opened: in the network of its host the program has port ${container} itself`,
       );
-  const plain = ports.map((port) => ({ ...port, host: null }));
+  const plain = distinct(ports.map((port) => ({ ...port, host: null })));
   return named(plain).map((port) => ({ ...port, host: port['container'] }));
 }
 
 /** 'p80', 'p53-udp'; of several for one port inside the further ones also say theirs outside. */
 function named(ports: readonly Published[]): DesiredFields[] {
   const names = new Set<string>();
-  return ports.flatMap(({ container, host, protocol, reach }) => {
+  return ports.flatMap(({ container, host, protocol, reach }, i) => {
     const plain = `p${container}${protocol === 'tcp' ? '' : `-${protocol}`}`;
     const end = isHostAddress(reach) ? reach.replaceAll(/[.:]+/g, '-') : (host ?? 'more');
-    const name = names.has(plain) ? `${plain}-${end}` : plain;
-    if (names.has(name)) return [];
+    const name = [plain, `${plain}-${end}`].find((one) => !names.has(one)) ?? `${plain}-n${i}`;
     names.add(name);
     return [
       {
@@ -79,12 +96,13 @@ function named(ports: readonly Published[]): DesiredFields[] {
 /** `[[ADDRESS:]HOST:]CONTAINER[/PROTOCOL]`, where both may be ranges. */
 function shortPort(service: ServiceReading, node: FileNode): Published[] {
   const text = (textOf(node) ?? '').trim().toLowerCase();
-  const match = /^(?:(?:(\[[^\]]*\]|[^:]*):)?([\d-]*):)?(\d+(?:-\d+)?)(?:\/(tcp|udp))?$/.exec(text);
+  const match = /^(?:(?:(.*):)?([\d-]*):)?(\d+(?:-\d+)?)(?:\/(tcp|udp|sctp))?$/.exec(text);
   if (match === null) {
     service.error(node, 'ports', `${JSON.stringify(text)} is not [ADDRESS:][HOST:]CONTAINER`);
     return [];
   }
-  const [, address = '', outside = '', inside = '', protocol = 'tcp'] = match;
+  const [, address = '', written = '', inside = '', protocol = 'tcp'] = match;
+  const outside = fixedPort(written);
   const reach = reachOf(service, node, address);
   const wrong = [outside, inside].find((one) => one !== '' && range(one).length === 0);
   if (wrong !== undefined) {
@@ -116,7 +134,8 @@ function longPort(service: ServiceReading, node: FileNode): Published[] {
   };
   const reach = reachOf(service, node, of('host_ip'));
   const [container = 0] = range(of('target'));
-  const published = of('published');
+  const published = fixedPort(of('published'));
+  const protocol = of('protocol').toLowerCase() || 'tcp';
   const [host = null] = published === '' ? [] : range(published);
   if (published !== '' && host === null) {
     service.error(node, 'ports', `${JSON.stringify(published)} is no port: ${portWords}`);
@@ -124,15 +143,19 @@ function longPort(service: ServiceReading, node: FileNode): Published[] {
   }
   if (container === 0) service.error(node, 'ports', 'needs `target`, the port inside');
   if (reach === null || container === 0) return [];
-  if (!isAnswered(service, node, { reach, protocol: of('protocol') })) return [];
+  if (!isAnswered(service, node, { reach, protocol })) return [];
   const isHostOnly = reach === 'cluster' && of('mode') === 'host';
-  return [
-    { container, host, protocol: of('protocol') || 'tcp', reach: isHostOnly ? 'host' : reach },
-  ];
+  return [{ container, host, protocol, reach: isHostOnly ? 'host' : reach }];
+}
+
+/** Port 0 asks for any port, like no port at all. */
+function fixedPort(text: string): string {
+  return text === '0' ? '' : text;
 }
 
 function exposedPort(service: ServiceReading, text: string): Published[] {
-  const [, inside, protocol = 'tcp'] = /^(\d+(?:-\d+)?)(?:\/(tcp|udp))?$/.exec(text) ?? [];
+  const [, inside, protocol = 'tcp'] =
+    /^(\d+(?:-\d+)?)(?:\/(tcp|udp))?$/.exec(text.toLowerCase()) ?? [];
   const at = service.fields.get('expose')?.at ?? { line: 1, column: 1 };
   if (inside === undefined || range(inside).length === 0) {
     service.error(at, 'expose', `${JSON.stringify(text)} is no port: ${portWords}`);
@@ -148,6 +171,8 @@ function reachOf(
   address: string,
 ): Published['reach'] | null {
   if (['', '0.0.0.0', '[::]', '::'].includes(address)) return 'cluster';
+  if (address.startsWith('127.') && address !== '127.0.0.1')
+    service.warn(node, 'ports', `${address} is not used: the port is opened at 127.0.0.1`);
   if (/^127\.|^localhost$|^(\[::1\]|::1)$/.test(address)) return 'loopback';
   const found = readHostAddress(address);
   if (found === null)
@@ -164,6 +189,8 @@ function isAnswered(
   node: FileNode,
   { reach, protocol }: Pick<Published, 'reach' | 'protocol'>,
 ): boolean {
+  if (protocol === 'sctp')
+    return service.unsupported(node, 'ports', 'sctp', 'use `network_mode: host` instead') ?? false;
   if (protocol !== 'udp' || !isHostAddress(reach) || !reach.includes(':')) return true;
   service.unsupported(
     node,
@@ -180,14 +207,9 @@ function isEven(
   ports: { text: string; containers: readonly number[]; hosts: readonly number[] | null },
 ): boolean {
   const { text, containers, hosts } = ports;
-  const isGood =
-    containers.length <= rangeMax && (hosts === null || hosts.length === containers.length);
+  const isGood = hosts === null || hosts.length === containers.length;
   if (!isGood)
-    service.error(
-      node,
-      'ports',
-      `${JSON.stringify(text)}: both ranges must be equally long, at most ${rangeMax} ports`,
-    );
+    service.error(node, 'ports', `${JSON.stringify(text)}: both ranges must be equally long`);
   return isGood;
 }
 
@@ -196,5 +218,5 @@ function range(text: string): number[] {
   const [first = Number.NaN, last = first] = text.split('-').map(Number);
   const length = last - first + 1;
   if (!Number.isInteger(length) || length < 1 || first < 1 || last > portMax) return [];
-  return Array.from({ length: Math.min(length, rangeMax + 1) }, (_, i) => first + i);
+  return Array.from({ length: Math.min(length, portsMax + 1) }, (_, i) => first + i);
 }

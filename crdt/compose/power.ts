@@ -87,7 +87,7 @@ function securityOf(service: ServiceReading): DesiredFields {
   const options = (service.texts('security_opt') ?? []).map((option) =>
     option.replace(/^([a-z-]+):/, '$1='),
   );
-  const isAsked = options.some((option) => /^no-new-privileges(=true)?$/.test(option));
+  const isAsked = options.some((option) => /^no-new-privileges(=(true|t|1))?$/i.test(option));
   const others = options.filter((option) => !option.startsWith('no-new-privileges'));
   const found = others.flatMap((option) => {
     const [, file] = /^seccomp=((?:\.{0,2}\/).*|.*\.json)$/.exec(option) ?? [];

@@ -12,6 +12,7 @@ import type { DeclaredVolume } from './top-volumes.ts';
 import type { Variables } from './variables.ts';
 import { warnAt } from './warnings.ts';
 import type { ComposeWarning } from './warnings.ts';
+import { rewrittenType, valueText } from './yaml-values.ts';
 
 /** `image`: as its image says, which may be not at all. */
 export type HealthCheck = 'own' | 'image' | 'none';
@@ -164,7 +165,12 @@ export class ServiceReading {
     if (node === undefined) return undefined;
     if (node.kind === 'map')
       return node.entries.flatMap(({ key, value }): [string, string | null][] => {
-        if (value.kind === 'scalar') return [[key, value.value === null ? null : value.text]];
+        if (value.kind === 'scalar') {
+          const type = rewrittenType(value);
+          const words = `is passed on as written, but Docker Compose would reformat it as a ${type}; put the value in quotes`;
+          if (type !== null) this.warn(value, join(field, key), words);
+          return [[key, value.value === null ? null : valueText(value)]];
+        }
         const isField = this.project.fieldNames.includes(key);
         const hint = isField ? `; if it is \`${key}\` of the service, indent it less` : '';
         this.error(value, join(field, key), `must be a text${hint}`);

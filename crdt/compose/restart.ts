@@ -11,7 +11,7 @@ export function restartOf(service: ServiceReading): DesiredFields {
   const text = said === '' ? policyOf(service) : said;
   const [, times] = /^on-failure(?::(\d+))?$/.exec(text) ?? [];
   if (['always', 'unless-stopped'].includes(text)) return {};
-  if (text === '' || text === 'on-failure') return { restart: 'on-error' };
+  if (text === '' || text === 'on-failure' || times === '0') return { restart: 'on-error' };
   if (times !== undefined) return { restart: `on-error:${times}` };
   if (text === 'no' || text === 'false') return { restart: 'never' };
   const at = service.at(said === '' ? 'deploy' : 'restart');

@@ -1,9 +1,9 @@
-import { parseSize } from '../durations.ts';
+const sizePattern = /^((?:\d+(?:\.\d*)?|\.\d+)(?:e\d+)?)\s*([kmgtp]?)i?b?$/i;
 
-/** '64m' is 64 × 2²⁰ bytes there. */
+/** A size as Docker reads it: '64m' is 64 × 2²⁰ bytes, and fractions of a byte are dropped. */
 export function sizeText(text: string): number | null {
-  const [, amount, unit = ''] = /^(\d+(?:\.\d+)?)\s*([kmgt]?)i?b?$/i.exec(text.trim()) ?? [];
-  return amount === undefined
-    ? null
-    : parseSize(`${amount}${unit === '' ? '' : `${unit.toUpperCase()}i`}`);
+  const [, amount, unit = ''] = sizePattern.exec(text.trim()) ?? [];
+  const power = unit === '' ? 0 : 'kmgtp'.indexOf(unit.toLowerCase()) + 1;
+  const bytes = Math.floor(Number(amount) * 1_024 ** power);
+  return Number.isSafeInteger(bytes) ? bytes : null;
 }

@@ -26,6 +26,8 @@ export type Variables = Readonly<Record<string, string>>;
 
 const name = /^[A-Za-z_][A-Za-z0-9_]*/;
 const depthMax = 16;
+/** Variables that refer to each other can double a value with every line. */
+const growthMax = 1 << 20;
 
 export function replaceVariables(text: string, values: Variables, report: VariableReport): string {
   return text.includes('$') ? new Replacement(values, report).all(text, 0) : text;
@@ -48,6 +50,7 @@ class Replacement {
     let out = '';
     let at = 0;
     for (let dollar = text.indexOf('$'); dollar >= 0; dollar = text.indexOf('$', at)) {
+      if (out.length > text.length + growthMax) break;
       out += text.slice(at, dollar);
       const rest = text.slice(dollar + 1);
       const plain = name.exec(rest)?.[0];
@@ -70,7 +73,9 @@ class Replacement {
         at = dollar + 1;
       }
     }
-    return out + text.slice(at);
+    if (out.length <= text.length + growthMax) return out + text.slice(at);
+    this.#report.error('its variables expand to more than 1 MiB; put such data into a file');
+    return '';
   }
 
   #braced(inner: string, depth: number): string {
@@ -102,12 +107,23 @@ class Replacement {
   }
 }
 
-/** Of the brace that closes what begins at `from`; -1: there is none. */
+/**
+ * Index of the brace that closes the variable whose name starts at `from`, or -1. Docker Compose counts every `{`, skips the character
+ * after it, and takes the last `}` of the line if the braces do not balance.
+ */
 function endOf(text: string, from: number): number {
   let open = 1;
-  for (let at = from; at < text.length; at++) {
-    if (text.startsWith('${', at)) open++;
-    else if (text[at] === '}' && --open === 0) return at;
+  let last = -1;
+  let isSkipped = false;
+  for (let at = from; at < text.length && (text[at] !== '\n' || last < 0); at++) {
+    const letter = text[at];
+    if (letter === '}') last = at;
+    if (isSkipped) isSkipped = false;
+    else if (letter === '}' && --open === 0) return at;
+    else if (letter === '{') {
+      open++;
+      isSkipped = true;
+    }
   }
-  return -1;
+  return last;
 }

@@ -18,6 +18,7 @@ import { given } from './reading.ts';
 import type { ProjectFiles } from './project-files.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
 import { modeText } from './rights.ts';
+import { sizeText } from './size-text.ts';
 import { shellWord } from './words.ts';
 import { singleFiles } from './written-files.ts';
 
@@ -118,7 +119,7 @@ function shortMount(service: ServiceReading, node: FileNode): Mount[] {
     return [];
   }
   const words = options === '' ? [] : options.split(',');
-  const propagation = words.find((word) => propagations.includes(word)) ?? '';
+  const propagation = words.findLast((word) => propagations.includes(word)) ?? '';
   const unknown = words.find((word) => ![...knownOptions, ...propagations].includes(word));
   if (unknown !== undefined) {
     service.unsupported(node, 'volumes', `option ${unknown}`);
@@ -129,7 +130,7 @@ function shortMount(service: ServiceReading, node: FileNode): Mount[] {
       at: node,
       source: second === undefined ? '' : first,
       target: second ?? first,
-      isReadOnly: words.includes('ro'),
+      isReadOnly: words.lastIndexOf('ro') > words.lastIndexOf('rw'),
       isFilled: !words.includes('nocopy'),
       subpath: '',
       propagation,
@@ -180,7 +181,9 @@ function longMount(service: ServiceReading, node: FileNode, tmpfs: string[]): Mo
     const options = optionsOf('tmpfs', ['size', 'mode']);
     const said = ['size', 'mode'].flatMap((key) => {
       const value = options.get(key);
-      return value === undefined ? [] : [`${key}=${key === 'mode' ? modeText(value) : value}`];
+      return value === undefined
+        ? []
+        : [`${key}=${key === 'mode' ? modeText(value) : tmpfsSize(value)}`];
     });
     tmpfs.push([of('target'), said.join(',')].filter(Boolean).join(':'));
     return [];
@@ -204,6 +207,11 @@ function longMount(service: ServiceReading, node: FileNode, tmpfs: string[]): Mo
       isMade: bind.get('create_host_path') !== 'false',
     },
   ];
+}
+
+/** The kernel accepts `64m`, but not `64mb` or `1.5g`. */
+function tmpfsSize(text: string): string {
+  return /^\d+[kmg]?$/i.test(text) ? text : String(sizeText(text) ?? text);
 }
 
 /** Null: reported. */

@@ -49,6 +49,8 @@ export interface ScalarNode extends Tagged {
   readonly value: string | number | boolean | null;
   /** As written, so that `08` and `1.10` stay what they are. */
   readonly text: string;
+  /** Set for a string without quotes, which other YAML parsers may read as a number or a date. */
+  readonly isPlain?: boolean;
 }
 export interface ListNode extends Tagged {
   readonly kind: 'list';
@@ -339,7 +341,9 @@ class TreeBuilder {
       typeof value === 'number' ||
       typeof value === 'boolean'
     ) {
-      return { kind: 'scalar', value, text: isScalar(node) ? textOf(node) : '', ...at };
+      const isPlain = typeof value === 'string' && isScalar(node) && node.type === 'PLAIN';
+      const text = isScalar(node) ? textOf(node) : '';
+      return { kind: 'scalar', value, text, ...at, ...(isPlain ? { isPlain } : {}) };
     }
     return this.#refuse(
       { kind: 'scalar', value: null, text: '', ...at },

@@ -16,7 +16,7 @@ import { findParts, fitsParts, group, printParts, storeParts } from './group.ts'
 
 export type PortSpec = Pick<ServicePort, 'name' | 'container'> & Partial<ServicePort>;
 
-const portsMax = 64;
+export const portsMax = 256;
 const reaches = ['cluster', 'loopback'] as const satisfies readonly PortReach[];
 const isReach = (value: unknown): value is PortReach =>
   reaches.includes(value as 'cluster') || isHostAddress(value);

@@ -52,7 +52,7 @@ describe('variables', () => {
 describe('.env', () => {
   const read = (text: string, caller = {}, isRaw = false) => {
     const errors = new FileErrors('.env');
-    const lines = readEnvText(text, caller, errors, isRaw);
+    const lines = readEnvText(text, caller, errors, { isRaw });
     return {
       values: Object.fromEntries(lines.map(({ name, value }) => [name, value])),
       errors: errors.sorted().map(({ line, message }) => `${line}: ${message}`),
@@ -80,7 +80,7 @@ describe('.env', () => {
         B: 'with#sign',
         C: '$A stays',
         D: 'plain, "quoted"\n$A',
-        E: 'first\nsecond',
+        E: 'first\r\nsecond',
         F: 'plain/c/plain',
         G: '',
         H: 'colon',

@@ -1,0 +1,77 @@
+/** `command` and `entrypoint`. Docker Compose splits a string by rules of its own, which differ from a shell's. */
+import { literal } from '../file/templates.ts';
+import { given } from './reading.ts';
+import type { DesiredFields, ServiceReading } from './reading.ts';
+
+export function commandsOf(service: ServiceReading): DesiredFields {
+  const entrypoint = argumentsOf(service, 'entrypoint');
+  return {
+    ...given('command', argumentsOf(service, 'command')?.map(literal)),
+    // An empty entry point removes that of the image.
+    ...given('entrypoint', entrypoint?.length === 0 ? [''] : entrypoint),
+  };
+}
+
+function argumentsOf(service: ServiceReading, field: string): string[] | undefined {
+  const node = service.node(field);
+  if (node === undefined) return undefined;
+  if (node.kind !== 'scalar') return service.texts(field);
+  const split = splitCommand(node.text);
+  if (split === null) return service.error(node, field, 'has a quote that is not closed');
+  if (split.operator !== null)
+    service.warn(
+      node,
+      field,
+      `ends before \`${split.operator}\`, as in Docker Compose, because no shell runs it; write [sh, -c, '…'] to use a shell, or quote the argument`,
+    );
+  if (split.hasControlEscape)
+    service.warn(
+      node,
+      field,
+      String.raw`has \n or \t, which becomes a newline or tab, but a plain letter in Docker Compose 2; use single quotes to keep the backslash`,
+    );
+  return split.words;
+}
+
+interface SplitCommand {
+  readonly words: string[];
+  /** The unquoted shell operator at which the command was cut off. */
+  readonly operator: string | null;
+  readonly hasControlEscape: boolean;
+}
+
+/** An escape, a quoted string, a command substitution (kept as text), white space, or one other character. */
+const token =
+  /\\(?<escaped>.)|'(?<single>[^']*)'|"(?<double>(?:[^"\\]|\\.)*)"|(?<kept>`[^`]*`|\$\([^)]*\))|(?<space>[ \t\r\n]+)|./gsu;
+const controls: Readonly<Record<string, string>> = { n: '\n', t: '\t' };
+
+/** Null: a quote is not closed. */
+function splitCommand(text: string): SplitCommand | null {
+  const words: string[] = [];
+  let word: string | null = null;
+  let operator: string | null = null;
+  let hasControlEscape = false;
+  const unescape = (letter: string): string => {
+    hasControlEscape ||= letter in controls;
+    return controls[letter] ?? letter;
+  };
+  for (const { 0: whole, groups = {}, index } of text.matchAll(token)) {
+    const { escaped, single, double, kept, space } = groups;
+    if (whole === '"' || whole === "'" || (whole === '$' && text[index + 1] === '(')) return null;
+    if (/^[;&|<>]$/.test(whole)) {
+      // The 2 of `2>file` belongs to the operator.
+      if (whole === '>' && /^\d+$/.test(word ?? '')) word = null;
+      operator = whole;
+      break;
+    }
+    if (space !== undefined) {
+      if (word !== null) words.push(word);
+      word = null;
+    } else if (escaped !== undefined) word = (word ?? '') + unescape(escaped);
+    else {
+      const quoted = double?.replaceAll(/\\(.)/gsu, (_, letter: string) => unescape(letter));
+      word = (word ?? '') + (quoted ?? single ?? kept ?? whole);
+    }
+  }
+  return { words: word === null ? words : [...words, word], operator, hasControlEscape };
+}

@@ -1,0 +1,22 @@
+/** Unquoted values of `environment`, `labels` and similar maps, which Docker Compose parses as YAML and prints again. */
+import type { ScalarNode } from '../file/file-tree.ts';
+
+const integer = /^[-+]?(0x[\da-f_]+|0o[0-7_]+|0b[01_]+|\d[\d_]*)$/i;
+const decimal = /^[-+]?(\.\d[\d_]*|\d[\d_]*(\.[\d_]*)?)(e[-+]?\d+)?$/i;
+const date = /^\d{4}-\d\d?-\d\d?([Tt ]\d\d?:\d\d?:\d\d?\S*)?$/;
+
+/** `True` reaches the container as `true`. */
+export function valueText({ value, text }: ScalarNode): string {
+  return typeof value === 'boolean' ? String(value) : text;
+}
+
+/** The type as which Docker Compose rewrites the value, such as `1.10` to `1.1` or `022` to `18`. Null: the text stays the same. */
+export function rewrittenType({ value, text, isPlain }: ScalarNode): 'number' | 'date' | null {
+  if (typeof value !== 'number' && isPlain !== true) return null;
+  if (date.test(text)) return 'date';
+  if (integer.test(text)) return /^(0|-?[1-9]\d{0,18})$/.test(text) ? null : 'number';
+  if (!decimal.test(text)) return null;
+  // Go prints numbers outside this range with an exponent.
+  const size = Math.abs(Number(text));
+  return String(Number(text)) === text && size >= 1e-4 && size < 1e6 ? null : 'number';
+}
