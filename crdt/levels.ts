@@ -44,6 +44,12 @@ export const snapshotsLevel = 7;
 /** From here on no host signs an edit or plan in which an operator grants privileges, so hosts refuse those that they receive. */
 export const privilegesLevel = 7;
 
+/** From here on a service may have more ports, longer health checks and more kinds of variable names. */
+export const raisedLimitsLevel = 7;
+
+/** Ports of one service below `raisedLimitsLevel`. */
+export const earlierPortsMax = 64;
+
 interface FieldLevel {
   /** Kind of object, as its leaf /kind says, or 'settings'. */
   readonly of: string;
@@ -51,7 +57,7 @@ interface FieldLevel {
   readonly path: readonly string[];
   readonly level: number;
   /** Only these values need it; earlier releases know the others. Absent: all. */
-  readonly isFor?: (value: LeafValue) => boolean;
+  readonly isFor?: (value: LeafValue, leaf: readonly string[]) => boolean;
 }
 
 /**
@@ -67,8 +73,16 @@ const fieldLevels: readonly FieldLevel[] = [
   { of: 'settings', path: [firewallGroup], level: firewallLevel },
   { of: 'service', path: ['ports', '*', 'host'], level: 4, isFor: isServiceNumber },
   { of: 'service', path: ['publish', '*'], level: 4, isFor: isHostAddress },
+  raised(['health', 'retries'], (value) => Number(value) > 100),
+  raised(['health', 'intervalMs'], (value) => Number(value) > 3_600_000),
+  raised(['health', 'timeoutMs'], (value) => Number(value) > 3_600_000),
+  raised(['env', '*'], (_, [, name = '']) => !/^[A-Za-z_][\w.-]*$/.test(name)),
   ...objectKinds.flatMap(levelsOf),
 ];
+
+function raised(path: readonly string[], isFor: NonNullable<FieldLevel['isFor']>): FieldLevel {
+  return { of: 'service', path, level: raisedLimitsLevel, isFor };
+}
 
 function levelsOf(of: ObjectKind): readonly FieldLevel[] {
   const { fields, notes, level } = tableOf(of);
@@ -177,7 +191,7 @@ function levelOfLeaf({ fields, heads }: KindFields, pointer: string, value: Leaf
   const leaf = segmentsOf(pointer);
   const above = fields.filter(
     ({ path, isFor }) =>
-      isFor?.(value) !== false &&
+      isFor?.(value, leaf) !== false &&
       path.every(
         (part, index) => leaf[index] !== undefined && (part === '*' || part === leaf[index]),
       ),

@@ -7,6 +7,7 @@ import type { ContainerSettings } from '../containers/container-settings.ts';
 import { networkVolumesOf } from '../containers/network-volume.ts';
 import { fieldsOf } from '../file/file-tree.ts';
 import type { FileNode } from '../file/file-tree.ts';
+import { perHostMax } from '../kinds/count.ts';
 import { isOfOneHost } from './host-paths.ts';
 import { areOfScheduler, isJob, jobOf } from './jobs.ts';
 import { entryOf, itemsOf, textIn, textOf } from './nodes.ts';
@@ -81,7 +82,7 @@ function warnOfOrder(service: ServiceReading, fields: DesiredFields): void {
 function mostPerHost(service: ServiceReading): DesiredFields {
   const placement = entryOf(service.node('deploy'), 'placement')?.value;
   const max = Number(textIn(placement, perNode) ?? 0);
-  return max > 0 ? { perHost: { min: 0, max } } : {};
+  return max > 0 ? { perHost: { min: 0, max: Math.min(max, perHostMax) } } : {};
 }
 
 /** All of them are on the host of their project. Null: they may be. */

@@ -192,6 +192,13 @@ function ulimits(service: ServiceReading): DesiredFields {
     };
     return [key, `${of('soft')}:${of('hard')}`];
   });
+  for (const [key, limits] of found)
+    if (/\d{16}/.test(limits ?? ''))
+      service.error(
+        service.at('ulimits'),
+        `ulimits.${key}`,
+        'has more than 15 digits; write -1 for unlimited',
+      );
   return { ulimits: Object.fromEntries(found) };
 }
 

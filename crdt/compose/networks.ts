@@ -42,7 +42,13 @@ export function networksOf(service: ServiceReading): DesiredFields {
     );
   // A fault in one of these names is reported at its own field.
   const own = [container, name, whole].filter((one) => one !== undefined && isHostName(one));
-  const names = [service.name, ...own, ...(links.get(service.name) ?? [])];
+  if (!isHostName(service.name))
+    service.warn(
+      service.at('networks'),
+      'networks',
+      'cannot resolve the name of the service, which is too long for DNS; add a shorter alias',
+    );
+  const names = [...[service.name].filter(isHostName), ...own, ...(links.get(service.name) ?? [])];
   const all = joined(service);
   const isInternal = all.length > 0 && all.every(({ network }) => network.isInternal);
   const by = <T>(of: (one: Joined) => T | null): Record<string, T> | undefined => {
@@ -123,8 +129,14 @@ function joined(service: ServiceReading): readonly Joined[] {
           );
       const address = fields?.get('ipv4_address')?.value;
       const aliases = itemsOf(fields?.get('aliases')?.value).flatMap((item) => textOf(item) ?? []);
+      for (const alias of aliases.filter((one) => !isHostName(one)))
+        service.error(
+          at,
+          'networks',
+          `alias ${JSON.stringify(alias)} must be a host name of at most 63 letters, digits, dashes and dots`,
+        );
       add(at, key, {
-        aliases,
+        aliases: aliases.filter(isHostName),
         address: address === undefined ? null : (textOf(address) ?? null),
       });
     }

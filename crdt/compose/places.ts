@@ -23,6 +23,8 @@ const origins: Readonly<Record<string, readonly string[]>> = {
   hostPaths: ['volumes'],
   ipcMode: ['ipc'],
   keeps: ['volumes'],
+  logFiles: ['logging'],
+  logSize: ['logging'],
   mounts: ['volumes'],
   networkMode: ['network_mode'],
   networkVolumes: ['volumes'],
@@ -45,6 +47,28 @@ const origins: Readonly<Record<string, readonly string[]>> = {
   workingDir: ['working_dir'],
 };
 
+const intoFile = 'move the data to a file, and mount it with `configs` or `volumes`';
+
+/** Alternatives for a value that exceeds a limit, by the field of the Compose file. */
+const alternatives: Readonly<Record<string, string>> = {
+  command: 'move it to a script, and mount that with `configs` or `volumes`',
+  configs: 'mount one directory that contains the files',
+  deploy: 'use a value within the limit, or remove the setting',
+  entrypoint: 'move it to a script, and mount that with `configs` or `volumes`',
+  env_file: intoFile,
+  environment: intoFile,
+  extra_hosts: 'serve the names from a DNS server, and name it under `dns`',
+  healthcheck: 'use a value within the limit, or `disable: true`',
+  label_file: intoFile,
+  labels: intoFile,
+  logging: 'keep fewer files with a larger max-size',
+  secrets: 'mount one directory that contains the files',
+  security_opt: "shorten the profile, or set it as the engine's `seccomp-profile` in daemon.json",
+  stop_grace_period: 'use 1h, and run longer work as a job',
+  volumes: 'mount a common parent directory',
+};
+const exceeded = / (more|longer) than \d| must be between \d| number from \d+ to /;
+
 /** An error that belongs to none of the file's services has no line there, and gets 0. */
 export function inComposeWords(
   errors: readonly FileError[],
@@ -64,7 +88,11 @@ export function inComposeWords(
     const said = (text: string): string =>
       text
         .replaceAll(`services.${name}.${field}`, `services.${entry.key}.${origin}`)
-        .replaceAll(`services.${name}`, `services.${entry.key}`);
-    return { ...error, ...at, path: said(error.path), message: said(error.message) };
+        .replaceAll(`services.${name}`, `services.${entry.key}`)
+        .replace('.healthcheck.startPeriod', '.healthcheck.start_period')
+        .replace('.deploy.watch', '.deploy.update_config.monitor');
+    const todo = exceeded.test(error.message) ? alternatives[origin] : undefined;
+    const message = [said(error.message), ...(todo === undefined ? [] : [todo])].join('; ');
+    return { ...error, ...at, path: said(error.path), message };
   });
 }

@@ -55,7 +55,9 @@ export function projectName(
     const isOfFile = saidName(from, undefined) === undefined;
     const name = (isOfFile ? said.toLowerCase() : said).replaceAll('_', '-');
     if (labelPattern.test(name) && name.length <= charsMax) return name;
-    const words = labelPattern.test(name) ? `has more than ${charsMax} characters` : labelWords;
+    const words = labelPattern.test(name)
+      ? `has more than ${charsMax} characters; choose a shorter one with --project NAME`
+      : labelWords;
     errors.add(at, 'name', `the project's name ${JSON.stringify(said)} ${words}`);
     // Read on with a good name, so that services are not reported for the project's.
     return plainName(said) || 'project';

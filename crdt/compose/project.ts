@@ -49,6 +49,7 @@ export function projectOf(
     fieldNames,
     unset: loading.unset,
     unpassed: new Set(),
+    siteHints: [],
     files,
     services,
     containers,

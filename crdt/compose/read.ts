@@ -22,6 +22,8 @@ import type { ComposeText, Loading } from './one-file.ts';
 import { inComposeWords } from './places.ts';
 import { projectOf } from './project.ts';
 import { clusterName, projectName, projectsDir, saidName } from './project-name.ts';
+import { addSiteHints } from './proxies/site-hints.ts';
+import type { SiteHint } from './proxies/site-hints.ts';
 import { ServiceReading } from './reading.ts';
 import type { ProjectFiles } from './project-files.ts';
 import type { Named, Project } from './reading.ts';
@@ -69,6 +71,8 @@ export interface ComposeProject {
   /** A desired-state file, as JSON. */
   readonly text: string;
   readonly warnings: readonly ComposeWarning[];
+  /** Commands that create the sites which the file declares for another reverse proxy. */
+  readonly siteHints: readonly SiteHint[];
   /** Of all that the file declares. */
   readonly volumes: readonly ComposeVolume[];
   /** Variables that are named without a default and have no value. */
@@ -152,6 +156,7 @@ export function readCompose(input: ComposeInput): ComposeResult {
       text,
       warnings,
       volumes,
+      siteHints: project.siteHints,
       isNamed: saidName(input, top.get('name')) !== undefined,
       unset: [...loading.unset],
       unpassed: [...project.unpassed],
@@ -214,7 +219,9 @@ function readService(
   const service = new ServiceReading(project, entry, fields);
   if (service.node('image') === undefined && service.node('build') === undefined)
     project.errors.add(entry.at, path, `${path} has no image`);
-  return copiesOf(service, readFields(service));
+  const desired = readFields(service);
+  addSiteHints(service, desired);
+  return copiesOf(service, desired);
 }
 
 /** A service with profiles is left out unless one of them is asked for. */
@@ -257,7 +264,7 @@ function namesIn(
       errors.add(
         at,
         path,
-        `${path}: ${name} is no name for a service; at most 63 letters, digits and dashes`,
+        `${path}: ${name} is no name for a service; rename it with letters, digits and dashes, ending in a letter or digit`,
       );
     names.set(key, name);
   }

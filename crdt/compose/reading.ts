@@ -23,6 +23,8 @@ export interface Project {
   readonly fieldNames: readonly string[];
   readonly errors: FileErrors;
   readonly warnings: ComposeWarning[];
+  /** See `proxies/site-hints.ts`. */
+  readonly siteHints: ComposeWarning[];
   /** Variables that are named without a default and have no value. */
   readonly unset: Set<string>;
   /** Variables that containers are to get under their own names, and that have no value. */

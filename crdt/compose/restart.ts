@@ -6,12 +6,18 @@ import { fieldsOf } from '../file/file-tree.ts';
 import { entryOf, textIn } from './nodes.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
 
+const timesMax = 9_999;
+
 export function restartOf(service: ServiceReading): DesiredFields {
   const said = service.text('restart') ?? '';
   const text = said === '' ? policyOf(service) : said;
   const [, times] = /^on-failure(?::(\d+))?$/.exec(text) ?? [];
   if (['always', 'unless-stopped'].includes(text)) return {};
   if (text === '' || text === 'on-failure' || times === '0') return { restart: 'on-error' };
+  if (Number(times) > timesMax) {
+    const words = `allows at most ${timesMax} retries; write on-failure without a number for no limit`;
+    return service.error(service.at('restart'), 'restart', words) ?? {};
+  }
   if (times !== undefined) return { restart: `on-error:${times}` };
   if (text === 'no' || text === 'false') return { restart: 'never' };
   const at = service.at(said === '' ? 'deploy' : 'restart');

@@ -118,6 +118,11 @@ function shortMount(service: ServiceReading, node: FileNode): Mount[] {
     service.error(node, 'volumes', `${JSON.stringify(text)} is not [SOURCE:]TARGET[:OPTIONS]`);
     return [];
   }
+  if (/^[A-Za-z]:(\\|\/.*:\/)/.test(text)) {
+    const todo = 'is a Windows path; write a path relative to the Compose file, or use a volume';
+    service.error(node, 'volumes', `${first}:${second} ${todo}`);
+    return [];
+  }
   const words = options === '' ? [] : options.split(',');
   const propagation = words.findLast((word) => propagations.includes(word)) ?? '';
   const unknown = words.find((word) => ![...knownOptions, ...propagations].includes(word));

@@ -14,6 +14,25 @@ export function settingFault(name: string, value: unknown): string | null {
   return isGood(setting, value) ? null : settingWords(name);
 }
 
+/** Why a value is refused, after the name of its field: the limit that it exceeds, or the entry at fault. Null: it is valid. */
+export function settingError(name: SettingName, value: unknown): string | null {
+  const setting: Setting = containerSettings[name];
+  if (isGood(setting, value)) return null;
+  const words = `must be ${settingWords(name)}`;
+  if (typeof value === 'number' && setting.max !== undefined)
+    return `${words} from 0 to ${setting.max}`;
+  const isCollection = typeof value === 'object' && value !== null;
+  const entries = isCollection ? Object.entries(value) : [];
+  if (entries.length > itemsMax) return `has more than ${itemsMax} entries`;
+  const texts = isCollection ? Object.values(value) : [value];
+  if (texts.some((text) => typeof text === 'string' && text.length > textMax))
+    return `has a value that is longer than ${textMax} characters`;
+  // Only keys are quoted: values may hold passwords.
+  const isMap = setting.as === 'pairs' && !Array.isArray(value);
+  const [key] = entries.find(([one, item]) => isMap && !isGood(setting, { [one]: item })) ?? [];
+  return key === undefined ? words : `${words}; check ${JSON.stringify(key.slice(0, 100))}`;
+}
+
 /** Completes '… must be'. */
 export function settingWords(name: SettingName): string {
   const setting: Setting = containerSettings[name];

@@ -45,7 +45,7 @@ export interface ExistingServices extends AroundSites, AroundFiles {
     StartNeeds & { readonly ports: readonly { readonly name: string }[] }
   >;
   readonly storage?: ReadonlyMap<string, Storage>;
-  /** User of a TCP port on hosts of this role, for people; null: none is known. */
+  /** Completes 'port N belongs to' with the user of a TCP port on hosts of this role and a way out; null: none is known. */
   portOwner?(port: number, role: string): string | null;
   /** Is there such a time zone? Absent: nobody can say. */
   isTimeZone?(zone: string): boolean;
@@ -343,9 +343,6 @@ function checkContainers(
   }
 }
 
-/** Where people log in to the hosts: whoever took it would lock them out. */
-const loginPort = 22;
-
 /** Ports that the start of a container, or the way to its host, would fail on. */
 function checkHostPorts(
   file: DesiredFile,
@@ -356,13 +353,10 @@ function checkHostPorts(
   for (const { name, role, ports = [] } of file.services) {
     for (const [i, { host, protocol = 'tcp' }] of ports.entries()) {
       if (host === undefined || protocol !== 'tcp') continue;
-      const owner =
-        host === loginPort
-          ? 'the login to the hosts (ssh)'
-          : (existing?.portOwner?.(host, role) ?? null);
+      const owner = existing?.portOwner?.(host, role) ?? null;
       if (owner === null) continue;
       const where = ['services', name, 'ports', i, 'host'] as const;
-      const words = `port ${host} belongs to ${owner}; choose another one`;
+      const words = `port ${host} belongs to ${owner}`;
       errors.add(locate(tree, where), pathOf(where), `${pathOf(where)}: ${words}`);
     }
   }

@@ -4,7 +4,7 @@ import type { SettingName } from '../containers/container-settings.ts';
 import { parseSize } from '../durations.ts';
 import { countOf, flagOf, valueOf, wrong } from './field-reader.ts';
 import type { FileErrors, FileNode } from './file-tree.ts';
-import { settingFault } from '../containers/setting-values.ts';
+import { settingError } from '../containers/setting-values.ts';
 import { commandWords, longPairs } from './short-forms.ts';
 
 /** Reports what is wrong with its line. */
@@ -15,8 +15,8 @@ export function readSetting(
   errors: FileErrors,
 ): unknown {
   const value = plainValue(asWritten(name, node), containerSettings[name].as);
-  const fault = settingFault(name, value);
-  return fault === null ? value : wrong(node, path, errors, `must be ${fault}`);
+  const error = settingError(name, value);
+  return error === null ? value : wrong(node, path, errors, error);
 }
 
 /** As people write the same for `docker run` and in Compose files. */

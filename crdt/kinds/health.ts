@@ -23,7 +23,7 @@ type Timing = Pick<HealthCheck, 'intervalMs' | 'timeoutMs' | 'retries' | 'startP
 export type HealthSpec = Pick<HealthCheck, 'kind'> & Partial<HealthCheck>;
 
 const kinds = ['http', 'tcp', 'exec'] as const satisfies readonly Kind[];
-const timeLimits = { minMs: 100, maxMs: 3_600_000 };
+const timeLimits = { minMs: 100, maxMs: 86_400_000 };
 
 const timing: PartsOf<Timing> = {
   intervalMs: {
@@ -45,7 +45,7 @@ const timing: PartsOf<Timing> = {
   retries: {
     about: 'Failures in a row after which the instance counts as unhealthy.',
     example: '5',
-    form: whole({ min: 1, max: 100 }),
+    form: whole({ min: 1, max: 10_000 }),
     default: 3,
     privilege: 'none',
   },

@@ -240,8 +240,12 @@ function readVariables(
   const variables: [string, string][] = [];
   for (const { key, at, value } of map.entries) {
     const where = join(path, key);
-    if (!/^[A-Za-z_][A-Za-z0-9_.-]{0,255}$/.test(key))
-      errors.add(at, where, `${where}: not a name of a variable`);
+    if (!/^[^\s=\p{C}]{1,256}$/u.test(key))
+      errors.add(
+        at,
+        where,
+        `${where}: not a name of a variable; use at most 256 characters, without spaces or =`,
+      );
     const text = scalarText(value, where, errors);
     if (text === undefined) continue;
     checkTemplate(value, where, text, errors);

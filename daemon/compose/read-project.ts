@@ -24,6 +24,7 @@ import type { Tried } from './lost-variables.ts';
 import type { DesiredInput, ProjectInput } from './file-input.ts';
 import type { Params } from '../cli/client.ts';
 import type { ProjectSalt } from './salt.ts';
+import { siteNotes } from './site-notes.ts';
 import { projectTexts } from './project-texts.ts';
 import type { ComposeFile, ProjectTexts } from './project-texts.ts';
 
@@ -117,6 +118,7 @@ export async function readProject(
       ...(given.isChosen ? texts.more.map(({ fileName }) => `${fileName} is taken too`) : []),
       ...(said === null && former.length > 0 ? [profileNote(former)] : []),
       ...reader.notesOn(made),
+      ...(await siteNotes(file, made.siteHints, () => bringer.call('site/ls', envOf(bringer)))),
       ...known.notes,
       ...(stay === null ? [] : [stay]),
       ...notes,

@@ -13,7 +13,7 @@ import type { FirewallReport } from './report-shapes.ts';
 import { judgeOf } from './verdict.ts';
 import { othersListeners, wallOf } from './wall.ts';
 
-type Listed = Pick<FirewallReport, 'rows' | 'refused' | 'others'>;
+type Listed = Pick<FirewallReport, 'rows' | 'refused' | 'others' | 'sshPorts'>;
 
 export async function describeInForce(
   parts: Parts,
@@ -63,7 +63,7 @@ export async function describeSupposed(parts: Parts, desired: DesiredFirewall): 
     found,
     seen.filter((one) => !admits(one)),
   );
-  return { rows: rowsOf(found), refused, others: [] };
+  return { rows: rowsOf(found), refused, others: [], sshPorts: around.sshPorts };
 }
 
 async function surroundingsOf(parts: Parts, desired: DesiredFirewall): Promise<Surroundings> {

@@ -17,6 +17,8 @@ export interface FirewallReport {
   readonly refused: readonly RefusedRow[];
   /** Chains of other firewalls that drop what they do not accept, as 'table inet filter, chain input'. */
   readonly others: readonly string[];
+  /** With `supposed`: the ports on which SSH listens, or will after its next start. */
+  readonly sshPorts?: readonly number[];
 }
 
 export interface FirewallRow {

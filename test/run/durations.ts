@@ -2,6 +2,7 @@
 
 /** Files that `npm test` leaves to `npm run test:full`, besides the layers that it never runs. */
 export const fullOnly: readonly string[] = [
+  'test/conformance/compose/differential.test.ts',
   'test/conformance/docker/before.test.ts',
   'test/conformance/docker/clean-up.test.ts',
   'test/conformance/docker/host-parts.test.ts',

@@ -50,7 +50,13 @@ export function composeText(exported: Exported): string {
     networks: declared.size === 0 ? undefined : Object.fromEntries(declared),
     volumes: around.volumes.size === 0 ? undefined : Object.fromEntries(around.volumes),
   });
-  const text = stringify(file, { aliasDuplicateObjects: false, lineWidth: 0, nullStr: '' });
+  // Docker Compose reads an unquoted `1_000` or `2024-01-01` as YAML 1.1 does.
+  const text = stringify(file, {
+    aliasDuplicateObjects: false,
+    compat: 'yaml-1.1',
+    lineWidth: 0,
+    nullStr: '',
+  });
   const comments = commentsOn(exported, readBack(text, exported));
   return `${comments.map((line) => `# ${line}\n`).join('')}${text}`;
 }

@@ -199,6 +199,7 @@ export const ownSettings = {
     example: "{ net.core.somaxconn: '1024' }",
     as: 'pairs',
     isKey: like(/^[a-z0-9_.-]{3,100}$/),
+    words: "a map of lower-case names to values, such as { net.core.somaxconn: '1024' }",
     level: 2,
     privilege: 'none',
   },

@@ -15,7 +15,7 @@ import { refusalOfPuts } from '../../replication/level-refusal.ts';
 import { refusalOfSize } from '../../replication/refusals.ts';
 import { envDoc, nodeOf } from '../member-access.ts';
 import { applyNotes, refuseInTheWay, refuseSharedFiles } from './apply-notes.ts';
-import { refuseOwnedPorts, refusePortsAtHome, wordsOf } from './port-refusals.ts';
+import { refuseManyPorts, refuseOwnedPorts, refusePortsAtHome, wordsOf } from './port-refusals.ts';
 import { newFileFaults, setPuts } from '../files/file-edits.ts';
 import { firstRole } from '../hosts/first-role.ts';
 import type { FirstRole } from '../hosts/first-role.ts';
@@ -27,7 +27,8 @@ import { viewAfter } from '../planning/plan-after.ts';
 import { originPuts } from '../projects/project-origin.ts';
 import { fileError, staleError } from './file-refusals.ts';
 import { readDesiredFile } from './file-reader.ts';
-import { ownPortsOf } from './own-ports.ts';
+import { sshNotAsked } from './file-reading.ts';
+import { ownPortsOf, sshHostsOf } from './own-ports.ts';
 
 const sourceDefault = 'file';
 
@@ -93,6 +94,7 @@ export function compare(
   const question = { env: node.env, needs, knows: knownLevel };
   const tooLow = refusalOfPuts(result.edit.puts, node.reader(envDoc(node)), question);
   if (tooLow !== null) throw tooLow;
+  refuseManyPorts(given, changed.after);
   refuseSharedFiles(appliedTo(node, file, result), given.fileName);
   refuseNewProblems(node, given, result);
   const reason = newFileFaults(node, changed.after);
@@ -147,7 +149,12 @@ export async function parse(
   const { services, storage, images, siteSettings, values, configFiles } = node.envView();
   const existing = { services, storage, images, siteSettings, values, configFiles, set, sent };
   const reading = { text, fileName, existing, ownPorts: ownPortsOf(node) };
-  const read = await readDesiredFile(reading, context.signal);
+  let read = await readDesiredFile(reading, context.signal);
+  // Hosts are asked about SSH only for a file that publishes its port.
+  if ('errors' in read && read.errors.some(({ message }) => message.endsWith(sshNotAsked))) {
+    const ssh = await sshHostsOf(context, node);
+    read = await readDesiredFile({ ...reading, ssh }, context.signal);
+  }
   if ('ok' in read) return keepVersions(read.ok, services);
   throw 'tooLarge' in read
     ? new ClusterError('EDIT_TOO_LARGE', read.tooLarge)

@@ -2,6 +2,7 @@
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { DesiredFile, ExistingServices } from '../../../crdt/file/desired-file.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
+import { firstOf } from '../../../crdt/listed.ts';
 import type { ClusterError } from '../../errors.ts';
 import { namesIn } from '../../plan/files/liquid.ts';
 import { isTimeZone } from '../../time-zones.ts';
@@ -11,7 +12,21 @@ export interface OwnPorts {
   readonly name: string;
   readonly roles: readonly string[];
   readonly ports: readonly number[];
+  /** The one of `ports` at which the API listens. */
+  readonly apiPort?: number | undefined;
 }
+
+export const sshPort = 22;
+export const sshNotAsked = 'SSH; choose another one';
+
+/** Names of the hosts that keep a service from publishing port 22. */
+export interface SshHosts {
+  readonly listening: readonly string[];
+  /** Unreachable, or of a release that does not report its SSH ports. */
+  readonly unknown: readonly string[];
+}
+
+const namedMax = 5;
 
 /** Plain values: it is copied to the thread. */
 export interface Reading {
@@ -23,6 +38,8 @@ export interface Reading {
     'services' | 'storage' | 'images' | 'siteSettings' | 'values' | 'configFiles' | 'set' | 'sent'
   >;
   readonly ownPorts: readonly OwnPorts[];
+  /** Absent: the hosts were not asked, and port 22 is refused. */
+  readonly ssh?: SshHosts;
 }
 
 /** `tooLarge`: details of EDIT_TOO_LARGE, by the new services alone. */
@@ -31,20 +48,34 @@ export type ReadResult =
   | { readonly errors: FileError[] }
   | { readonly tooLarge: ClusterError['details'] };
 
-export function readHere({ text, fileName, existing, ownPorts }: Reading): ReadResult {
+export function readHere({ text, fileName, existing, ownPorts, ssh }: Reading): ReadResult {
   return parseDesiredFile(text, fileName, {
     ...existing,
-    portOwner: ownerAmong(ownPorts),
+    portOwner: (port, role) =>
+      port === sshPort ? sshOwner(ssh) : ownerAmong(ownPorts, port, role),
     isTimeZone,
     namesIn,
   });
 }
 
 /** Of hosts with the role; of all while nobody has it. */
-function ownerAmong(hosts: readonly OwnPorts[]): (port: number, role: string) => string | null {
-  return (port, role) => {
-    const own = hosts.filter(({ roles }) => roles.includes(role));
-    const host = (own.length > 0 ? own : hosts).find(({ ports }) => ports.includes(port));
-    return host === undefined ? null : `Trellis itself on ${host.name}`;
-  };
+function ownerAmong(hosts: readonly OwnPorts[], port: number, role: string): string | null {
+  const own = hosts.filter(({ roles }) => roles.includes(role));
+  const owners = (own.length > 0 ? own : hosts).filter(({ ports }) => ports.includes(port));
+  if (owners.length === 0) return null;
+  const words = `Trellis itself on ${firstOf(
+    owners.map(({ name }) => name),
+    namedMax,
+  )}; choose another one`;
+  if (!owners.every(({ apiPort }) => apiPort === port)) return words;
+  return `${words}, or move the API on every host: add \`--api 0.0.0.0:PORT\` to TRELLIS_DAEMON_FLAGS in /etc/trellis/daemon.env and run \`systemctl restart trellis\``;
+}
+
+function sshOwner(ssh: SshHosts | undefined): string | null {
+  if (ssh === undefined) return sshNotAsked;
+  const other = 'publish another one, such as 2222:22';
+  if (ssh.listening.length > 0)
+    return `SSH on ${firstOf(ssh.listening, namedMax)}; ${other}, or move SSH there: set \`Port\` in /etc/ssh/sshd_config (and in ssh.socket, if that is enabled) and restart SSH`;
+  if (ssh.unknown.length === 0) return null;
+  return `SSH unless it was moved, which ${firstOf(ssh.unknown, namedMax)} did not confirm; ${other}, or apply again when all hosts are online and run this release`;
 }

@@ -2,7 +2,11 @@
 import type { LeaseFact } from '../../../crdt/facts/lease-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../node-api.ts';
-import type { OwnPorts } from './file-reading.ts';
+import { ClusterError } from '../../errors.ts';
+import type { FirewallAnswer } from '../firewall/firewall-answers.ts';
+import type { OperationContext } from '../operation.ts';
+import { sshPort } from './file-reading.ts';
+import type { OwnPorts, SshHosts } from './file-reading.ts';
 import { hostFactOf } from '../hosts/host-rows.ts';
 
 export function ownPortsOf(node: NodeApi): OwnPorts[] {
@@ -11,7 +15,39 @@ export function ownPortsOf(node: NodeApi): OwnPorts[] {
     name: host.name,
     roles: host.roles,
     ports: portsOf(node, host),
+    apiPort: hostFactOf(node, host)?.apiPort,
   }));
+}
+
+/** Asks every host of the environment where SSH listens, because all of them answer on a published port. */
+export async function sshHostsOf(context: OperationContext, node: NodeApi): Promise<SshHosts> {
+  const hosts = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
+  const ports = await Promise.all(hosts.map((host) => sshPortsOn(context, host)));
+  const names = (isMeant: (own: readonly number[] | undefined) => boolean): string[] =>
+    hosts.filter((_, i) => isMeant(ports[i])).map(({ name }) => name);
+  // An offline host does not block changes to a service that has the port already.
+  const isPublished = [...node.envView().services.values()].some((service) =>
+    service.ports.some(({ host, protocol }) => host === sshPort && protocol === 'tcp'),
+  );
+  return {
+    listening: names((own) => own?.includes(sshPort) === true),
+    unknown: isPublished ? [] : names((own) => own === undefined),
+  };
+}
+
+/** Undefined: the host does not say. */
+async function sshPortsOn(
+  context: OperationContext,
+  { id }: HostView,
+): Promise<readonly number[] | undefined> {
+  try {
+    // With `as`, a host also answers before its first plan, and fails if it cannot list its listeners.
+    const call = { group: 'firewall', command: 'show', params: { as: 'off' } };
+    return ((await context.remote(id, call)) as FirewallAnswer).sshPorts;
+  } catch (error) {
+    if (error instanceof ClusterError) return undefined;
+    throw error;
+  }
 }
 
 function portsOf(node: NodeApi, host: HostView): number[] {

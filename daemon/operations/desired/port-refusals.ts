@@ -5,7 +5,12 @@ import { FileErrors, parseTree } from '../../../crdt/file/file-tree.ts';
 import type { FileNode, MapEntry, Place } from '../../../crdt/file/file-tree.ts';
 import { claimsWith, mayShare } from '../../../crdt/addresses/host-claims.ts';
 import type { HostId } from '../../../crdt/ids.ts';
-import { firstLevel, narrowPortsLevel } from '../../../crdt/levels.ts';
+import {
+  earlierPortsMax,
+  firstLevel,
+  narrowPortsLevel,
+  raisedLimitsLevel,
+} from '../../../crdt/levels.ts';
 import type { Problem } from '../../../crdt/document/problem.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
@@ -50,6 +55,18 @@ function hadPort({ services }: EnvView, name: string, port: string): boolean {
 
 function isWideIn({ needs = firstLevel }: EnvView): boolean {
   return needs < narrowPortsLevel;
+}
+
+/** Throws FILE_INVALID where a service has more ports than hosts of the previous release accept. */
+export function refuseManyPorts(given: GivenFile, { needs = firstLevel, services }: EnvView): void {
+  if (needs >= raisedLimitsLevel) return;
+  const words = `more than ${earlierPortsMax} ports need level ${raisedLimitsLevel}; upgrade all hosts and run \`trellis env set level ${raisedLimitsLevel}\`, or publish fewer ports`;
+  const many = [...services.values()].filter(({ ports }) => ports.length > earlierPortsMax);
+  refuse(
+    given,
+    many.map(({ name }) => ({ service: name, words })),
+    true,
+  );
 }
 
 /** Throws FILE_INVALID where a service of the file wants what another one has in the whole environment. */

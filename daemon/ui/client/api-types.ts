@@ -514,6 +514,8 @@ export interface FirewallAnswer {
   readonly refused: readonly RefusedRow[];
   /** Chains of other firewalls that drop what they do not accept, as 'table inet filter, chain input'. */
   readonly others: readonly string[];
+  /** With `supposed`: the ports on which SSH listens, or will after its next start. */
+  readonly sshPorts?: readonly number[];
   readonly host: string;
   /** Of the environment; with the state `supposed`, the one that was asked about. */
   readonly policy: 'own' | 'declared' | 'closed' | 'off';

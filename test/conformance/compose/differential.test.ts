@@ -20,7 +20,7 @@ import { composeFiles, filesOf } from './project.ts';
 import type { NamedCase } from './project.ts';
 
 const seed = Number(process.env['COMPOSE_SEED'] ?? 1);
-const numRuns = extent({ quick: 30, full: 200, soak: 1_000 });
+const numRuns = extent({ quick: 60, full: 200, soak: 1_000 });
 /** The warnings that announce a difference. Others, such as one about an unset variable, excuse none. */
 const announced = /Docker Compose would reformat/;
 

@@ -208,6 +208,18 @@ test('a second file that Compose would merge is merged, too, and a note says so'
   expect((await diff(bare)).said).toContain('COMPOSE_FILE names other.yml, which is not there');
 });
 
+test('plan shows the command for a site of another reverse proxy, until the site exists', async () => {
+  write(
+    'docker-compose.yml',
+    'services:\n  web:\n    image: x\n    environment: [VIRTUAL_HOST=a.test]\n',
+  );
+  const said = async (sites: readonly object[]) =>
+    (await sentBy('plan', 'plan/show', bare, ['--strict', '--json'], { 'site/ls': () => sites }))
+      .said;
+  expect(await said([])).toMatch(/line 4: .*trellis site add a\.test --service shop-web/s);
+  expect(await said([{ name: 'a.test' }])).not.toContain('site add');
+});
+
 test('refusals of the cluster name the line that people wrote', async () => {
   write(
     'docker-compose.yml',

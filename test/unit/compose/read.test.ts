@@ -500,7 +500,6 @@ test('errors that only show in the result are reported together with all others'
   const { errors } = read(text);
   expect(errors).toEqual(
     expect.arrayContaining([
-      expect.stringContaining('port 22 belongs to the login to the hosts (ssh)'),
       expect.stringMatching(/^6: services\.a\.ports/),
       expect.stringMatching(/^7: unknown field services\.b\.oom/),
       expect.stringMatching(/^8: services\.c must be a map/),

@@ -176,13 +176,42 @@ storage:
     expect(heads()).toBe(before);
   });
 
+  const publishing = (port: number): string =>
+    `apiVersion: trellis/v1\nservices:\n  git:\n    role: web\n    image: x\n    ports:\n      - { name: a, container: 80, host: ${port} }\n`;
+
+  test('accepts port 22 once every host has moved SSH', async () => {
+    const withSsh = (onH3: readonly number[] | 'offline') => {
+      const remote: RunOptions['remote'] = async (host) => {
+        if (host !== node.host('h3').id) return { sshPorts: [2222] };
+        if (onH3 === 'offline') throw new ClusterError('HOST_UNREACHABLE', { host: 'h3' });
+        return { sshPorts: onH3 };
+      };
+      return apply(publishing(22), {}, { remote });
+    };
+    await expect(withSsh([22, 2222])).rejects.toThrow(
+      /line 7: services\.git\.ports\[0\]\.host: port 22 belongs to SSH on h3; .*sshd_config/,
+    );
+    await expect(withSsh('offline')).rejects.toThrow('which h3 did not confirm');
+    expect((await withSsh([2222])).hash).not.toBe(null);
+    expect((await withSsh('offline')).hash).toBe(null);
+  });
+
+  test.each([
+    ['health: { exec: [a], retries: 120 }'],
+    ['health: { exec: [a], interval: 24h }'],
+    ['env: { "Logging:Level": debug }'],
+    [`ports: [${Array.from({ length: 256 }, (_, i) => `'${5_000 + i}:${5_000 + i}'`).join()}]`],
+  ])('accepts raised limit %# only from level 7 on', async (field) => {
+    const text = `apiVersion: trellis/v1\nservices: { a: { role: web, image: x, ${field} } }`;
+    node.doc.edit(session.id, 'lower', [levelPut(6)]);
+    await expect(apply(text)).rejects.toThrow('trellis env set level 7');
+    node.doc.edit(session.id, 'raise', [levelPut(knownLevel)]);
+    expect((await apply(text)).hash).not.toBe(null);
+  });
+
   test('refuses ports of the hosts themselves, with their line', async () => {
-    const on = (port: number) =>
-      apply(
-        `apiVersion: trellis/v1\nservices:\n  git:\n    role: web\n    image: x\n    ports:\n      - { name: a, container: 80, host: ${port} }\n`,
-      );
-    await expect(on(22)).rejects.toThrow('line 7: services.git.ports[0].host: port 22 belongs to');
-    await expect(on(8443)).rejects.toThrow('port 8443 belongs to Trellis itself on h1');
+    const on = (port: number) => apply(publishing(port));
+    await expect(on(8443)).rejects.toThrow(/port 8443 belongs to Trellis itself on h1.*--api /);
     node.setFact('lease', 'h2', { v: 1, leasePort: 7441 });
     for (const port of [7440, 7441]) await expect(on(port)).rejects.toThrow('Trellis itself');
     expect((await on(8080)).hash).not.toBe(null);

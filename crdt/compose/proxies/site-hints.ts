@@ -1,0 +1,84 @@
+/** Trellis does not route by the settings of other reverse proxies. These hints give the commands that create the same sites. */
+import { readSiteName } from '../../sites/site-name.ts';
+import type { DesiredFields, ServiceReading } from '../reading.ts';
+import { warnAt } from '../warnings.ts';
+import type { ComposeWarning } from '../warnings.ts';
+import { shellWord } from '../words.ts';
+import { labelsIn } from '../jobs.ts';
+import { entryOf } from '../nodes.ts';
+import { caddyRoutes } from './caddy.ts';
+import { nginxProxyRoutes } from './nginx-proxy.ts';
+import type { Route } from './route.ts';
+import { traefikRoutes } from './traefik.ts';
+
+/** `path` is the name of the site, or empty if the route has no equivalent. */
+export type SiteHint = ComposeWarning;
+
+/** `fields`: the service as desired state. */
+export function addSiteHints(service: ServiceReading, fields: DesiredFields): void {
+  const { labels = {}, env = {} } = fields as Record<string, Record<string, string> | undefined>;
+  const ofSwarm = labelsIn(entryOf(service.node('deploy'), 'labels')?.value);
+  const all = new Map([...ofSwarm, ...Object.entries(labels)]);
+  const labelFields = ['labels', 'label_file', 'deploy'];
+  const proxies = [
+    { name: 'Traefik labels', routes: traefikRoutes(all), from: labelFields },
+    { name: 'caddy-docker-proxy labels', routes: caddyRoutes(all), from: labelFields },
+    {
+      name: 'nginx-proxy variables',
+      routes: nginxProxyRoutes(new Map(Object.entries(env))),
+      from: ['environment', 'env_file'],
+    },
+  ];
+  for (const { name, routes, from } of proxies) {
+    const at = service.at(from.find((field) => service.fields.has(field)) ?? '');
+    for (const [site, route] of bySite(routes)) {
+      const isValid = 'name' in readSiteName(route.site);
+      const todo = isValid
+        ? commandFor(service, fields, { ...route, site })
+        : `${JSON.stringify(route.site)} has no direct equivalent: see \`trellis site add --help\``;
+      const message = `${service.path}: Trellis does not route by ${name}; ${todo}`;
+      warnAt(service.project.siteHints, at, isValid ? site : '', message);
+    }
+  }
+}
+
+/** A site often has one route for HTTPS and one that only redirects to it. */
+function bySite(routes: readonly Route[]): ReadonlyMap<string, Route> {
+  const found = new Map<string, Route>();
+  for (const route of routes) {
+    const read = readSiteName(route.site);
+    const site = 'name' in read ? read.name : route.site;
+    if (found.get(site)?.isPlainHttp !== false) found.set(site, route);
+  }
+  return found;
+}
+
+function commandFor(service: ServiceReading, fields: DesiredFields, route: Route): string {
+  const {
+    site,
+    port,
+    protocol = 'http',
+    isPrefixStripped,
+    isPlainHttp,
+    allow = [],
+    untranslated,
+  } = route;
+  const command = [
+    site,
+    '--service',
+    service.service,
+    ...(port === undefined ? [] : ['--port', port]),
+    ...(isPlainHttp ? ['--tls', 'off'] : []),
+    ...(protocol === 'http' ? [] : ['--protocol', protocol]),
+    ...(isPrefixStripped === true && site.includes('/') ? ['--strip-prefix'] : []),
+    ...allow.flatMap((network) => ['--allow', network]),
+  ];
+  const ports = (fields['ports'] ?? []) as readonly { readonly container: number }[];
+  const isDeclared =
+    port === undefined || ports.some(({ container }) => String(container) === port);
+  return [
+    `to serve ${site}, run \`trellis site add ${command.map(shellWord).join(' ')}\``,
+    ...(isDeclared ? [] : [`add \`expose: [${port}]\` first, unless the image exposes that port`]),
+    ...(untranslated.length === 0 ? [] : [`the command does not cover ${untranslated.join(', ')}`]),
+  ].join('; ');
+}
