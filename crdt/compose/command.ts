@@ -30,6 +30,8 @@ function argumentsOf(service: ServiceReading, field: string): string[] | undefin
       field,
       String.raw`has \n or \t, which becomes a newline or tab, but a plain letter in Docker Compose 2; use single quotes to keep the backslash`,
     );
+  if (node.text.includes('\u00A0'))
+    service.warn(node, field, 'has a no-break space, which does not separate arguments');
   return split.words;
 }
 

@@ -44,6 +44,12 @@ export function readEnvText(
   { isRaw = false, earlier = {} }: EnvOptions = {},
 ): EnvLine[] {
   const lines = text.replace(/^\uFEFF/, '').split('\n');
+  if (lines.length === 1 && /\r./.test(text))
+    errors.add(
+      { line: 1, column: 1 },
+      '',
+      'its lines end with CR alone; save it with LF line endings',
+    );
   const found: EnvLine[] = [];
   const visible: Record<string, string> = Object.assign(Object.create(null), earlier, caller);
   let chars = 0;

@@ -117,8 +117,7 @@ export async function readProject(
       ...[project.warning ?? []].flat(),
       ...(given.isChosen ? texts.more.map(({ fileName }) => `${fileName} is taken too`) : []),
       ...(said === null && former.length > 0 ? [profileNote(former)] : []),
-      ...reader.notesOn(made),
-      ...(await siteNotes(file, made.siteHints, () => bringer.call('site/ls', envOf(bringer)))),
+      ...(await reader.notesOn(made)),
       ...known.notes,
       ...(stay === null ? [] : [stay]),
       ...notes,
@@ -244,12 +243,14 @@ class Reader {
     return made;
   }
 
-  notesOn({ warnings, unset }: ComposeProject): readonly string[] {
+  async notesOn({ warnings, unset, siteHints }: ComposeProject): Promise<readonly string[]> {
+    const listSites = (): Promise<unknown> => this.#bringer.call('site/ls', envOf(this.#bringer));
     const { warnings: before, hasEnvFile } = this.#texts;
     return [
       // `.env` may be read twice: for the file, and as the `env_file` of a service.
       ...new Set(warningNotes(this.#file, [...before, ...warnings])),
       ...(unset.length > 0 && !hasEnvFile ? [noDotEnv(this.#file)] : []),
+      ...(await siteNotes(this.#file, siteHints, listSites)),
     ];
   }
 

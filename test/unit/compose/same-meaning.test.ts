@@ -38,6 +38,10 @@ test('an env_file sees the project variables, then `environment`, then earlier l
   expect(readAllVariables(files, {}).ok).toEqual({ N: '2', M: '2' });
 });
 
+test('lines that end with CR alone are refused instead of read as one value', () => {
+  expect(readVariables('A=1\rB=2\r', {}).errors).toMatchObject([{ file: '.env', line: 1 }]);
+});
+
 test('variables that double with every line are refused', () => {
   const { errors } = readVariables(`A=x\n${'A=$A$A\n'.repeat(60)}`, {});
   expect(errors[0]?.message).toContain('expand to more than 1 MiB');
@@ -88,6 +92,7 @@ test('a service that extends another file keeps a dependency on a service of the
 test.each([
   ['command: migrate && serve', { command: ['migrate'] }, 'ends before `&`'],
   [String.raw`command: printf "a\n"`, { command: ['printf', 'a\n'] }, 'Docker Compose 2'],
+  ['command: a\u00A0b', { command: ['a\u00A0b'] }, 'no-break space'],
   ['environment: { V: 1.10 }', { env: { V: '1.10' } }, 'put the value in quotes'],
   ['ports: ["127.0.0.2:80:80"]', { ports: [{ reach: 'loopback' }] }, 'opened at 127.0.0.1'],
 ])('%s gets a warning with its line', (fields, a, words) => {

@@ -95,7 +95,6 @@ describe('settings of a container in a file', () => {
     expect(errorsOf('\n    user: a b\n    mounts: { data: x }\n    shmSize: much')).toEqual([
       '6: services.db.user must be USER or USER:GROUP, by name or number',
       `7: services.db.mounts must be a map of places inside to parts of the storage, such as { /data: files, /etc/app: 'conf:ro' }; check "data"`,
-      "'conf:ro' }",
       "8: services.db.shmSize must be a size such as '64Mi'",
     ]);
   });
