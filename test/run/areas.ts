@@ -27,7 +27,13 @@ const leases = [
   'upgrade',
   'voters',
 ];
-const compose = ['change-as-written', 'compose', 'compose-hosts', 'compose-projects'];
+const compose = [
+  'change-as-written',
+  'compose',
+  'compose-hosts',
+  'compose-ports',
+  'compose-projects',
+];
 const commands = [
   'commands',
   'dev',

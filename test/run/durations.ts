@@ -76,6 +76,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   sites: 240,
   voters: 240,
   compose: 220,
+  'compose-ports': 40,
   'change-as-written': 200,
   guards: 200,
   'change-failures': 180,
