@@ -21,15 +21,15 @@ let cluster: TestCluster;
 
 beforeAll(async () => {
   cluster = await TestCluster.create({ hosts: 1 });
-  await makeImage(cluster.host(0), 'demo/git:1');
-  cluster.host(0).writeFile(file, project);
-  cluster.host(0).writeFile('/etc/ssh/sshd_config', 'Port 2222\n');
+  await makeImage(cluster.bed.hosts[0]!, 'demo/git:1');
+  cluster.bed.hosts[0]!.writeFile(file, project);
+  cluster.bed.hosts[0]!.writeFile('/etc/ssh/sshd_config', 'Port 2222\n');
 }, 240_000);
 
 afterAll(() => cluster?.destroy());
 
 function isServed(port: number): Promise<unknown> {
-  const host = cluster.host(0);
+  const host = cluster.bed.hosts[0]!;
   const curl = `curl -sm 2 -H 'Host: git.example.test' http://${host.ip}:${port}/`;
   return eventually(async () => (await host.exec(curl)).stdout === 'served\n', {
     withinMs: 30_000,
@@ -38,7 +38,7 @@ function isServed(port: number): Promise<unknown> {
 }
 
 it('port 22 is refused while SSH listens there, and published afterwards', async () => {
-  const host = cluster.host(0);
+  const host = cluster.bed.hosts[0]!;
   // Listeners are recognized by the name of their program.
   await host.mustExec(
     `cp "$(command -v busybox)" /root/sshd && bash -c 'exec -a httpd /root/sshd -p 22'`,

@@ -22,7 +22,8 @@ export interface Case {
 /** A value that is written into the YAML text without quotes. */
 const raw = (text: string): string => `<<<${text}>>>`;
 
-const oneOf = <const T>(...values: readonly T[]): fc.Arbitrary<T> => fc.constantFrom(...values);
+const oneOf = <const T extends readonly unknown[]>(...values: T): fc.Arbitrary<T[number]> =>
+  fc.constantFrom<T[number][]>(...values);
 const join = (...parts: fc.Arbitrary<string>[]): fc.Arbitrary<string> =>
   fc.tuple(...parts).map((texts) => texts.join(''));
 const repeat = (
