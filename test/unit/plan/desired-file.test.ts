@@ -332,7 +332,7 @@ storage:
       - { name: a, container: 81, host: 8080 }
       - { name: c, container: 81, host: 70000 }
       - { name: d, container: 81, expose: public }
-    env: { 1A: x, B: null, C: "{{services.site.prts.a}}", D: "{{services.sit.host}}", E: "{{services.site.ports.zz}}" }
+    env: { "a b": x, B: null, C: "{{services.site.prts.a}}", D: "{{services.sit.host}}", E: "{{services.site.ports.zz}}" }
     resources: { cpu: -1, memory: 12 }
     health: { tcp: { port: zz }, interval: 2 }
     dependsOn: [ { service: site }, { service: nowhere } ]
@@ -520,8 +520,10 @@ services:
   test('has limits for the number of errors, ports and services', () => {
     const many = `${head}${Array.from({ length: 5_000 }, (_, i) => `k${i}: 1`).join('\n')}\n`;
     expect(errorsOf(many)).toHaveLength(201);
-    const ports = Array.from({ length: 65 }, (_, i) => `{ name: p${i}, container: 80 }`).join(', ');
-    expect(errorsOf(service(`    ports: [ ${ports} ]\n`)).join()).toContain('more than 64 items');
+    const ports = Array.from({ length: 257 }, (_, i) => `{ name: p${i}, container: 80 }`).join(
+      ', ',
+    );
+    expect(errorsOf(service(`    ports: [ ${ports} ]\n`)).join()).toContain('more than 256 items');
   });
 
   test('leaves templates of other tools alone', () => {
