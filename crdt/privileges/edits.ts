@@ -4,10 +4,12 @@ import type { LeafSource } from '../document/leaf-source.ts';
 import type { LeafPut, LeafValue } from '../document/leaves.ts';
 import { segmentsOf } from '../document/pointer.ts';
 import type { ConfigFile } from '../files/model.ts';
+import type { ObjectId } from '../ids.ts';
 import type { Described } from '../kinds/field.ts';
 import { findParts } from '../kinds/group.ts';
 import { objectKinds, tableOf } from '../kinds/kinds.ts';
 import type { ObjectKind } from '../kinds/kinds.ts';
+import { nestedPaths, pathLeaves } from './nested-mounts.ts';
 import { grantSentences, grantsOf } from './objects.ts';
 import { newGrants } from './privilege.ts';
 import type { Grant } from './privilege.ts';
@@ -32,6 +34,7 @@ export function privilegesOfPuts(
   );
   const sentences: string[] = [];
   const inputs: TemplateInput[] = [];
+  const withOtherPaths = new Map<ObjectId, Leaves>();
   for (const [object, own] of Map.groupBy(changes, (put) => put.object)) {
     if (object === 'names') continue;
     if (object === 'settings') {
@@ -46,13 +49,31 @@ export function privilegesOfPuts(
     for (const { pointer, value } of own)
       if (value === null) leaves.delete(pointer);
       else leaves.set(pointer, value);
+    if (own.some(({ pointer }) => pathLeaves.has(segmentsOf(pointer)[0] ?? '')))
+      withOtherPaths.set(object, leaves);
     const after = draftOf(leaves);
     inputs.push(...changedValues(before, after));
     if (after === null) continue;
     const gained = newGrants(grantsOfDraft(after), grantsOfDraft(before));
     sentences.push(...grantSentences(after.kind, after.name, gained));
   }
-  return [...sentences, ...systemFilesUsing(inputs, document)];
+  return [
+    ...sentences,
+    ...systemFilesUsing(inputs, document),
+    ...newlyNested(withOtherPaths, document),
+  ];
+}
+
+function newlyNested(
+  edited: ReadonlyMap<ObjectId, Leaves>,
+  document: LeafSource,
+): readonly string[] {
+  if (edited.size === 0) return [];
+  const objects = new Map([...document.objectIds()].map((id) => [id, document.leaves(id)]));
+  const after = nestedPaths([...new Map([...objects, ...edited]).values()]);
+  if (after.size === 0) return [];
+  const before = nestedPaths([...objects.values()]);
+  return [...after].flatMap(([key, sentence]) => (before.has(key) ? [] : sentence));
 }
 
 /** Also of an object that is incomplete or invalid: the rest may come with the next edit. */
@@ -121,9 +142,7 @@ function mayGrant(parts: Described): boolean {
 
 /** The grants of files and values depend on all their fields. */
 const relevantLeaves: ReadonlySet<string> = new Set([
-  'kind',
-  'name',
-  'deleted',
+  ...pathLeaves,
   ...objectKinds.flatMap((kind) =>
     Object.entries(tableOf(kind).fields)
       .filter(([key, field]) => kind === 'file' || kind === 'value' || mayGrant({ [key]: field }))

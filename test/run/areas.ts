@@ -63,6 +63,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'daemon/certificates': ['certificates'],
   'daemon/cli': commands,
   'crdt/compose': ['bare-debian.guest', ...compose, 'quick/readme-tour'],
+  'crdt/privileges': ['privileges', 'files', ...compose],
   'daemon/compose': ['bare-debian.guest', ...compose, 'quick/readme-tour'],
   'daemon/docs': [],
   'daemon/live': ['page-failures', 'page-first-minutes', ...commands],

@@ -98,6 +98,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   'three-hosts': 90,
   partition: 90,
   planned: 80,
+  privileges: 70,
   exclusive: 80,
   install: 80,
   failures: 70,

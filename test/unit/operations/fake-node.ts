@@ -103,7 +103,7 @@ export class FakeNode implements NodeApi {
     return [];
   }
 
-  operatorPrivileges(): [] {
+  operatorPrivileges(): ReturnType<NodeApi['operatorPrivileges']> {
     return [];
   }
 

@@ -76,6 +76,10 @@ const privileged: [string, LeafPut[]][] = [
     'reads system files of its host: /run/trellis',
     service({ '/hostPaths/~1x': '/run/trellis:ro' }),
   ],
+  [
+    'hub can replace with a link',
+    service({ '/hostPaths/~1a': '/srv/a', '/hostPaths/~1b': '/srv/a/b:ro' }),
+  ],
   ['mounts shares', service({ '/networkVolumes/~1x': ':/export nfs addr=192.0.2.3' })],
   ['fence command as root: /bin/sh', service({ '/lease/fenceCommand': ['/bin/sh', '-c', 'id'] })],
   ['may reboot its host', service({ '/lease/fence': 'panic' })],
@@ -127,6 +131,21 @@ describe('the host that makes an edit', () => {
     expect(await operator(put({ '/path': '/etc/motd' }))).toMatchObject(refusal('/etc/motd'));
     expect(await operator(put({ '/privileged': true }))).toMatchObject(accepted);
     expect(await operator(put({ '/kind': 'service' }))).toMatchObject(refusal('has all rights'));
+  });
+
+  test('refuses an operator a path inside a directory that a container writes, in either order', async () => {
+    const { operator } = await cluster();
+    const storage = { '/kind': 'storage', '/name': 'shop', '/role': 'web', '/path': '/srv/shop' };
+    const parts = { '/follows': 'shop', '/mounts/~1a': 'data', '/mounts/~1b': 'database' };
+    expect(await operator([...put(storage, second), ...service(parts)])).toMatchObject(accepted);
+    for (const leaves of [
+      { '/mounts/~1c': 'data/conf:ro' },
+      { '/mounts/~1c': '.' },
+      { '/hostPaths/~1c': '/srv/shop/data/x' },
+      { '/hostPaths/~1c': '/srv/shop' },
+    ])
+      expect(await operator(put(leaves))).toMatchObject(refusal('can replace with a link'));
+    expect(await operator(put({ '/mounts/~1c': '.:ro' }))).toMatchObject(accepted);
   });
 
   test("refuses an operator the content of an admin's system file, also through its variables", async () => {

@@ -1,0 +1,89 @@
+/**
+ * Paths inside a directory that a container can write. That container can replace such a path with a link to any file of the host, and
+ * Docker follows the link when it starts or restarts a container that mounts the path.
+ */
+import { parseStoragePart } from '../containers/mount-text.ts';
+import { segmentsOf } from '../document/pointer.ts';
+import type { LeafValue } from '../document/leaves.ts';
+import { needsAdmin, normalizePath } from './host-paths.ts';
+
+type Leaves = ReadonlyMap<string, LeafValue>;
+
+interface UsedPath {
+  readonly user: string;
+  readonly path: string;
+  /** False also for system paths, which are a privilege anyway. */
+  readonly isWritable: boolean;
+}
+
+/** The first segments of the leaves that decide which paths are used. */
+export const pathLeaves: ReadonlySet<string> = new Set(
+  'kind name deleted path follows hostPaths mounts keeps imageVolumes'.split(' '),
+);
+
+/** One sentence for each nested path, by a key that stays the same as long as the two paths do. `objects`: the leaves of each. */
+export function nestedPaths(objects: readonly Leaves[]): ReadonlyMap<string, string> {
+  const live = objects.filter((leaves) => leaves.get('/deleted') !== true);
+  const storage = Map.groupBy(
+    live.filter((leaves) => leaves.get('/kind') === 'storage' && leaves.has('/path')),
+    (leaves) => leaves.get('/name'),
+  );
+  const used = live.flatMap((leaves) => {
+    const followed = storage.get(leaves.get('/follows')) ?? [];
+    return pathsOf(
+      leaves,
+      followed.map((one) => String(one.get('/path'))),
+    );
+  });
+  const writers = new Map(
+    used.flatMap(({ path, user, isWritable }) => (isWritable ? [[path, user]] : [])),
+  );
+  const nested = new Map<string, string>();
+  for (const { user, path } of used)
+    for (let outer = parentOf(path); outer !== ''; outer = parentOf(outer))
+      if (writers.has(outer))
+        nested.set(
+          `${path} in ${outer}`,
+          `${user} uses ${path}, which ${writers.get(outer)} can replace with a link because it writes to ${outer}`,
+        );
+  return nested;
+}
+
+function parentOf(path: string): string {
+  return path.slice(0, Math.max(0, path.lastIndexOf('/')));
+}
+
+function pathsOf(leaves: Leaves, storage: readonly string[]): readonly UsedPath[] {
+  const [kind, name, own] = ['/kind', '/name', '/path'].map((pointer) => leaves.get(pointer));
+  const user = `${String(kind)} ${String(name)}`;
+  const use = (path: string, isWritable: boolean): UsedPath => ({
+    user,
+    path: normalizePath(path),
+    isWritable,
+  });
+  if (kind !== 'service') return typeof own === 'string' ? [use(own, false)] : [];
+  const textsOf = (field: string): string[] =>
+    [...leaves].flatMap(([pointer, text]) =>
+      segmentsOf(pointer)[0] === field ? String(text) : [],
+    );
+  const hostPaths = textsOf('hostPaths').map((text) => {
+    const [path = '', options = ''] = text.split(':');
+    return use(path, !options.split(',').includes('ro') && !needsAdmin(path));
+  });
+  const mounts = textsOf('mounts');
+  const implied =
+    leaves.get('/imageVolumes') === true
+      ? [`image/${String(name)}`]
+      : mounts.length === 0
+        ? ['.']
+        : [];
+  const parts = [...mounts, ...textsOf('keeps'), ...implied].flatMap(
+    (text) => parseStoragePart(text) ?? [],
+  );
+  return [
+    ...hostPaths,
+    ...storage.flatMap((root) =>
+      parts.map(({ part, isReadOnly }) => use(`${root}/${part}`, !isReadOnly)),
+    ),
+  ];
+}

@@ -1,0 +1,100 @@
+/** An operator who is not an admin tries, with the command line, each way to read, write or run something as root. */
+import { existsSync } from 'node:fs';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { eventually } from '../await.ts';
+import { TestCluster } from '../testbed/cluster.ts';
+import { makeImage } from '../testbed/image.ts';
+
+const [admin, operator] = [0, 1];
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  cluster = await TestCluster.create({ hosts: 2, roles: [['web'], ['web']] });
+  await makeImage(cluster.bed.host(admin), 'demo/idle:1', { command: ['sleep', '3600'] });
+  await cluster.json(admin, ['image', 'push', 'demo/idle:1']);
+  const add = ['operator', 'add', 'ben', '--right', 'operator', '--env', 'prod'];
+  const { code } = await cluster.json<{ code: string }>(admin, add);
+  const host = cluster.bed.host(operator);
+  host.writeFile('/run/code', `${code}\n`, 0o600);
+  host.writeFile('/run/bens', 'copper-lantern-7-willow-tide\n', 0o600);
+  await eventually(async () => (await host.mustExec('trellis operator ls')).includes('ben'), {
+    withinMs: 20_000,
+  });
+  await host.mustExec('trellis operator enter --code-file /run/code --passphrase-file /run/bens');
+}, 240_000);
+
+afterAll(() => cluster?.destroy());
+
+const native = (body: string): string => `apiVersion: trellis/v1\n${body}\n`;
+const service = (more: string): string =>
+  native(`services: { app: { role: web, image: 'demo/idle:1', stopGrace: 1s, ${more} } }`);
+const compose = (more: string): string =>
+  `name: mine\nservices: { app: { image: 'demo/idle:1', ${more} } }\n`;
+const cron = (content: string): string =>
+  native(`files: { job: { role: web, path: /etc/cron.d/job, content: '${content}' } }`);
+
+test.each([
+  ['writes a system file: /etc/cron.d/job', cron('# empty')],
+  ['/root/.ssh', service('hostPaths: { /x: /root/.ssh }')],
+  ['/run/trellis', compose("volumes: ['/run/trellis:/x:ro']")],
+  ['has all rights', compose('privileged: true')],
+  ['/var/spool/cron', native('storage: { data: { role: web, path: /var/spool/cron } }')],
+  ['fence command', service('exclusive: true, lease: { fence: command, fenceCommand: [id] }')],
+  [
+    'lines for haproxy',
+    `${service('ports: [{ name: http, container: 80 }]')}sites: { a.test: { service: app, tls: 'off', include: 'http-request return file /etc/shadow' } }\n`,
+  ],
+])(
+  'apply refuses a file, with the reason: %s',
+  async (reason, text) => {
+    cluster.bed.host(operator).writeFile('/root/mine/tried.yaml', text);
+    const { code, stderr } = await cluster.trellis(operator, [
+      'apply',
+      '-f',
+      '/root/mine/tried.yaml',
+    ]);
+    expect([code, stderr.slice(stderr.indexOf('may not'))]).toEqual([
+      3,
+      expect.stringContaining(reason),
+    ]);
+  },
+  60_000,
+);
+
+test.each([
+  ['lb adopt /etc/shadow --yes', 'have haproxy run a configuration file as root'],
+  ['env set acme.dnsHook /srv/mine/hook', 'runs a program as root'],
+])(
+  '`trellis %s` is refused with the reason',
+  async (command, reason) => {
+    const { code, stderr } = await cluster.trellis(operator, command.split(' '));
+    expect([code, stderr]).toEqual([3, expect.stringContaining(reason)]);
+  },
+  60_000,
+);
+
+test("an operator deploys beside an admin's system file, on all hosts, and cannot change that file", async () => {
+  await cluster.mustApply(admin, cron('# admin'), ['--source', 'cron', '--wait']);
+  for (const host of cluster.bed.hosts) await host.mustExec('mkdir -p /mnt/photos');
+  const mine = service('count: { perHost: 1 }, hostPaths: { /photos: /mnt/photos }');
+  await cluster.mustApply(operator, mine, ['--source', 'mine', '--wait']);
+  expect((await cluster.ps(admin, 'app')).map(({ state }) => state)).toEqual([
+    'running',
+    'running',
+  ]);
+  await cluster.mustApply(operator, cron('# admin'), ['--source', 'cron']);
+  expect((await cluster.apply(operator, cron('# ben'), ['--source', 'cron'])).code).toBe(3);
+  expect(await cluster.bed.host(admin).mustExec('trellis findings')).not.toContain('privilege');
+}, 120_000);
+
+test('a file in a data directory is not written through a link to a system directory', async () => {
+  const host = cluster.bed.host(admin);
+  await host.mustExec('mkdir -p /srv/mine /etc/sudoers.d && ln -s /etc/sudoers.d /srv/mine/conf');
+  const file = native("files: { ben: { role: web, path: /srv/mine/conf/ben, content: '# ben' } }");
+  await cluster.apply(operator, file, ['--source', 'link']);
+  await eventually(
+    async () => (await host.exec('trellis status')).stdout.includes('through a link'),
+    { withinMs: 60_000, everyMs: 500, what: 'status to name the link' },
+  );
+  expect(existsSync(`${host.rootPath}/etc/sudoers.d/ben`)).toBe(false);
+}, 120_000);

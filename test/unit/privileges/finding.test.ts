@@ -1,0 +1,12 @@
+import { expect, test } from 'vitest';
+import { findingsIn } from '../../../daemon/live/findings.ts';
+import { Trouble } from '../live/troubled.ts';
+
+test('a privilege that no admin has set is a finding that names its author and how to accept it', async () => {
+  const world = await Trouble.make('apiVersion: trellis/v1\nroles: { db: {} }\n');
+  const text = 'file cron writes a system file: /etc/cron.d/x';
+  world.node.operatorPrivileges = () => [{ text, operators: ['ben'] }];
+  const finding = findingsIn(world.look()).find(({ kind }) => kind === 'privilege');
+  expect(finding?.text).toBe(`${text}; set by ben without the admin right`);
+  expect(finding?.todo).toContain(`trellis alert ack ${finding?.id}`);
+});
