@@ -108,7 +108,7 @@ function changedValues(before: Draft | null, after: Draft | null): TemplateInput
   );
 }
 
-/** Whoever sets a variable of a system file's template writes that file. */
+/** Setting a variable of a system file's template writes that file. */
 function systemFilesUsing(
   inputs: readonly TemplateInput[],
   document: LeafSource,

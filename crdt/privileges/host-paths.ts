@@ -4,7 +4,7 @@ import { reservedPathProblem } from '../storage-path.ts';
 
 /** Besides the paths that no storage may have: root runs programs from these, or keeps keys and sockets there. */
 const systemDirectories = ['/nix', '/opt', '/root', '/snap', '/tmp', '/var'];
-/** Their subdirectories hold data, but they themselves also hold login files or the state of Trellis. */
+/** Directories whose subdirectories hold data, but which also hold login files or the state of Trellis. */
 const dataParents = /^\/(home\/[^/]+|srv\/trellis|var\/www)(?=\/|$)/;
 
 /** Every user of a host can read these, and they hold no keys, sockets or devices. */

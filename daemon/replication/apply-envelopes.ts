@@ -3,8 +3,7 @@ import type { ApplyOutcome, Container, LeafRef } from '../../crdt/document/docum
 import type { Log } from '../ports.ts';
 import { entryOf, indexOf } from './chain-entry.ts';
 import type { Entry } from './chain-entry.ts';
-import type { DocState } from './doc-state.ts';
-import type { Ready } from './envelope-judge.ts';
+import type { DocState, Ready } from './doc-state.ts';
 
 interface Refusals {
   readonly log: Log;

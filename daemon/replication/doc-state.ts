@@ -6,6 +6,7 @@ import type { Hash, SessionId } from '../../crdt/ids.ts';
 import type { Opened } from '../../crdt/records.ts';
 import { invariant } from '../errors.ts';
 import type { ChainHeads, Entry } from './chain-entry.ts';
+import type { EditPlace } from './standing.ts';
 
 /** Nobody has vouched for parked edits. Counted over all documents; beyond it the oldest are dropped and fetched again. */
 const parkedBytesMax = 64 << 20;
@@ -26,6 +27,14 @@ export interface Parked {
   isTold: boolean;
   /** Grants privileges, and its author was no admin when it was judged. */
   isForbidden?: boolean;
+}
+
+/** An envelope that may be applied now. */
+export interface Ready extends EditPlace {
+  readonly opened: Opened<'envelope'>;
+  readonly change: DecodedChange;
+  readonly changeHash: Hash;
+  readonly deps: readonly Hash[];
 }
 
 export class DocState {

@@ -14,7 +14,7 @@ import { signedBytes } from '../../crdt/records.ts';
 import type { EnvelopeRecord, Opened } from '../../crdt/records.ts';
 import type { DocName } from '../node-api.ts';
 import type { Crypto } from '../ports.ts';
-import type { DocState, Parked } from './doc-state.ts';
+import type { DocState, Parked, Ready } from './doc-state.ts';
 import { withoutForbidden } from './privileged-edits.ts';
 import type { PrivilegeRules } from './privileged-edits.ts';
 import type { EditPlace } from './standing.ts';
@@ -36,14 +36,6 @@ interface Surroundings {
   readonly suspended: ReadonlySet<SessionId>;
   cluster(): DocState;
   reject(reason: string): void;
-}
-
-/** An envelope that may be applied now. */
-export interface Ready extends EditPlace {
-  readonly opened: Opened<'envelope'>;
-  readonly change: DecodedChange;
-  readonly changeHash: Hash;
-  readonly deps: readonly Hash[];
 }
 
 /** Envelopes of one round that were found ready: others of the same round may build on them. */

@@ -6,8 +6,7 @@ import type { DecodedChange } from '../../crdt/document/document.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import type { Hash, ObjectId } from '../../crdt/ids.ts';
 import { mayGrantPrivilege, privilegesOfPuts } from '../../crdt/privileges/edits.ts';
-import type { DocState } from './doc-state.ts';
-import type { Ready } from './envelope-judge.ts';
+import type { DocState, Ready } from './doc-state.ts';
 import { withoutVoid } from './void-edits.ts';
 
 export interface PrivilegeRules {

@@ -27,7 +27,7 @@ export interface ReplicationNote {
   readonly isNew: boolean;
   /** Why it uses rsync, or another method than its file says; null: neither is the case. */
   readonly reason: string | null;
-  /** Its services also mount NFS or CIFS volumes, which are not replicated. */
+  /** The storage's services also mount NFS or CIFS volumes, which are not replicated. */
   readonly hasNetworkVolumes?: boolean;
 }
 
