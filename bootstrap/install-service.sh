@@ -93,7 +93,7 @@ stop_balancer() {
   rm -f "$state/plugins/balancer/start.sh"
   if [ -e "$units/trellis-lb.service" ]; then
     systemctl disable --quiet --now trellis-lb.service
-    rm -f "$units/trellis-lb.service" /etc/needrestart/conf.d/trellis-lb.conf
+    rm -f "$units/trellis-lb.service" "$units/trellis-lb.service.d/trellis-log.conf" /etc/needrestart/conf.d/trellis-lb.conf
     systemctl daemon-reload
   fi
   balancer=$(cat "$run/lb/haproxy.pid" 2>/dev/null)

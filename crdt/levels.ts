@@ -86,8 +86,11 @@ function raised(path: readonly string[], isFor: NonNullable<FieldLevel['isFor']>
 
 function levelsOf(of: ObjectKind): readonly FieldLevel[] {
   const { fields, notes, level } = tableOf(of);
-  if (level !== undefined) return [{ of, path: [], level }];
-  return [...levelsIn(fields), ...levelsIn(notes ?? {})].map((field) => ({ of, ...field }));
+  const whole = level === undefined ? [] : [{ path: [], level }];
+  return [...whole, ...levelsIn(fields), ...levelsIn(notes ?? {})].map((field) => ({
+    of,
+    ...field,
+  }));
 }
 
 interface Levelled {

@@ -17,7 +17,7 @@ import type {
   StorageBegin,
 } from '../crdt/objects.ts';
 import type { Slot } from '../crdt/plan.ts';
-import type { DesiredBalancer, SiteName } from './balancer-api.ts';
+import type { DesiredBalancer, SiteName, SiteRequest } from './balancer-api.ts';
 import type { InstanceFiles, ViewFiles } from './files-api.ts';
 import type { DesiredFirewall } from './firewall-api.ts';
 
@@ -378,6 +378,8 @@ export interface DesiredInstance extends InstanceFiles {
   readonly publish?: Readonly<Record<string, PortReach>>;
   readonly resources: { readonly cpu?: number; readonly memoryBytes?: number };
   readonly health?: HealthCheck;
+  /** For the health check, by container port. No part of the spec. */
+  readonly siteRequests?: Readonly<Record<number, SiteRequest>>;
   readonly dependsOn: readonly Dependency[];
   readonly stopGraceMs: number;
   /** False: present but stopped. An exclusive one that is enabled runs while its gate is open, and only then. */

@@ -1,5 +1,6 @@
 /** The part of a host's desired view that says which sites it carries. A leaf, like `api.ts`. */
 import type { HostId } from '../crdt/ids.ts';
+import type { SiteProtocol } from '../crdt/sites/site.ts';
 
 export interface DesiredBalancer {
   /** Sorted by name. */
@@ -26,8 +27,21 @@ export interface DesiredSite {
   readonly allow: readonly string[] | null;
   readonly isSticky: boolean;
   readonly timeoutMs: number;
+  /** Absent: 'http'. */
+  readonly protocol?: SiteProtocol;
+  /** Each 'USER:HASH'. Absent: no password is asked for. */
+  readonly basicAuth?: readonly string[];
+  readonly isPrefixStripped?: true;
   /** Lines for its backend. */
   readonly include: readonly string[];
+}
+
+/** How a health check imitates a request to the site that leads to its port. */
+export interface SiteRequest {
+  readonly host: string;
+  /** For X-Forwarded-Proto. */
+  readonly scheme: 'http' | 'https';
+  readonly protocol: SiteProtocol;
 }
 
 /** One port of a service, with every host that may run it. */
@@ -41,7 +55,11 @@ export interface DesiredPool {
   /** An instance that is replaced has so long to end its requests. */
   readonly drainMs: number;
   /** Null: whoever takes a connection is well. */
-  readonly check: { readonly path: string; readonly timeoutMs: number } | null;
+  readonly check: {
+    readonly path: string;
+    readonly timeoutMs: number;
+    readonly site?: SiteRequest;
+  } | null;
   /** Sorted by name. */
   readonly candidates: readonly Candidate[];
 }

@@ -33,6 +33,8 @@ export interface BalancerFact {
     readonly host: string;
     readonly answer: string;
   }[];
+  /** Sites whose latest responses all had a 5xx status although their service passes the check. */
+  readonly failing: readonly string[];
 }
 
 /** Null: as if it had not been said. */
@@ -60,6 +62,7 @@ export function readBalancerFact(value: unknown): BalancerFact | null {
       .map(fieldsOf)
       .map(({ site, reason }) => ({ site: textOr(site), reason: textOr(reason) })),
     empty: list('empty').map((pool) => textOr(pool)),
+    failing: list('failing').map((site) => textOr(site)),
     down: list('down')
       .map(fieldsOf)
       .map(({ pool, host, answer }) => ({

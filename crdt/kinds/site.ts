@@ -2,6 +2,7 @@
 import { flagOf, labelPattern, scalarText, valueOf, wrong } from '../file/field-reader.ts';
 import type { FieldReader } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
+import { basicAuthFault } from '../sites/basic-auth.ts';
 import { includeFault } from '../sites/include-lines.ts';
 import {
   isAddressName,
@@ -10,13 +11,16 @@ import {
   readDomain,
   readSiteName,
 } from '../sites/site-name.ts';
-import type { Site } from '../sites/site.ts';
+import { siteProtocols } from '../sites/site.ts';
+import type { Site, SiteProtocol } from '../sites/site.ts';
 import type { Form, Kind, Named, SaidObject } from './field.ts';
-import { isText, mark, nameOf, oneLeaf, time } from './forms.ts';
+import { isText, isTexts, mark, nameOf, oneLeaf, oneOf, time } from './forms.ts';
 import { listForm, networksForm } from './lists.ts';
 
-export interface SiteSpec extends SaidObject, Omit<Site, keyof Named | 'isSticky'> {
+export interface SiteSpec
+  extends SaidObject, Omit<Site, keyof Named | 'isSticky' | 'isPrefixStripped'> {
   readonly isSticky?: boolean;
+  readonly isPrefixStripped?: boolean;
 }
 
 export const sitesLevel = 6;
@@ -57,6 +61,33 @@ const include: Form<string> = oneLeaf({
   fault: includeFault,
 });
 
+const protocols = oneOf(siteProtocols);
+const grpcProtocols: ReadonlyMap<unknown, SiteProtocol> = new Map([
+  ['grpc', 'h2c'],
+  ['grpcs', 'https'],
+]);
+
+const protocol: Form<SiteProtocol> = {
+  ...protocols,
+  schema: { enum: [...siteProtocols, ...grpcProtocols.keys()] },
+  read: (node, ...rest) =>
+    grpcProtocols.get(String(valueOf(node)).toLowerCase()) ?? protocols.read(node, ...rest),
+};
+
+const basicAuth = oneLeaf<readonly string[]>({
+  type: 'a list of USER:HASH, or the text of an htpasswd file',
+  schema: { type: ['array', 'string'], items: { type: 'string' } },
+  read: (node, path, errors) => {
+    const entries = (node.kind === 'list' ? node.items : [node]).flatMap((item) =>
+      item.kind === 'scalar' ? item.text.trim().split(/\s*\n\s*/) : [''],
+    );
+    const fault = basicAuthFault(entries);
+    return fault === null ? entries : wrong(node, path, errors, fault);
+  },
+  isGood: isTexts,
+  fault: basicAuthFault,
+});
+
 export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
   section: 'sites',
   about:
@@ -66,12 +97,14 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
   readName: readSiteName,
   otherNames: {
     alias: 'aliases',
+    auth: 'basicAuth',
     backend: 'service',
     cert: 'tls',
     certificate: 'tls',
     domains: 'aliases',
     https: 'tls',
     role: 'lb',
+    scheme: 'protocol',
     ssl: 'tls',
     upstream: 'service',
   },
@@ -148,6 +181,38 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       change: 'nothing',
       privilege: 'none',
     },
+    protocol: {
+      title: 'protocol of the service',
+      about:
+        'The protocol between balancer and service. `h2c` (or `grpc`): HTTP/2 without TLS. `https` (or `grpcs`): HTTP/1.1 or HTTP/2 over TLS, without verifying the certificate. Absent: `http`.',
+      example: 'h2c',
+      form: protocol,
+      level: 7,
+      change: 'nothing',
+      privilege: 'none',
+    },
+    basicAuth: {
+      title: 'users and passwords',
+      about:
+        'Users who may log in with HTTP basic authentication, each with a bcrypt or SHA-crypt hash from `trellis site hash-password`. Absent: no password is required.',
+      example: "['ann:$2a$06$Zk0uQ1lS8wq3nV5tY7xB2eJ4hR6mC9pD1fG3kL5oN7sT9vX0zA2cW']",
+      form: basicAuth,
+      level: 7,
+      change: 'nothing',
+      privilege: 'none',
+      isFreeText: true,
+    },
+    isPrefixStripped: {
+      title: 'whether the path prefix is removed',
+      inFile: 'stripPrefix',
+      about:
+        "Removes the site's path from each request, so that the service of `example.com/tool` sees `/tool/a` as `/a`.",
+      example: 'true',
+      form: mark,
+      level: 7,
+      change: 'nothing',
+      privilege: 'none',
+    },
     include: {
       title: 'lines for haproxy',
       about: 'Lines for the backend of the site in haproxy.',
@@ -176,6 +241,11 @@ function checkTogether(said: Partial<SiteSpec>, { fields, path, errors }: FieldR
   const place = placeOfSite(said.name ?? '');
   if (place.kind === 'tcp' && said.tls !== 'off')
     report('tls', 'is for domains: a TCP site passes on what it gets');
+  if (place.kind === 'tcp')
+    for (const field of ['protocol', 'basicAuth'])
+      report(field, 'is for domains: a TCP site passes on what it gets');
+  if (said.isPrefixStripped === true && (place.kind === 'tcp' || place.path === ''))
+    report('stripPrefix', 'is for a site with a path, such as example.com/tool');
   if (place.kind === 'tcp' || place.path !== '' || isWildcard(place.domain))
     report('aliases', 'is for a site that is one whole domain');
 }

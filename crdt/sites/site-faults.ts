@@ -14,7 +14,7 @@ export interface SiteFault {
   readonly words: string;
 }
 
-type Said = Omit<Site, 'id' | 'source' | 'isSticky'>;
+type Said = Omit<Site, 'id' | 'source' | 'isSticky' | 'isPrefixStripped'>;
 
 export interface SiteSurroundings {
   /** Undefined: there is none of that name. Null: there is one that cannot be read, which is told elsewhere. */

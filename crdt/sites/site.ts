@@ -1,6 +1,9 @@
 /** A site as everybody sees it, and what an environment says about all of its sites. */
 import type { HostId, ObjectId } from '../ids.ts';
 
+export const siteProtocols = ['http', 'https', 'h2c'] as const;
+export type SiteProtocol = (typeof siteProtocols)[number];
+
 export interface Site {
   readonly id: ObjectId;
   /** See `site-name.ts`. */
@@ -20,6 +23,11 @@ export interface Site {
   readonly isSticky?: true;
   /** Absent: `siteTimeoutMsDefault`. */
   readonly timeoutMs?: number;
+  /** Between balancer and service. Absent: 'http'. */
+  readonly protocol?: SiteProtocol;
+  /** Each 'USER:HASH', see `basic-auth.ts`. Absent: no password is asked for. */
+  readonly basicAuth?: readonly string[];
+  readonly isPrefixStripped?: true;
   /** Lines for its backend in haproxy. */
   readonly include?: string;
   readonly needs?: number;

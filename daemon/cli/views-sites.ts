@@ -39,6 +39,7 @@ export const siteViews: Views = {
       style,
     ) || 'no sites; add one with `trellis site add --domain DOMAIN --image IMAGE`',
   siteShow: (site: SiteDetails, { style }) => detailsText(site, style),
+  passwordHashed: ({ entry }: { readonly entry: string }) => entry,
   lbShow: (rows: readonly BalancerRow[], { style }) =>
     rows.length === 0
       ? 'no host carries a site; add one with `trellis site add`'
@@ -107,6 +108,9 @@ function detailsText(site: SiteDetails, style: Style): string {
     ...site.failing.map(({ host, answer }) => ['check', `fails on ${host}: ${answer}`] as const),
     ['aliases', site.aliases.join(', ')],
     ['let in', site.allow?.join(', ') ?? 'everybody'],
+    ['users', site.users?.join(', ') ?? ''],
+    ['protocol', site.protocol === 'http' ? '' : (site.protocol ?? '')],
+    ['prefix', site.stripPrefix === true ? 'removed from requests' : ''],
     ['sticky', site.sticky ? 'yes' : ''],
     ['timeout', site.name.startsWith(':') ? '' : formatDuration(site.timeoutMs)],
     ...site.certificates.map(

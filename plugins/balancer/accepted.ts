@@ -91,7 +91,9 @@ export class Acceptance {
       if (this.#refused.size === known || round === roundsMax)
         throw fault(
           `haproxy refuses the new configuration, and the one before stays: ${refusal.split('\n')[0]?.slice(0, 300)}`,
-          'take back the last change of a site: `trellis history`',
+          wish.balancer.adopted === null
+            ? 'undo the last change of a site: `trellis history`'
+            : `check the files that ${wish.balancer.adopted} names, or undo the last change of a site: \`trellis history\``,
         );
     }
   }

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { keepFile } from '../shared/kept-file.ts';
 import { reasonOf } from '../shared/reason.ts';
 import { mustRunTool, runTool } from '../shared/tools.ts';
+import { namedFilesStamp } from './adopted-files.ts';
 import { hasSystemd, signal } from './process.ts';
 
 const fileBytesMax = 4 << 20;
@@ -25,6 +26,12 @@ export class Administrator {
   /** Null: there is none. */
   lastGood(): Promise<string | null> {
     return readFile(this.#good, 'utf8').catch(() => null);
+  }
+
+  /** Changes with the files that the configuration names. While it cannot be read, its last good version counts. */
+  async filesStamp(path: string): Promise<string> {
+    const read = await readAdopted(path);
+    return await namedFilesStamp('text' in read ? read.text : ((await this.lastGood()) ?? ''));
   }
 
   async keepGood(text: string | null): Promise<void> {
@@ -72,12 +79,6 @@ export async function readAdopted(
     const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
     return { refusal: isMissing ? 'there is no such file' : reasonOf(error) };
   }
-}
-
-/** Changes when the file does. */
-export async function adoptedStamp(path: string): Promise<string> {
-  const about = await stat(path).catch(() => null);
-  return about === null ? '' : `${about.ino} ${about.size} ${about.mtimeMs}`;
 }
 
 export function isStartedWith(words: readonly string[], path: string): boolean {

@@ -141,7 +141,7 @@ function isIpv6Place(place: string): boolean {
   return /^ipv6@|:.*:/.test(place);
 }
 
-function wordsOf(line: string): readonly string[] {
+export function wordsOf(line: string): readonly string[] {
   return withoutComment(line).trim().split(/\s+/);
 }
 

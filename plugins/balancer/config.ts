@@ -2,9 +2,11 @@
 import { placeOfSite } from '../../crdt/sites/site-name.ts';
 import type { DesiredBalancer, DesiredSite } from '../balancer-api.ts';
 import { withOurRules } from './adopted.ts';
-import { backendLines, checkerLines } from './backends.ts';
-import { aclLines, requestRules } from './frontends.ts';
+import { backendLines, checkerLines, userLists } from './backends.ts';
+import { requestRules } from './frontends.ts';
 import { backendOf, files } from './labels.ts';
+import { relaySections } from './relay.ts';
+import { aclLines } from './rules.ts';
 
 /** The host, as far as the text depends on it. */
 export interface Ground {
@@ -43,6 +45,8 @@ export function renderConfig(input: ConfigInput, description: string | null): st
     globalLines(ground, adopted !== null, description ?? ''),
     defaultLines(),
     ...webLines(input, ports),
+    ...relaySections(balancer.sites, ground.socket),
+    ...userLists(balancer.sites),
     ...balancer.sites.flatMap((site) => tcpFrontend(site, ports, ground)),
     ...balancer.pools.map(checkerLines),
     ...balancer.sites.map((site) =>

@@ -5,12 +5,13 @@ import type { ConfigInput } from './config.ts';
 import { routeMaps } from './frontends.ts';
 import type { Files } from './generations.ts';
 import { backendOf, digest, files } from './labels.ts';
+import { withClientTls } from './relay.ts';
 import { secureFiles } from './secure-parts.ts';
 import type { SecureParts } from './secure-parts.ts';
 
 export interface DraftInput extends Omit<ConfigInput, 'hasDefaultCertificate'> {
   readonly secure: SecureParts;
-  /** Changes with the program on disk: a reload runs the new one. */
+  /** Changes with the program on disk and with the files that an adopted configuration names: a reload reads them again. */
   readonly program: string;
 }
 
@@ -67,7 +68,8 @@ export function blamedSite(
       (backendOf(name) === backend || message.includes(`'${backendOf(name)}'`)),
   );
   if (site === undefined) return null;
-  const line = lines.at(-1)?.trim() ?? '';
+  const refused = lines.at(-1)?.trim();
+  const line = site.include.find((one) => one === refused || withClientTls(one) === refused);
   const words = message.replace(/^(parsing )?\[haproxy\.cfg:\d+\] ?:? */, '').slice(0, 300);
-  return { site, reason: site.include.includes(line) ? `\`${line}\`: ${words}` : words };
+  return { site, reason: line === undefined ? words : `\`${line}\`: ${words}` };
 }

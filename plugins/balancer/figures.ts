@@ -54,13 +54,17 @@ function answerOf(row: StatRow): string {
     : (row['check_desc'] ?? status).toLowerCase();
 }
 
+export function backendStats(control: Control): Promise<readonly StatRow[]> {
+  return control.stats(['-1 2 -1']);
+}
+
 /** A reload begins to count anew, so what was counted before it is kept here. */
 export class Counts {
   #before = new Map<string, SiteCount>();
 
   /** Since haproxy was started; since its last reload, if that was before this daemon's start. */
   async of(control: Control, sites: readonly DesiredSite[]): Promise<readonly SiteCount[]> {
-    const rows = new Map((await control.stats(['-1 2 -1'])).map((row) => [row['pxname'], row]));
+    const rows = new Map((await backendStats(control)).map((row) => [row['pxname'], row]));
     return sites.map(({ name: site }) => {
       const number = (field: string): number => Number(rows.get(backendOf(site))?.[field] ?? 0);
       const { requests = 0, errors = 0 } = this.#before.get(site) ?? {};

@@ -7,15 +7,13 @@
 import { placeOfSite, isWildcard } from '../../crdt/sites/site-name.ts';
 import type { DesiredBalancer, DesiredSite } from '../balancer-api.ts';
 import { backendOf, files } from './labels.ts';
+import { guardedLines, siteRules } from './paths.ts';
+import { relayRules } from './relay.ts';
+import { aclLines, client, host, isOurs, site } from './rules.ts';
 
-const host = 'txn.trellis_host';
-const site = 'txn.trellis_site';
-const path = 'txn.trellis_path';
 const scheme = 'txn.trellis_scheme';
-export const client = 'txn.trellis_client';
-const isOurs = `{ var(${site}) -m found }`;
-/** haproxy takes 64 words in a line. */
-const wordsInLineMax = 40;
+/** Trusted proxies in a row in front of the balancer. */
+const proxiesMax = 5;
 
 /** `isShared`: the frontend has rules of its own, and requests for other domains are none of our business. */
 export function requestRules(
@@ -44,6 +42,7 @@ export function requestRules(
         ]
       : []),
     ...headerRules(trust.length > 0, when),
+    ...relayRules(sites),
     `use_backend %[var(${site})] if ${isOurs}`,
   ];
 }
@@ -57,38 +56,6 @@ function challengeRule(): string {
   return `http-request return status 200 content-type text/plain lf-string ${answer} if ${isChallenge} { ${thumbprint} -m found }`;
 }
 
-function siteRules(sites: readonly DesiredSite[]): readonly string[] {
-  const places = sites.map((one) => ({ ...one, place: placeOfSite(one.name) }));
-  const withPath = places.filter(({ place }) => place.kind === 'http' && place.path !== '');
-  const guarded = withPath
-    .filter(({ allow }) => allow !== null)
-    .map(({ name }) => name.split('/')[0]!);
-  const wildcards = sites.some(({ name }) => isWildcard(name))
-    ? [
-        `http-request set-var(${site}) var(${host}),field(2,.,0),map_str(${files.wildcards}) unless ${isOurs}`,
-      ]
-    : [];
-  if (withPath.length === 0)
-    return [
-      `http-request set-var(${site}) var(${host}),concat(/),map_str(${files.sites})`,
-      ...wildcards,
-    ];
-  return [
-    // Programs take '//admin', '/admin;x' and '/%61dmin' for '/admin', so that is the site which they belong to.
-    `http-request set-var(${path}) path,url_dec,regsub(;[^/]*,,g),regsub(/+,/,g)`,
-    ...(guarded.length === 0
-      ? []
-      : [
-          ...aclLines(`trellis_guarded var(${host}) -m str`, [...new Set(guarded)]),
-          `http-request deny deny_status 400 if trellis_guarded !{ var(${path}) -m found }`,
-          `http-request deny deny_status 400 if trellis_guarded { var(${path}) -m reg /[.][.]?(/|$) }`,
-        ]),
-    `http-request set-var(${site}) var(${host}),concat(,${path},/),map_beg(${files.sites})`,
-    `http-request set-var(${site}) var(${host}),concat(/),map_beg(${files.sites}) unless ${isOurs}`,
-    ...wildcards,
-  ];
-}
-
 function visitorRules(trust: readonly string[]): readonly string[] {
   const own = [
     `http-request set-var(${client}) src`,
@@ -98,9 +65,17 @@ function visitorRules(trust: readonly string[]): readonly string[] {
   return [
     ...own,
     ...aclLines('trellis_trusted src', trust),
-    `http-request set-var(${client}) req.hdr_ip(x-forwarded-for,-1) if trellis_trusted`,
+    ...aclLines(`trellis_proxy var(${client}) -m ip`, trust),
+    ...Array.from({ length: proxiesMax }, (_, skipped) => forwardedForRule(skipped)),
     `http-request set-var(${scheme}) str(https) if trellis_trusted { req.hdr(x-forwarded-proto) -i https }`,
   ];
+}
+
+/** Each trusted proxy vouches for the entry before its own. An entry that is not an address ends the chain. */
+function forwardedForRule(skipped: number): string {
+  const entry = (number: number): string => `req.hdr_ip(x-forwarded-for,-${number})`;
+  const valid = Array.from({ length: skipped }, (_, at) => ` { ${entry(at + 1)} -m found }`);
+  return `http-request set-var(${client}) ${entry(skipped + 1)} if trellis_proxy${valid.join('')}`;
 }
 
 /** A service believes these headers, so only we and the proxies that are trusted may write them. */
@@ -116,14 +91,6 @@ function headerRules(hasTrust: boolean, when: (condition?: string) => string): r
   ];
 }
 
-/** Lines of one name add up. */
-export function aclLines(head: string, patterns: readonly string[]): readonly string[] {
-  const lines: string[] = [];
-  for (let from = 0; from < patterns.length; from += wordsInLineMax)
-    lines.push(`acl ${head} ${patterns.slice(from, from + wordsInLineMax).join(' ')}`);
-  return lines;
-}
-
 /** The maps that change only together with the configuration, by file. */
 export function routeMaps(sites: readonly DesiredSite[]): Readonly<Record<string, string>> {
   const lines = { sites: [] as string[], wildcards: [] as string[], aliases: [] as string[] };
@@ -135,13 +102,14 @@ export function routeMaps(sites: readonly DesiredSite[]): Readonly<Record<string
     for (const alias of aliases) lines.aliases.push(`${alias} ${place.domain}\n`);
   }
   return {
-    // Older releases of haproxy take the first line that fits, and not the longest.
-    [files.sites]: lines.sites.toSorted((a, b) => keyLength(b) - keyLength(a)).join(''),
+    [files.sites]: longestFirst(lines.sites),
+    [files.guarded]: longestFirst(guardedLines(sites)),
     [files.wildcards]: lines.wildcards.join(''),
     [files.aliases]: lines.aliases.join(''),
   };
 }
 
-function keyLength(line: string): number {
-  return line.indexOf(' ');
+/** Older releases of haproxy take the first line that fits, and not the longest. */
+function longestFirst(lines: readonly string[]): string {
+  return lines.toSorted((a, b) => b.indexOf(' ') - a.indexOf(' ')).join('');
 }

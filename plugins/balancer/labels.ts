@@ -8,6 +8,7 @@ export type Side = 'a' | 'b';
 export const files = {
   config: 'haproxy.cfg',
   sites: 'sites.map',
+  guarded: 'guarded.map',
   wildcards: 'wildcards.map',
   aliases: 'aliases.map',
   secure: 'secure.map',
@@ -15,10 +16,12 @@ export const files = {
   certificates: 'certificates.list',
 } as const;
 
+export const backendPrefix = 'trellis:';
+
 export function backendOf(site: string): string {
   const plain = site.replaceAll('/', ':').replace(/^\*/, '_');
   const word = plain.replaceAll(/[^\w.:-]/g, '-');
-  return `trellis:${word}${word === plain ? '' : `::${digest(site)}`}`;
+  return `${backendPrefix}${word}${word === plain ? '' : `::${digest(site)}`}`;
 }
 
 /** The backend that checks the hosts of a pool once, for all sites that lead to it. */

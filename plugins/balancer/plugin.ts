@@ -21,20 +21,22 @@ import type { DesiredBalancer } from '../balancer-api.ts';
 import { isHere } from '../shared/addresses.ts';
 import { reasonOf } from '../shared/reason.ts';
 import type { Draft, Wish } from './accepted.ts';
-import { Administrator, adoptedStamp } from './administrator.ts';
+import { Administrator, readAdopted } from './administrator.ts';
+import { chrootedLogSocket, fileStamp } from './adopted-files.ts';
 import { Carrier } from './carrier.ts';
 import { listenedPorts } from './config.ts';
 import { Control } from './control.ts';
 import type { Running } from './control.ts';
 import { readMark } from './draft.ts';
-import { checksOf } from './figures.ts';
+import { ErrorStreaks } from './error-streaks.ts';
+import { backendStats, checksOf } from './figures.ts';
 import type { SiteCount } from './figures.ts';
 import { Generations } from './generations.ts';
 import { Installation } from './installation.ts';
 import { files } from './labels.ts';
 import { takenPorts, takenWords } from './listeners.ts';
 import type { BalancerPorts } from './ports.ts';
-import { BalancerProcess } from './process.ts';
+import { BalancerProcess, unitName } from './process.ts';
 import { findProgram, programStamp } from './program.ts';
 import type { Program } from './program.ts';
 import { tryOut } from './trials.ts';
@@ -85,6 +87,7 @@ const off: BalancerFact = {
   leftOut: [],
   empty: [],
   down: [],
+  failing: [],
 };
 
 class Balancer implements RunningBalancer {
@@ -96,6 +99,7 @@ class Balancer implements RunningBalancer {
   readonly #administrator: Administrator;
   readonly #installation: Installation;
   readonly #carrier: Carrier;
+  readonly #streaks = new ErrorStreaks();
   #wanted: DesiredBalancer | null = null;
   #fact = off;
   /** As they were at the last reconcile. */
@@ -154,9 +158,10 @@ class Balancer implements RunningBalancer {
     return failure('balancer', words, !isKnown);
   }
 
-  /** Changes with the program, and with the administrator's file. */
-  async #stampOf(balancer: DesiredBalancer): Promise<string> {
-    return `${programStamp()} ${balancer.adopted === null ? '' : await adoptedStamp(balancer.adopted)}`;
+  /** Changes with the program, with the administrator's file, and with the files that it names. */
+  async #stampOf({ adopted }: DesiredBalancer): Promise<string> {
+    if (adopted === null) return `${programStamp()}`;
+    return `${programStamp()} ${await fileStamp(adopted)} ${await this.#administrator.filesStamp(adopted)}`;
   }
 
   /** A daemon that has just started knows of no instance elsewhere. After a boot without a service manager it starts what ran before. */
@@ -178,6 +183,10 @@ class Balancer implements RunningBalancer {
     this.#pid = running?.pid;
     const certificates = this.#ports.stamp();
     const wish = await this.#wish(balancer, program, new Set(taken.keys()));
+    const read = adopted === null ? { text: '' } : await readAdopted(adopted);
+    await this.#process.prepare(
+      chrootedLogSocket('text' in read ? read.text : (wish.lastGood ?? '')),
+    );
     const { draft, changes, waitMs } = await this.#carrier.carry(running, wish, signal);
     const failures = [
       ...[...taken].map(([port, by]) => failure(`port ${port}`, takenWords(port, by, hostName))),
@@ -195,6 +204,7 @@ class Balancer implements RunningBalancer {
     const now = changes.length === 0 ? running : await this.#control.running();
     if (now !== null && now.pid !== running?.pid) await this.#carrier.follow(now, balancer);
     this.#pid = now?.pid;
+    if (now !== null && (await this.#process.lacksLogSocket(now.pid))) failures.push(logFailure);
     this.#eagerLooks = eagerLooksMax;
     this.#say({
       ...off,
@@ -208,10 +218,24 @@ class Balancer implements RunningBalancer {
         .map((site) => ({ site, reason: draft.refusals.get(site) ?? '' }))
         .filter(({ reason }) => reason !== '')
         .slice(0, balancerListMax),
-      ...(await checksOf(this.#control, balancer.pools)),
+      ...(await this.#health(balancer, now)),
     });
     const ended = hasMadeWay ? [`the haproxy that ran ${adopted} has made way`] : [];
     return { changes: [...changes, ...ended], failures };
+  }
+
+  async #health(
+    balancer: DesiredBalancer,
+    running: Running | null,
+  ): Promise<Pick<BalancerFact, 'empty' | 'down' | 'failing'>> {
+    const checks = await checksOf(this.#control, balancer.pools);
+    const failing = this.#streaks.update(balancer, {
+      pid: running?.pid ?? 0,
+      rows: await backendStats(this.#control),
+      empty: checks.empty,
+      nowMs: this.#context.clock.monotonicMs(),
+    });
+    return { ...checks, failing };
   }
 
   #taken(
@@ -229,7 +253,10 @@ class Balancer implements RunningBalancer {
     return {
       balancer,
       ground: { ...program, socket: this.#control.socket, hasIpv6, taken },
-      program: program.stamp,
+      program:
+        balancer.adopted === null
+          ? program.stamp
+          : `${program.stamp} ${await this.#administrator.filesStamp(balancer.adopted)}`,
       held: {
         pem: (file, id) => this.#ports.certificate(id) ?? inForce.get(file) ?? null,
         thumbprint: this.#ports.thumbprint(),
@@ -286,7 +313,7 @@ class Balancer implements RunningBalancer {
     if (isOther) return this.#context.requestReconcile('something around the balancer has changed');
     await this.#process.limitLog();
     if (running === null || fact.plan !== wanted.plan) return;
-    const checks = await checksOf(this.#control, wanted.pools);
+    const checks = await this.#health(wanted, running);
     if (this.#fact === fact && this.#wanted === wanted) this.#say({ ...fact, ...checks });
   }
 
@@ -325,6 +352,12 @@ class Balancer implements RunningBalancer {
     await this.#remove();
   }
 }
+
+const logFailure = failure('request log', {
+  reason:
+    'haproxy cannot reach /dev/log from the chroot of the adopted configuration, so requests are not logged',
+  todo: `run \`systemctl restart ${unitName}\`, which interrupts the sites for up to 15 seconds`,
+});
 
 function refusalFailures({ refusals }: Draft, adopted: string | null): readonly ItemFailure[] {
   return [...refusals].map(([name, reason]) => {

@@ -9,11 +9,13 @@ import { dirname, join } from 'node:path';
 import { keepFile } from '../shared/kept-file.ts';
 import { mustRunTool, runTool } from '../shared/tools.ts';
 import { alertsIn, sumsFile } from './generations.ts';
+import { allowInSelinux, runDirType, selinuxSwitch } from './selinux.ts';
 
 /** In haproxy's words: no later try of the same configuration mends that. */
 export const cannotBind = 'cannot bind';
 export const unitName = 'trellis-lb.service';
 const unitFile = `/etc/systemd/system/${unitName}`;
+const logDropIn = `${unitFile}.d/trellis-log.conf`;
 const unitRunDir = '/run/trellis/lb';
 /** Ubuntu would restart the unit after every update of a library, which ends all connections. */
 const needrestartFile = '/etc/needrestart/conf.d/trellis-lb.conf';
@@ -31,6 +33,7 @@ const startScript = `#!/bin/sh
 run=$1
 cd "$(dirname "$0")" || exit 1
 mkdir -p -m 700 "$run" || exit 1
+[ ! -e ${selinuxSwitch} ] || chcon -t ${runDirType} "$run"
 most=$(ulimit -H -n)
 if [ "$most" = unlimited ] || [ "$most" -gt ${filesMax} ]; then ulimit -n ${filesMax}; fi
 for one in $(ls -r generations); do
@@ -77,11 +80,17 @@ WantedBy=multi-user.target
 `;
 }
 
+/** Debian's and Ubuntu's haproxy.service have the same mount. */
+function logDropInText(socket: string): string {
+  return `[Service]\nBindReadOnlyPaths=-/dev/log:${socket}\n`;
+}
+
 export class BalancerProcess {
   readonly #script: string;
   readonly #runDir: string;
   readonly #log: string;
   readonly #isUnit: boolean;
+  #isSelinuxDone = false;
   #marked = { bytes: 0, seconds: 0 };
 
   constructor({ stateDir, runDir }: { readonly stateDir: string; readonly runDir: string }) {
@@ -99,6 +108,24 @@ export class BalancerProcess {
   /** For people. */
   get logPlace(): string {
     return this.#isUnit ? `\`journalctl -u ${unitName}\`` : this.#log;
+  }
+
+  /** Must come before the first check of a configuration. `logSocket`: where an adopted one expects /dev/log inside its chroot. */
+  async prepare(logSocket: string | null): Promise<void> {
+    if (!this.#isSelinuxDone && existsSync(selinuxSwitch))
+      await allowInSelinux({ stateDir: dirname(this.#script), runDir: this.#runDir });
+    this.#isSelinuxDone = true;
+    if (!this.#isUnit || (logSocket === null && !existsSync(logDropIn))) return;
+    if (logSocket === null) await rm(logDropIn);
+    else if (!(await keepFile(logDropIn, logDropInText(logSocket), 0o644))) return;
+    await mustRunTool('systemctl', ['daemon-reload']);
+  }
+
+  /** A unit gets a new mount only when it starts, and a restart ends connections, so that is left to an administrator. */
+  async lacksLogSocket(pid: number): Promise<boolean> {
+    if (!this.#isUnit || !existsSync(logDropIn) || !existsSync('/dev/log')) return false;
+    const socket = await stat(`/proc/${pid}/root/dev/log`).catch(() => null);
+    return socket?.isSocket() !== true;
   }
 
   /** Does nothing when somebody keeps it running already. */
@@ -136,6 +163,7 @@ export class BalancerProcess {
     if (this.#isUnit && existsSync(unitFile)) {
       await mustRunTool('systemctl', ['disable', '--quiet', '--now', unitName]);
       await rm(unitFile, { force: true });
+      await rm(logDropIn, { force: true });
       await rm(needrestartFile, { force: true });
       await runTool('systemctl', ['daemon-reload']);
     }
@@ -144,6 +172,7 @@ export class BalancerProcess {
     if (keeper !== null) signal(-keeper, 'SIGUSR1');
     if (master !== null) signal(master, 'SIGUSR1');
     await rm(this.#script, { force: true });
+    this.#isSelinuxDone = false;
     await rm(this.#runDir, { recursive: true, force: true });
   }
 

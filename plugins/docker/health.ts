@@ -8,9 +8,10 @@
  * has its time.
  */
 import { type ClientRequest, request } from 'node:http';
-import { type Socket, connect } from 'node:net';
+import { type Socket, connect, isIP } from 'node:net';
 import type { HealthCheck } from '../../crdt/objects.ts';
 import type { PluginContext } from '../api.ts';
+import type { SiteRequest } from '../balancer-api.ts';
 import { Limiter } from './files.ts';
 
 /** Probes under way at one time. */
@@ -35,12 +36,14 @@ export interface Target {
   /** Port inside the container. */
   readonly port: number;
   readonly check: HealthCheck;
+  /** Absent: no site leads to the port. */
+  readonly site?: SiteRequest | undefined;
   /** Wall clock at which it started, milliseconds. */
   readonly startedMs: number;
 }
 
 interface Probe {
-  readonly target: Target;
+  target: Target;
   status: ProbeStatus;
   failures: number;
   hasAnswered: boolean;
@@ -71,8 +74,9 @@ export class Prober {
   watch(targets: ReadonlyMap<string, Target>): void {
     for (const [instance, probe] of this.#probes) {
       const target = targets.get(instance);
-      if (target !== undefined && isSame(target, probe.target)) continue;
-      this.#drop(instance, probe);
+      // A change of the site keeps the status, so that a healthy instance keeps its traffic.
+      if (target !== undefined && isSame(target, probe.target)) probe.target = target;
+      else this.#drop(instance, probe);
     }
     if (this.#isStopped) return;
     for (const [instance, target] of targets) {
@@ -199,15 +203,71 @@ function askTcp(target: Target): Promise<Answer> {
   });
 }
 
-function askHttp(target: Target): Promise<Answer> {
+async function askHttp(target: Target): Promise<Answer> {
+  const { address: host, port, site } = target;
+  if (site === undefined || site.protocol === 'http') return await askHttp1(target);
+  if (site.protocol === 'h2c') return await askHttp2(target, connect({ host, port }));
+  const tls = await import('node:tls');
+  const socket = tls.connect({
+    host,
+    port,
+    ...(isIP(site.host) === 0 ? { servername: site.host } : {}),
+    ALPNProtocols: ['h2', 'http/1.1'],
+    // Like the balancer: instances have no certificates for their addresses.
+    rejectUnauthorized: false,
+  });
+  const failure = await new Promise<Answer>((resolve) => {
+    limit(socket, target, resolve);
+    socket.once('secureConnect', () => resolve(null));
+  });
+  return failure ?? (await (socket.alpnProtocol === 'h2' ? askHttp2 : askHttp1)(target, socket));
+}
+
+function headersOf({ site }: Target): Record<string, string> {
+  const forwarded =
+    site === undefined ? {} : { 'X-Forwarded-Host': site.host, 'X-Forwarded-Proto': site.scheme };
+  return { 'User-Agent': 'trellis-health', ...forwarded };
+}
+
+function judgeStatus(status: number, path: string): Answer {
+  return status >= 200 && status < 400 ? null : `${status} for ${path}`;
+}
+
+async function askHttp2(target: Target, socket: Socket): Promise<Answer> {
+  const path = target.check.path ?? '/';
+  const answer = Promise.withResolvers<Answer>();
+  limit(socket, target, answer.resolve);
+  const http2 = await import('node:http2');
+  const { host, protocol } = target.site!;
+  const origin = `${protocol === 'https' ? 'https' : 'http'}://${host}`;
+  const session = http2.connect(origin, { createConnection: () => socket });
+  const fail = (error: Error): void =>
+    answer.resolve(failureOf(error, `${target.address}:${target.port}`));
+  try {
+    session
+      .on('error', fail)
+      .request({ ':path': path, ':authority': host, ...headersOf(target) })
+      .on('error', fail)
+      .once('response', (headers) => answer.resolve(judgeStatus(headers[':status'] ?? 0, path)));
+    return await answer.promise;
+  } finally {
+    session.destroy();
+  }
+}
+
+/** `socket`: an established TLS connection. */
+function askHttp1(target: Target, socket?: Socket): Promise<Answer> {
   return new Promise((resolve) => {
     const path = target.check.path ?? '/';
     const asking = request({
       host: target.address,
       port: target.port,
       path,
-      agent: false,
-      headers: { 'User-Agent': 'trellis-health' },
+      ...(socket === undefined ? { agent: false } : { createConnection: () => socket }),
+      headers: {
+        ...(target.site === undefined ? {} : { Host: target.site.host }),
+        ...headersOf(target),
+      },
     });
     limit(asking, target, resolve);
     asking.once('response', (response) => {
@@ -219,7 +279,7 @@ function askHttp(target: Target): Promise<Answer> {
       });
       // The answer was given with its first line.
       response.on('error', () => asking.destroy());
-      resolve(status >= 200 && status < 400 ? null : `${status} for ${path}`);
+      resolve(judgeStatus(status, path));
     });
     asking.end();
   });

@@ -75,7 +75,9 @@ export class WatchedHealth {
       const ports = hasCheck || !isServing ? [] : portsToServe({ ...instance, ports: own });
       const { id: containerId, startedMs } = seen;
       if (ports.length > 0) programs.set(instance.instance, { containerId, startedMs, ports });
-      const target = made === null ? null : targetOf(made, { ...seen, address });
+      const { siteRequests = {} } = instance;
+      const target =
+        made === null ? null : targetOf({ ...made, siteRequests }, { ...seen, address });
       if (target !== null) targets.set(seen.id, target);
     }
     this.prober.watch(targets);
@@ -106,11 +108,16 @@ export class WatchedHealth {
 
 /** Null: the engine makes the check, or there is none. */
 export function targetOf(
-  { health: check, ports }: Pick<DesiredInstance, 'health' | 'ports'>,
+  {
+    health: check,
+    ports,
+    siteRequests,
+  }: Pick<DesiredInstance, 'health' | 'ports' | 'siteRequests'>,
   { id, address, startedMs }: Pick<Seen, 'id' | 'startedMs'> & { readonly address: string },
 ): Target | null {
   if (check === undefined || check.kind === 'exec') return null;
   const port = ports.find(({ name }) => name === check.port) ?? ports[0];
   if (port === undefined) return null;
-  return { containerId: id, address, port: port.container, check, startedMs };
+  const site = siteRequests?.[port.container];
+  return { containerId: id, address, port: port.container, check, site, startedMs };
 }

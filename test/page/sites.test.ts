@@ -30,6 +30,9 @@ test('a site is added, shows its requests and its certificate, and is removed', 
   // An address, so that no name server is asked.
   await page.getByLabel('Domain').fill('192.0.2.7');
   await page.getByLabel('Service').fill('site');
+  await page.getByLabel('User', { exact: true }).fill('ann');
+  await page.getByLabel('Password').fill('open sesame');
+  await page.getByLabel('Protocol').fill('h2c');
   await page.getByRole('button', { name: 'Show plan' }).click();
   const dialog = page.getByRole('dialog');
   await dialog
@@ -37,6 +40,8 @@ test('a site is added, shows its requests and its certificate, and is removed', 
     .waitFor();
   await dialog.getByRole('button', { name: 'Add site' }).click();
   await page.getByRole('heading', { name: '192.0.2.7' }).waitFor();
+  await page.getByText('Password required; users: ann').waitFor();
+  await page.getByText('Protocol of the service: h2c').waitFor();
   const dayMs = 86_400_000;
   const claim = { id: 'acme/192.0.2.7', print: 'ab', issuer: hostile, origin: originOf({}) };
   const nowMs = world.clock.wallMs();

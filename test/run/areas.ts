@@ -71,7 +71,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'daemon/exclusive': [...journeys, ...leases],
   'daemon/guard': [...journeys, ...leases],
   'daemon/lease': [...journeys, ...leases],
-  'plugins/balancer': ['certificates', 'sites', 'systemd'],
+  'plugins/balancer': ['certificates', 'site-options', 'sites', 'systemd'],
   'plugins/inventory': ['commands'],
   'plugins/names': [
     'addresses',

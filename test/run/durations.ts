@@ -56,6 +56,7 @@ const seconds: Readonly<Record<string, number>> = {
   'test/property': 300,
   'test/sim': 400,
   'test/model': 60,
+  'site-options': 60,
 };
 
 /** End-to-end files, by their names in test/e2e. */

@@ -6,7 +6,7 @@ import type { ApplyResult } from '../../../crdt/file/apply-result.ts';
 import { arePortsTaken } from '../../../crdt/addresses/cluster-ports.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { SentFile } from '../../../crdt/file/from-files.ts';
-import type { LeafReader } from '../../../crdt/document/leaves.ts';
+import type { LeafPut, LeafReader } from '../../../crdt/document/leaves.ts';
 import { firstLevel, knownLevel } from '../../../crdt/levels.ts';
 import { defaultConfig } from '../../config.ts';
 import { ClusterError } from '../../errors.ts';
@@ -25,6 +25,7 @@ import type { OperationContext } from '../operation.ts';
 import { overlay } from '../planning/overlay.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { originPuts } from '../projects/project-origin.ts';
+import { withoutTakenPorts } from '../sites/port-takeover.ts';
 import { fileError, staleError } from './file-refusals.ts';
 import { readDesiredFile } from './file-reader.ts';
 import { sshNotAsked } from './file-reading.ts';
@@ -42,6 +43,8 @@ export interface FileParams {
   readonly sent?: readonly SentFile[] | undefined;
   /** The environment's own values. Absent: nobody asks which ones are missing. */
   readonly set?: Readonly<Record<string, string>> | undefined;
+  /** Further writes of the same edit, from a command that generated the text. */
+  readonly extraPuts?: readonly LeafPut[];
   readonly prune: boolean;
   readonly overwrite: boolean;
   /** Made, and given to every host, when nobody has any role. */
@@ -80,7 +83,7 @@ export function compare(
   if (compared.stale.length > 0) throw staleError(given, compared.stale);
   const role = firstRole(node, given.firstRole, newId);
   const own = setPuts(node, compared.edit.puts, given.set);
-  const wanted = [...(role?.puts ?? []), ...compared.edit.puts, ...own];
+  const wanted = [...(role?.puts ?? []), ...compared.edit.puts, ...own, ...(given.extraPuts ?? [])];
   const { directory, profiles } = given;
   const changed = { puts: wanted, after: viewAfter(node, wanted) };
   const isProject = directory !== undefined || profiles !== undefined;
@@ -144,7 +147,13 @@ export async function parseWas(
 export async function parse(
   context: OperationContext,
   node: NodeApi,
-  { text, fileName, set, sent }: Pick<FileParams, 'text' | 'fileName' | 'set' | 'sent'>,
+  {
+    text,
+    fileName,
+    set,
+    sent,
+    was,
+  }: Pick<FileParams, 'text' | 'fileName' | 'set' | 'sent' | 'was'>,
 ): Promise<DesiredFile> {
   const { services, storage, images, siteSettings, values, configFiles } = node.envView();
   const existing = { services, storage, images, siteSettings, values, configFiles, set, sent };
@@ -155,7 +164,8 @@ export async function parse(
     const ssh = await sshHostsOf(context, node);
     read = await readDesiredFile({ ...reading, ssh }, context.signal);
   }
-  if ('ok' in read) return keepVersions(read.ok, services);
+  const inputs = was === undefined ? node.committedPlan()?.inputs : undefined;
+  if ('ok' in read) return withoutTakenPorts(keepVersions(read.ok, services), inputs);
   throw 'tooLarge' in read
     ? new ClusterError('EDIT_TOO_LARGE', read.tooLarge)
     : fileError(fileName, read.errors);

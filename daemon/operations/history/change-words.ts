@@ -93,6 +93,7 @@ const fileWords: Readonly<
   isShared: ['shared'],
   isDedicated: ['dedicated'],
   isSticky: ['sticky'],
+  isPrefixStripped: ['stripPrefix'],
   isRequired: ['required'],
   isSecret: ['secret'],
   own: ['value'],

@@ -1,6 +1,7 @@
 /** The plan of `trellis site add` as people read it: who does what, and why. */
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
+import type { ServicePort } from '../../../crdt/objects.ts';
 import { certificateId } from '../../../crdt/sites/certificate-id.ts';
 import { domainsOf, listenedFor } from '../../../crdt/sites/resolve.ts';
 import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
@@ -25,6 +26,8 @@ interface Adding {
   readonly made: NewService | null;
   readonly plan: PlanAnswer | null;
   readonly names: readonly NameInDns[];
+  /** Published ports of the service that the site takes over. */
+  readonly takeover: readonly ServicePort[];
 }
 
 const lookMsMax = 5_000;
@@ -58,6 +61,11 @@ export async function addSteps(
             why: made.placeWords,
           },
         ]),
+    ...adding.takeover.map(({ host }) => ({
+      who: who(balancers.map((balancer) => balancer.name)),
+      what: `take over port ${host} from ${service}`,
+      why: `from then on only sites answer there; ${one.service?.source} can stay as it is`,
+    })),
     ...(await balancerSteps(context, adding)),
     ...certificateSteps(nodeOf(context), adding),
     ...others.map((line) => ({
@@ -73,12 +81,15 @@ export async function addSteps(
 
 async function balancerSteps(
   context: OperationContext,
-  { one, balancers, plan }: Adding,
+  { one, balancers, plan, takeover }: Adding,
 ): Promise<readonly Step[]> {
   const ports = listenedFor(one);
   const call = { group: 'lb', command: 'look', params: { ports } };
   const { answers, unheard } = await askHosts(context, balancers, call, lookMsMax);
-  const looks = answers as readonly BalancerLook[];
+  const looks = (answers as readonly BalancerLook[]).map((look) => ({
+    ...look,
+    taken: look.taken.filter(({ port }) => !takeover.some(({ host }) => host === port)),
+  }));
   const taken = looks.flatMap((look) =>
     look.taken.map(({ port, by }) => ({ host: look.host, ...takenWords(port, by, look.host) })),
   );

@@ -21,8 +21,10 @@ import { namesInDns } from './dns-records.ts';
 import { siteName } from './named-site.ts';
 import { newService, serviceNameFor } from './new-service.ts';
 import type { NewService } from './new-service.ts';
+import { portsToTake, unpublishPuts } from './port-takeover.ts';
 import type { SiteAddAnswer, SiteRow } from './site-answers.ts';
 import { siteStandings } from './site-rows.ts';
+import { waitForSites } from './waiting.ts';
 
 const word = z.string().min(1).max(500);
 const addParams = params({
@@ -42,6 +44,9 @@ const addParams = params({
   allow: z.array(word).max(1_000).optional(),
   sticky: z.boolean().optional(),
   requestTimeoutMs: z.int().min(1_000).optional(),
+  protocol: word.optional(),
+  credentials: z.array(word).max(100).optional(),
+  stripPrefix: z.boolean().optional(),
   dryRun: z.boolean().default(false),
   seenPlan: seenPlanParam,
   noWait: z.boolean().default(false),
@@ -87,14 +92,25 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
       .hosts()
       .filter(({ id }) => ids.has(id))
       .toSorted((a, b) => a.name.localeCompare(b.name));
-    const flags = { noPlan: false, noPush: false, pull: false, now: false };
+    const takeover = one.service === null ? [] : portsToTake(one, one.service, inputs.hosts);
+    const extraPuts = one.service === null ? [] : unpublishPuts(one.service, takeover);
+    const flags = { noPlan: false, noPush: false, pull: false, now: false, extraPuts };
     const shown = await apply(context, { ...file, ...flags, dryRun: true, wait: false, timeoutMs });
     const names = await namesInDns(node, one, balancers);
-    const steps = await addSteps(context, { one, balancers, made, plan: shown.plan, names });
-    const wait = given.noWait ? { wait: false } : { wait: true, watchMs: 0 };
+    const steps = await addSteps(context, {
+      one,
+      balancers,
+      made,
+      plan: shown.plan,
+      names,
+      takeover,
+    });
+    const wait = given.noWait || takeover.length > 0 ? { wait: false } : { wait: true, watchMs: 0 };
     const done = dryRun
       ? shown
       : await apply(context, { ...file, ...flags, dryRun, seenPlan, timeoutMs, ...wait });
+    if (!dryRun && !given.noWait && takeover.length > 0)
+      await waitForSites(context, [name], timeoutMs, { isPatient: true });
     return {
       hash: done.hash,
       changed: done.changed,
@@ -175,6 +191,7 @@ function siteFields(given: Given, hasPort: boolean): object {
   const list = (words: readonly string[]): readonly string[] | undefined =>
     words.join() === 'none' ? undefined : words.flatMap((one) => one.split(','));
   const { port, lb, tls, aliases, allow, sticky, requestTimeoutMs } = given;
+  const { protocol, credentials, stripPrefix } = given;
   return {
     ...(hasPort && port !== undefined ? { port } : {}),
     ...(lb === undefined ? {} : { lb }),
@@ -183,6 +200,9 @@ function siteFields(given: Given, hasPort: boolean): object {
     ...(allow === undefined ? {} : { allow: list(allow) }),
     ...(sticky === undefined ? {} : { sticky: sticky || undefined }),
     ...(requestTimeoutMs === undefined ? {} : { timeout: `${requestTimeoutMs}ms` }),
+    ...(protocol === undefined ? {} : { protocol: protocol === 'http' ? undefined : protocol }),
+    ...(credentials === undefined ? {} : { basicAuth: list(credentials) }),
+    ...(stripPrefix === undefined ? {} : { stripPrefix: stripPrefix || undefined }),
   };
 }
 

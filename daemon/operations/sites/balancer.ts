@@ -348,6 +348,7 @@ async function adoptDeeds(
       `in the copy, ${section} gets:`,
       ...lines.map((line) => `  ${line}`),
     ]),
+    'files that it names, such as certificates, are watched too; a renewal hook must run `systemctl reload trellis-lb`, and must not reload or restart haproxy.service',
     'the haproxy that runs this file now is stopped and switched off once ours serves; connections that it has may end',
   ];
   return { deeds, warnings };

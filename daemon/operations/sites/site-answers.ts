@@ -34,6 +34,11 @@ export interface SiteDetails extends SiteRow {
   readonly allow: readonly string[] | null;
   readonly sticky: boolean;
   readonly timeoutMs: number;
+  /** Between balancer and service: 'http', 'https' or 'h2c'. Absent: the host does not say. */
+  readonly protocol?: string;
+  /** Names of the users of its basic authentication. Absent: no password is required. */
+  readonly users?: readonly string[];
+  readonly stripPrefix?: boolean;
   readonly hosts: readonly SiteOnHost[];
   /** Hosts that have an instance and fail a balancer's check. */
   readonly failing: readonly { readonly host: string; readonly answer: string }[];
@@ -164,6 +169,7 @@ export interface SiteAnswers {
   'lb/show': readonly BalancerRow[];
   'lb/try': BalancerTrial;
   'site/add': SiteAddAnswer;
+  'site/hash-password': { readonly entry: string };
   'site/ls': readonly SiteRow[];
   'site/rm': EditAnswer;
   'site/show': SiteDetails;

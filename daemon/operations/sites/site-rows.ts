@@ -23,8 +23,8 @@ export interface Carrying {
 }
 
 export interface HostStanding extends Omit<SiteOnHost, 'count'> {
-  /** `balancer`: waiting does not help. `service`: nothing passes the check. `daemon`: nobody knows. */
-  readonly cause: 'balancer' | 'service' | 'daemon' | null;
+  /** `balancer`: waiting does not help. `service`: nothing passes the check. `errors`: requests fail all the same. `daemon`: nobody knows. */
+  readonly cause: 'balancer' | 'service' | 'errors' | 'daemon' | null;
 }
 
 export interface SiteStanding {
@@ -114,9 +114,15 @@ function onHost(one: ResolvedSite, { host, fact, isOfNow }: Carrying): Omit<Host
     );
   if (one.fault !== null) return down('balancer', one.fault, 'correct the site, or its service');
   const pool = poolKey(one);
+  const { service, protocol = 'http' } = one.site;
+  if (fact.failing.includes(one.site.name))
+    return down(
+      'errors',
+      `the latest requests to ${service} all failed with a 5xx status`,
+      `look at \`trellis logs ${service}\`; if its port does not speak ${protocol}, run \`trellis site add '${one.site.name}' --protocol http|https|h2c\``,
+    );
   if (!fact.empty.includes(pool ?? ''))
     return { state: 'serving', cause: null, reason: null, todo: null };
-  const { service } = one.site;
   if (one.service?.isEnabled === false)
     return down(
       'service',

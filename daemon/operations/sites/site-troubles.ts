@@ -16,7 +16,9 @@ export function siteTroubles(node: NodeApi, nowMs: number): readonly HostFault[]
     const isFailing = balancers.some(({ fact }) =>
       fact?.down.some(({ pool }) => pool.startsWith(`${row.service}/`)),
     );
-    const unchecked = isFailing ? hosts.find(({ cause }) => cause === 'service') : undefined;
+    const unchecked = hosts.find(
+      ({ cause }) => cause === 'errors' || (isFailing && cause === 'service'),
+    );
     const { reason, todo } = unchecked ?? row;
     if (hosts.length > 0 && one.fault === null && unchecked === undefined) return [];
     const text = `site ${row.name} is not served${unchecked === undefined ? '' : ` by ${unchecked.host}`}: ${reason}`;

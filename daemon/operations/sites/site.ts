@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
+import { userOf } from '../../../crdt/sites/basic-auth.ts';
 import { certificateId } from '../../../crdt/sites/certificate-id.ts';
 import { domainsOf } from '../../../crdt/sites/resolve.ts';
 import { siteTimeoutMsDefault } from '../../../crdt/sites/site.ts';
@@ -21,6 +22,7 @@ import { balancerOperations, lookHere, waitForBalancers } from './balancer.ts';
 import { certificateRows } from './certificate-rows.ts';
 import { certificateOperations } from './certificate.ts';
 import { namesInDns } from './dns-records.ts';
+import { hashPasswordOperation } from './hash-password.ts';
 import { findSite, siteName } from './named-site.ts';
 import type { BalancerLook, SiteDetails } from './site-answers.ts';
 import { siteStandings } from './site-rows.ts';
@@ -31,6 +33,7 @@ const countMsMax = 3_000;
 export function siteOperations(tools: HostTools): readonly Operation[] {
   return [
     addOperation,
+    hashPasswordOperation,
     define({
       group: 'site',
       command: 'ls',
@@ -109,6 +112,9 @@ async function show(
     allow: one.site.allow ?? null,
     sticky: one.site.isSticky === true,
     timeoutMs: one.site.timeoutMs ?? siteTimeoutMsDefault,
+    protocol: one.site.protocol ?? 'http',
+    ...(one.site.basicAuth === undefined ? {} : { users: one.site.basicAuth.map(userOf) }),
+    stripPrefix: one.site.isPrefixStripped === true,
     hosts: hosts.map(({ cause: _cause, ...host }) => {
       const { requests, errors = 0, open = 0 } = counts.get(host.host) ?? {};
       return { ...host, count: requests === undefined ? null : { requests, errors, open } };

@@ -12,11 +12,13 @@ const certainAfterMs = 3_000;
 const quietMs = 1_000;
 const toldMax = 50;
 
-/** Hosts that do not answer are not waited for, nor is a service that is stopped. Throws SERVICE_FAILED, TIMED_OUT. */
+/** Hosts that do not answer are not waited for, nor is a service that is stopped, nor one whose errors only a new request can end. Throws SERVICE_FAILED, TIMED_OUT. */
 export async function waitForSites(
   context: OperationContext,
   names: readonly string[],
   timeoutMs: number,
+  /** `isPatient`: a port is about to be released, so a balancer that fails now is waited for too. */
+  { isPatient = false } = {},
 ): Promise<void> {
   if (names.length === 0) return;
   const node = nodeOf(context);
@@ -31,13 +33,16 @@ export async function waitForSites(
       if (nowhere !== undefined) throw failed(nowhere.name, nowhere);
       missing = own.flatMap(({ one, hosts }) =>
         hosts
-          .filter(({ state, cause }) => state !== 'serving' && cause !== 'daemon')
+          .filter(
+            ({ state, cause }) => state !== 'serving' && cause !== 'daemon' && cause !== 'errors',
+          )
           .filter(({ cause }) => cause !== 'service' || one.service?.isEnabled !== false)
           .map((host) => ({ ...host, site: one.site.name })),
       );
       const forMs = clock.monotonicMs() - beganMs;
       const hopeless = missing.find(({ cause }) => cause === 'balancer');
-      if (hopeless !== undefined && forMs >= certainAfterMs) throw failed(hopeless.site, hopeless);
+      if (hopeless !== undefined && !isPatient && forMs >= certainAfterMs)
+        throw failed(hopeless.site, hopeless);
       const line =
         missing[0] === undefined ? '' : `site ${missing[0].site} waits: ${missing[0].reason}`;
       if (line !== '' && forMs >= quietMs && !told.has(line) && told.size < toldMax) {

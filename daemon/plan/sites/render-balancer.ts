@@ -16,6 +16,8 @@ import type { Candidate, DesiredPool, DesiredSite } from '../../../plugins/balan
 import { isEligible } from '../eligibility.ts';
 import type { HostSurroundings } from '../host-surroundings.ts';
 import type { LiveInstance } from '../render-input.ts';
+import { siteRequests, withSiteRequests } from './site-requests.ts';
+import type { SiteRequests } from './site-requests.ts';
 import { siteNames } from './site-names.ts';
 
 /** Paths that stand in a configuration as they are. A service with another one is checked by connecting. */
@@ -23,7 +25,7 @@ const plainPath = /^\/[\w./~?=&%:,+-]{0,200}$/;
 
 export function renderBalancer(
   around: HostSurroundings,
-): Pick<DesiredView, 'balancer' | 'siteNames' | 'balanced'> {
+): Partial<Pick<DesiredView, 'balancer' | 'siteNames' | 'balanced' | 'instances'>> {
   const { inputs, pointerHash } = around.committed;
   const { trust = [], adopted: paths = {} } = around.document.siteSettings ?? {};
   const adopted = paths[around.self] ?? null;
@@ -31,12 +33,14 @@ export function renderBalancer(
   if (all.length === 0 && adopted === null) return {};
   const roles = inputs.hosts.find(({ id }) => id === around.self)?.roles ?? [];
   const own = all.filter(({ role }) => roles.includes(role));
+  const requests = siteRequests(all);
   const everywhere = {
+    instances: around.view.instances.map((instance) => withSiteRequests(instance, requests)),
     siteNames: siteNames(all, around),
     balanced: [...new Set(all.flatMap((one) => poolKey(one) ?? []))],
   };
   if (own.length === 0 && adopted === null) return everywhere;
-  const pools = poolsOf(own, around);
+  const pools = poolsOf(own, around, requests);
   const keys = new Set(pools.map(({ key }) => key));
   const sites = own.map((one) => desiredSite(one, keys));
   return { ...everywhere, balancer: { sites, pools, trust, adopted, plan: pointerHash } };
@@ -48,6 +52,7 @@ export function poolKey({ site, port }: ResolvedSite): string | null {
 
 export function desiredSite(one: ResolvedSite, pools: ReadonlySet<string>): DesiredSite {
   const { site, tls } = one;
+  const { protocol, basicAuth, isPrefixStripped } = site;
   const pool = poolKey(one);
   return {
     name: site.name,
@@ -57,11 +62,18 @@ export function desiredSite(one: ResolvedSite, pools: ReadonlySet<string>): Desi
     allow: site.allow ?? null,
     isSticky: site.isSticky === true,
     timeoutMs: site.timeoutMs ?? siteTimeoutMsDefault,
+    ...(protocol === undefined ? {} : { protocol }),
+    ...(basicAuth === undefined ? {} : { basicAuth }),
+    ...(isPrefixStripped === undefined ? {} : { isPrefixStripped }),
     include: includedLines(site.include ?? ''),
   };
 }
 
-function poolsOf(sites: readonly ResolvedSite[], around: HostSurroundings): readonly DesiredPool[] {
+function poolsOf(
+  sites: readonly ResolvedSite[],
+  around: HostSurroundings,
+  requests: SiteRequests,
+): readonly DesiredPool[] {
   const routes = new Map(around.view.routes.map((route) => [route.service, route]));
   const live = Map.groupBy(around.live, ({ service }) => service);
   const said = new Map(around.facts('names').map(({ owner, value }) => [owner, readLeads(value)]));
@@ -81,7 +93,9 @@ function poolsOf(sites: readonly ResolvedSite[], around: HostSurroundings): read
       const leads = said.get(host.node)?.[key] ?? '';
       return [{ host: host.id, name: host.name, address, serving, leads }];
     });
-    const check = isExclusive ? null : checkOf(service, port, around.committed.inputs);
+    const plain = isExclusive ? null : checkOf(service, port, around.committed.inputs);
+    const site = requests.get(service.name)?.[port.container];
+    const check = plain === null || site === undefined ? plain : { ...plain, site };
     const { drainMs = updateDefaults.drainMs } = service.update ?? {};
     pools.set(key, { key, number: route.number, isExclusive, drainMs, check, candidates });
   }

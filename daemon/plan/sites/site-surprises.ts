@@ -47,14 +47,20 @@ function hostsLeft(
 function opened(was: Sites, is: Sites): readonly string[] {
   const come = [...is.values()].flatMap(({ site }) => {
     const above = was.has(site.name) ? undefined : siteAbove(site.name, is);
-    return site.allow === undefined && above?.allow !== undefined
-      ? `site ${site.name} lets everybody in: the allow list of ${above.name} does not hold for it`
+    if (above === undefined) return [];
+    if (site.allow === undefined && above.allow !== undefined)
+      return `site ${site.name} lets everybody in: the allow list of ${above.name} does not hold for it`;
+    return site.basicAuth === undefined && above.basicAuth !== undefined
+      ? `site ${site.name} requires no password: the basicAuth of ${above.name} does not apply to it`
       : [];
   });
   const gone = [...was.values()].flatMap(({ site }) => {
     const above = is.has(site.name) ? undefined : siteAbove(site.name, is);
-    return site.allow !== undefined && above !== undefined && above.allow === undefined
-      ? `${site.name} is then answered by site ${above.name}, which lets everybody in`
+    if (above === undefined) return [];
+    if (site.allow !== undefined && above.allow === undefined)
+      return `${site.name} is then answered by site ${above.name}, which lets everybody in`;
+    return site.basicAuth !== undefined && above.basicAuth === undefined
+      ? `${site.name} is then answered by site ${above.name}, which requires no password`
       : [];
   });
   return [...come, ...gone];

@@ -1,9 +1,12 @@
 /** Sites that will not work as somebody expects, by the hosts and services of a plan. Pure. */
 import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
+import { formatDuration } from '../../../crdt/durations.ts';
+import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import { listenedFor, resolveSites } from '../../../crdt/sites/resolve.ts';
 import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
+import { siteTimeoutMsDefault } from '../../../crdt/sites/site.ts';
 import { isEligible } from '../eligibility.ts';
 import { balancersOf } from './balancers.ts';
 
@@ -19,7 +22,19 @@ export function siteWarnings(inputs: PlanInputs): readonly string[] {
         ]
       : [];
   });
-  return [...own, ...portClashes(inputs)];
+  return [...own, ...resolveSites(inputs).flatMap(shortDrain), ...portClashes(inputs)];
+}
+
+/** The defaults alone raise no warning: then nothing says that requests take long. */
+function shortDrain({ site, place, service }: ResolvedSite): readonly string[] {
+  const given = service?.update?.drainMs;
+  if (place.kind === 'tcp' || (given ?? site.timeoutMs) === undefined) return [];
+  const drainMs = given ?? updateDefaults.drainMs;
+  const { timeoutMs = siteTimeoutMsDefault } = site;
+  if (drainMs >= timeoutMs) return [];
+  return [
+    `site ${site.name} has a timeout of ${formatDuration(timeoutMs)}, but ${site.service} drains for only ${formatDuration(drainMs)}: a rollout ends longer requests with 502; raise \`update.drain\` of the service, or lower \`timeout\``,
+  ];
 }
 
 function isStickyInVain({ site, service }: ResolvedSite, hosts: readonly PlanHost[]): boolean {
@@ -39,7 +54,10 @@ export function portClashes(inputs: PlanInputs): readonly string[] {
     return inputs.services.flatMap((service) => {
       const host = hostTakenBy(service, port, balancers);
       if (host === undefined) return [];
-      const way = `take the fixed port ${port} from the service, which a site does not need`;
+      const way =
+        service === one.service
+          ? `remove the fixed port ${port} from the service, or add the site with \`trellis site add\`, which takes the port over`
+          : `take the fixed port ${port} from the service, which a site does not need`;
       return [
         `site ${one.site.name} needs port ${port} on ${host.name}, where service ${service.name} has it; ${way}`,
       ];
@@ -47,7 +65,7 @@ export function portClashes(inputs: PlanInputs): readonly string[] {
   });
 }
 
-function hostTakenBy(
+export function hostTakenBy(
   service: Service,
   port: number,
   balancers: readonly PlanHost[],

@@ -13,6 +13,7 @@ interface FieldProps {
   /** Several lines. */
   readonly rows?: number;
   readonly isCode?: boolean;
+  readonly isPassword?: boolean;
   /** For whoever looks where something was pasted. */
   readonly name?: string;
 }
@@ -47,9 +48,12 @@ export function Field(props: FieldProps) {
         {label}
         {rows === undefined ? (
           <input
-            type="text"
             {...shared}
-            {...(choices.length === 0 ? {} : { list: `${id}-choices` })}
+            {...(choices.length > 0
+              ? { type: 'text', list: `${id}-choices` }
+              : props.isPassword === true
+                ? { type: 'password' }
+                : { type: 'text' })}
             onInput={(event) => (text.value = event.currentTarget.value)}
           />
         ) : (

@@ -236,7 +236,7 @@ export interface ReplicationNote {
   readonly isNew: boolean;
   /** Why it uses rsync, or another method than its file says; null: neither is the case. */
   readonly reason: string | null;
-  /** Its services also mount NFS or CIFS volumes, which are not replicated. */
+  /** The storage's services also mount NFS or CIFS volumes, which are not replicated. */
   readonly hasNetworkVolumes?: boolean;
 }
 
@@ -458,6 +458,11 @@ export interface SiteDetails {
   readonly allow: readonly string[] | null;
   readonly sticky: boolean;
   readonly timeoutMs: number;
+  /** Between balancer and service: 'http', 'https' or 'h2c'. Absent: the host does not say. */
+  readonly protocol?: string;
+  /** Names of the users of its basic authentication. Absent: no password is required. */
+  readonly users?: readonly string[];
+  readonly stripPrefix?: boolean;
   readonly hosts: readonly SiteOnHost[];
   /** Hosts that have an instance and fail a balancer's check. */
   readonly failing: readonly {
@@ -4673,6 +4678,12 @@ export interface Operations {
       readonly sticky?: boolean | undefined;
       /** how long the service may be silent; default 60s */
       readonly requestTimeoutMs?: number | undefined;
+      /** protocol of the service: http (default), https, or h2c for gRPC */
+      readonly protocol?: string | undefined;
+      /** require a password, see `site hash-password`; may be repeated; none: remove it */
+      readonly credentials?: readonly string[] | undefined;
+      /** remove the site's path from requests */
+      readonly stripPrefix?: boolean | undefined;
       /** say what would happen and touch nothing */
       readonly dryRun?: boolean | undefined;
       /** refuse unless it is the plan that --dry-run has shown */
@@ -4683,6 +4694,17 @@ export interface Operations {
       readonly timeoutMs?: number | undefined;
     };
     readonly answer: SiteAddAnswer;
+    readonly message: never;
+  };
+  /** hash a password for the basic authentication of a site */
+  'site/hash-password': {
+    readonly params: {
+      readonly user: string;
+      readonly password: string;
+    };
+    readonly answer: {
+      readonly entry: string;
+    };
     readonly message: never;
   };
   /** list sites with their balancers and certificates */

@@ -1,15 +1,33 @@
 /** A domain and what answers there. All else is in the plan that is shown first, with the DNS records to set. */
+import { useSignal } from '@preact/signals';
+import type { Signal } from '@preact/signals';
 import type { SiteAddAnswer } from '../../operations/sites/site-answers.ts';
 import { Field } from '../add/field.tsx';
+import { call } from '../data/api.ts';
 import { discard, draft } from '../data/drafts.ts';
 import { store } from '../data/store.ts';
 import { consider } from '../deeds/deed.ts';
+import { Problem } from '../parts/problem.tsx';
 import { RightButton } from '../parts/right-button.tsx';
 import { at, go } from '../route.ts';
 
-const names = ['domain', 'service', 'image', 'port', 'role', 'tls', 'aliases', 'allow'] as const;
+const names = [
+  'domain',
+  'service',
+  'image',
+  'port',
+  'role',
+  'tls',
+  'aliases',
+  'allow',
+  'protocol',
+] as const;
 
-function look(): void {
+/** Rejects when the user name or the password is invalid. */
+async function look(password: string): Promise<void> {
+  const user = draft('site.user').value.trim();
+  const hashed =
+    user + password === '' ? null : await call('site/hash-password', { user, password });
   const typed = names.map((name) => [name, draft(`site.${name}`).value.trim()] as const);
   const params = Object.fromEntries(
     typed
@@ -23,7 +41,12 @@ function look(): void {
   consider({
     title: `Add site ${domain}`,
     call: 'site/add',
-    params: { ...params, noWait: true },
+    params: {
+      ...params,
+      ...(hashed === null ? {} : { credentials: [hashed.entry] }),
+      ...(draft('site.stripPrefix').value === '' ? {} : { stripPrefix: true }),
+      noWait: true,
+    },
     isToldInLines: true,
     word: 'Add site',
     done: `${domain} is added`,
@@ -34,7 +57,45 @@ function look(): void {
   });
 }
 
+function RequestFields({ password }: { readonly password: Signal<string> }) {
+  const stripPrefix = draft('site.stripPrefix');
+  return (
+    <>
+      <Field
+        label="Aliases"
+        hint="domains that are redirected to it"
+        text={draft('site.aliases')}
+      />
+      <Field
+        label="Let in"
+        hint="networks; empty: everybody"
+        placeholder="192.0.2.0/24"
+        text={draft('site.allow')}
+      />
+      <Field label="User" hint="for basic authentication; empty: none" text={draft('site.user')} />
+      <Field label="Password" hint="only its hash is stored" isPassword text={password} />
+      <Field
+        label="Protocol"
+        hint="of the service; h2c for gRPC"
+        placeholder="http"
+        choices={['http', 'https', 'h2c']}
+        text={draft('site.protocol')}
+      />
+      <label class="check">
+        <input
+          type="checkbox"
+          checked={stripPrefix.value !== ''}
+          onChange={(event) => (stripPrefix.value = event.currentTarget.checked ? 'yes' : '')}
+        />
+        Remove the path prefix from requests
+      </label>
+    </>
+  );
+}
+
 export function AddSite() {
+  const password = useSignal('');
+  const problem = useSignal<string | null>(null);
   const field = (name: (typeof names)[number]) => draft(`site.${name}`);
   const isSaid = (name: (typeof names)[number]): boolean => field(name).value.trim() !== '';
   return (
@@ -42,7 +103,8 @@ export function AddSite() {
       class="form-wide"
       onSubmit={(event) => {
         event.preventDefault();
-        look();
+        problem.value = null;
+        look(password.value).catch((error: Error) => (problem.value = error.message));
       }}
     >
       <h1>Add site</h1>
@@ -79,14 +141,9 @@ export function AddSite() {
           choices={['acme', 'off']}
           text={field('tls')}
         />
-        <Field label="Aliases" hint="domains that are redirected to it" text={field('aliases')} />
-        <Field
-          label="Let in"
-          hint="networks; empty: everybody"
-          placeholder="192.0.2.0/24"
-          text={field('allow')}
-        />
+        <RequestFields password={password} />
       </section>
+      <Problem text={problem.value} />
       <div class="buttons">
         <RightButton
           type="submit"

@@ -45,6 +45,7 @@ export function SitePage({ name }: { readonly name: string }) {
 
 function About({ site, tone }: PartProps) {
   const { state, reason, todo, service, port, url, allow, aliases, failing } = site;
+  const { protocol = 'http', users, stripPrefix } = site;
   return (
     <section class="card about" aria-label="State">
       <p>
@@ -63,6 +64,9 @@ function About({ site, tone }: PartProps) {
         {port !== null && `, port ${port}`}, for {allow?.join(', ') ?? 'everybody'}
         {aliases.length > 0 && `; ${aliases.join(', ')} redirected`}
       </p>
+      {protocol !== 'http' && <p>Protocol of the service: {protocol}</p>}
+      {users !== undefined && <p>Password required; users: {users.join(', ')}</p>}
+      {stripPrefix === true && <p>The path prefix is removed from requests.</p>}
       {failing.map(({ host, answer }) => (
         <p key={host}>
           <Sign tone="warn" /> the check fails on {host}: {answer}

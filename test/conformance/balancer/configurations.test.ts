@@ -145,7 +145,7 @@ test(
         expect(await tryFiles(join(dir, 'files'), all)).toBeNull();
         const heads = all['haproxy.cfg']!.split('\n').filter((line) => /^[a-z]/.test(line));
         const tcp = balancer.sites.filter(({ name }) => name.startsWith(':')).length;
-        expect(heads).toHaveLength(4 + tcp + pools.length + balancer.sites.length);
+        expect(heads).toHaveLength(6 + tcp + pools.length + balancer.sites.length);
       }),
       { numRuns: extent({ quick: 40, full: 150, soak: 1_000 }) },
     );

@@ -72,6 +72,7 @@ export interface Asked {
   /** An address of loopback. */
   readonly from?: string;
   readonly agent?: Agent;
+  readonly body?: string | Buffer;
 }
 
 export interface Answer {
@@ -82,6 +83,7 @@ export interface Answer {
 
 export interface Started extends AsyncDisposable {
   readonly control: Control;
+  readonly port: number;
   ask(host: string, asked?: Asked): Promise<Answer>;
 }
 
@@ -110,6 +112,7 @@ export async function startHaproxy(
   await eventually(() => control.running(), { withinMs: 30_000, what: 'haproxy answers' });
   return {
     control,
+    port,
     ask: (host, asked = {}) => ask(port, host, asked),
     [Symbol.asyncDispose]: async () => {
       child.kill('SIGKILL');
@@ -122,7 +125,7 @@ export async function startHaproxy(
 function ask(
   port: number,
   host: string,
-  { from, headers, agent, ...more }: Asked,
+  { from, headers, agent, body: sent, ...more }: Asked,
 ): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const options = {
@@ -141,6 +144,6 @@ function ask(
       );
     })
       .on('error', reject)
-      .end();
+      .end(sent);
   });
 }

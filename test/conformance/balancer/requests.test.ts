@@ -1,58 +1,19 @@
 /** Requests through a real haproxy to real servers: who gets them, what they say of the visitor, and that a swap loses none. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { Agent, createServer } from 'node:http';
-import type { RequestListener, Server } from 'node:http';
+import { Agent } from 'node:http';
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
-import { afterEach, expect, onTestFinished, test } from 'vitest';
-import type { Candidate, DesiredPool, DesiredSite } from '../../../plugins/balancer-api.ts';
+import { expect, onTestFinished, test } from 'vitest';
 import { entryCommands, writtenEntries } from '../../../plugins/balancer/entries.ts';
 import { checksOf } from '../../../plugins/balancer/figures.ts';
 import { eventually } from '../../await.ts';
 import { extent } from '../../run/extent.ts';
 import { candidate, freePort, site, startHaproxy } from './haproxy.ts';
 import type { Routes } from './haproxy.ts';
+import { routes, serve } from './instances.ts';
 
-const servers: Server[] = [];
 const soon = { withinMs: 30_000 };
-
-afterEach(() => {
-  for (const server of servers.splice(0)) server.close().closeAllConnections();
-});
-
-async function serve(host: number, port: number, answer: RequestListener): Promise<Server> {
-  const server = createServer({ keepAliveTimeout: 600_000 }, answer).listen(
-    port,
-    `127.0.0.${host}`,
-  );
-  servers.push(server);
-  await once(server, 'listening');
-  return server;
-}
-
-function routes(
-  number: number,
-  candidates: readonly Candidate[],
-  more: Partial<DesiredSite> = {},
-  pool: Partial<DesiredPool> = {},
-): Routes {
-  return {
-    sites: [site('a.test', { pool: 'web/http', ...more })],
-    pools: [
-      {
-        key: 'web/http',
-        number,
-        isExclusive: false,
-        drainMs: 30_000,
-        check: null,
-        candidates,
-        ...pool,
-      },
-    ],
-    trust: [],
-  };
-}
 
 test('swaps under load lose no request, and leave no connection to the instance before', async () => {
   const port = await freePort();
@@ -217,26 +178,64 @@ test("a visitor's word on who it is counts for nothing, and that of a trusted pr
   ]);
 });
 
-test.each([
-  '/admin',
-  '/admin/',
-  '//admin',
-  '/%61dmin/x',
-  '/x/../admin',
-  '/./admin',
-  '/admin%2fx',
-  '/admin?a',
-  '/admin/%zz',
-  '/admin;x',
-])('a closed path is closed also when it is written %s', async (path) => {
-  const open = ['http-request return status 200'];
+test('trusted proxies in X-Forwarded-For are skipped from the right', async () => {
+  const port = await freePort();
+  await serve(1, port, ({ headers }, response) => response.end(headers['x-forwarded-for']));
+  const trust = ['127.0.0.7/32', '198.51.100.0/24', '2001:db8::/32'];
+  await using haproxy = await startHaproxy({ ...routes(port, [candidate(1)]), trust });
+  const clients = {
+    '203.0.113.9, 198.51.100.7': '203.0.113.9',
+    '192.0.2.1, 203.0.113.9, 2001:db8::1,198.51.100.7': '203.0.113.9',
+    '198.51.100.8, 203.0.113.9': '203.0.113.9',
+    '198.51.100.8, 198.51.100.7': '198.51.100.8',
+    '192.0.2.1, 192.0.2.2, unknown, 198.51.100.7': '198.51.100.7',
+    '': '127.0.0.7',
+  };
+  for (const [list, client] of Object.entries(clients)) {
+    const asked = { from: '127.0.0.7', headers: { 'x-forwarded-for': list } };
+    expect((await haproxy.ask('a.test', asked)).body, list).toBe(client);
+  }
+});
+
+test('sticky sites of one domain do not share a cookie', async () => {
+  const port = await freePort();
+  await serve(1, port, (_, response) => response.end());
+  const sites = ['a.test', 'a.test/x', 'a.test/y'].map((name) =>
+    site(name, { pool: 'web/http', isSticky: true }),
+  );
+  await using haproxy = await startHaproxy({ ...routes(port, [candidate(1)]), sites });
+  const names = new Set<string>();
+  for (const path of ['/', '/x', '/y'])
+    names.add(String((await haproxy.ask('a.test', { path })).headers['set-cookie']).split('=')[0]!);
+  expect(names.size).toBe(3);
+  expect(names).toContain('trellis-host');
+});
+
+test('no spelling of a restricted path gets past its restriction, and ordinary paths are served', async () => {
+  const open = { include: ['http-request return status 200'] };
+  const closed = { ...open, allow: ['192.0.2.0/24'] };
   const sites = [
-    site('a.test', { include: open }),
-    site('a.test/admin', { allow: ['192.0.2.0/24'], include: open }),
+    site('a.test', open),
+    site('a.test/admin', closed),
+    site('b.test', closed),
+    site('b.test/public', open),
+    site('*.c.test', closed),
+    site('x.c.test/public', open),
   ];
   await using haproxy = await startHaproxy({ sites, pools: [], trust: [] });
-  expect([400, 403]).toContain((await haproxy.ask('a.test', { path })).status);
-  expect((await haproxy.ask('a.test', { path: '/administration' })).status).toBe(200);
+  const served = async (host: string, paths: readonly string[]): Promise<readonly string[]> => {
+    const answers = await Promise.all(paths.map((path) => haproxy.ask(host, { path })));
+    return paths.filter((_, at) => ![400, 403].includes(answers[at]!.status));
+  };
+  const admin = String.raw`/admin /admin/ //admin /%61dmin/x /x/../admin /./admin /admin%2fx /admin?a /admin/%zz /admin;x
+    /;%2fx/admin /;%2Fx/admin /;%5cx/admin /;x/admin /x/..;/admin /x/%2e%2e/admin /x/%252e%252e/admin /admin%3bx /%2561dmin
+    /\admin /admin\x /x\..\admin /x%5c..%5cadmin //x/admin /\x/admin /ADMIN /admin%20 /ad%09min /admin%00 /admin%3fx /admin%23x`;
+  expect(await served('a.test', admin.split(/\s+/))).toEqual([]);
+  const ordinary = String.raw`/ /administration /x/admin //x /x;jsessionid=1 /@scope%2fname /100%25 /caf%C3%A9 /a%20b /.well-known/x /x?y=/../admin`;
+  expect(await served('a.test', ordinary.split(' '))).toEqual(ordinary.split(' '));
+  const escapes = String.raw`/public/../x /public/..;/x /public/%2e%2e/x /public/..\x /public%2fx //public/x /%70ublic`;
+  for (const host of ['b.test', 'x.c.test'])
+    expect(await served(host, [...escapes.split(' '), '/public/x'])).toEqual(['/public/x']);
 });
 
 test('the first visitor of a new haproxy gets 503 for a stopped exclusive service whose host is silent', async () => {

@@ -146,7 +146,7 @@ test.each(examples)('trellis %s', async (line) => {
     const { output } = await runLine(world, `${typed} --dry-run`);
     expect(output).not.toMatch(/INTERNAL|\[object /);
   }
-  const asksPassphrase = /^(init|login|operator (enter|passwd))/.test(line);
+  const asksPassphrase = /^(init|login|operator (enter|passwd)|site hash-password)/.test(line);
   const { exit, output } = await runLine(world, typed, {
     ...(asksPassphrase && { answers: [passphrase, passphrase, passphrase] }),
     ...(ending === 130 && { forMs: 2_000 }),

@@ -8,6 +8,7 @@ const services = `services:
   shop: { role: web, image: "shop:1", ports: [{ name: http, container: 8080 }, { name: admin, container: 81 }] }
   two: { role: web, image: "two:1", ports: [81, 82] }
 `;
+const bcrypt = (cost: string): string => `$2y$${cost}$${'a'.repeat(53)}`;
 const read = (sites: string) =>
   parseDesiredFile(`apiVersion: trellis/v1\n${services}sites:\n${sites}\n`, 'file');
 
@@ -98,6 +99,22 @@ test.each([
   ],
   ['a.test: { service: shop, include: "retries 1\\rglobal" }', 'has a control character'],
   ['a.test: { service: shop, ssl: true }', 'tls'],
+  ['a.test: { service: shop, protocol: ftp }', 'must be http or https or h2c'],
+  ['":5432": { service: shop, protocol: https }', 'protocol is for domains'],
+  [`":5432": { service: shop, basicAuth: "ann:${bcrypt('05')}" }`, 'basicAuth is for domains'],
+  ['a.test: { service: shop, stripPrefix: true }', 'is for a site with a path'],
+  ['a.test: { service: shop, basicAuth: [] }', 'is empty'],
+  [
+    'a.test: { service: shop, basicAuth: "ann:secret" }',
+    'no bcrypt or SHA-crypt hash for user ann',
+  ],
+  [
+    'a.test: { service: shop, basicAuth: "ann:$apr1$salt$0123456789012345678901" }',
+    'hash-password',
+  ],
+  [`a.test: { service: shop, basicAuth: "ann:${bcrypt('14')}" }`, 'too slow'],
+  [`a.test: { service: shop, basicAuth: "ann:${bcrypt('05')}' groups x" }`, 'no bcrypt'],
+  [`a.test: { service: shop, basicAuth: "a #n:${bcrypt('05')}" }`, 'is not USER:HASH'],
 ])('%s is refused with its line', (site, words) => {
   const { errors } = read(`  ${site}`) as { errors: { line: number; message: string }[] };
   expect(errors.map(({ message }) => message).join('\n')).toContain(words);

@@ -2,6 +2,7 @@
 import { beforeEach, expect, test } from 'vitest';
 import { exportFile } from '../../../crdt/file/export-file.ts';
 import { balancerTopic } from '../../../crdt/facts/balancer-fact.ts';
+import { isShownLeaf } from '../../../crdt/kinds/shown-leaves.ts';
 import { levelPut } from '../../../crdt/levels.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
@@ -10,6 +11,9 @@ import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { roleOperations } from '../../../daemon/operations/hosts/role.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
 import { isPlanStale } from '../../../daemon/operations/planning/planning.ts';
+import { auditedParams } from '../../../daemon/operations/audit/audited-params.ts';
+import { siteRequests } from '../../../daemon/plan/sites/site-requests.ts';
+import { resolveSites } from '../../../crdt/sites/resolve.ts';
 import type { SiteAddAnswer, SiteRow } from '../../../daemon/operations/sites/site-answers.ts';
 import { siteTroubles } from '../../../daemon/operations/sites/site-troubles.ts';
 import { siteOperations } from '../../../daemon/operations/sites/site.ts';
@@ -303,4 +307,111 @@ test('a role that a service has is no typo, also where nobody has created it', a
     (await run<EditAnswer>('role/add', { roles: [role], hosts: ['h3'] })).warnings ?? [];
   expect(await warnings('web')).toEqual([]);
   expect(await warnings('wbe')).toEqual([expect.stringContaining('no role wbe')]);
+});
+
+test('site add sets protocol, users and prefix, and only exports have the hash', async () => {
+  await apply('');
+  const remote = async () => ({ host: 'h1', isInstalled: true, taken: [], counts: [] });
+  const { entry } = await run<{ entry: string }>('site/hash-password', {
+    user: 'ann',
+    password: 'x',
+  });
+  const site = '192.0.2.7/tool';
+  const given = {
+    site,
+    service: 'shop',
+    tls: 'off',
+    protocol: 'grpc',
+    credentials: [entry],
+    stripPrefix: true,
+    noWait: true,
+  };
+  await run('site/add', given, { remote });
+  expect(exportFile(node.envView())['sites']).toEqual({
+    [site]: { service: 'shop', tls: 'off', protocol: 'h2c', basicAuth: [entry], stripPrefix: true },
+  });
+  node.host('h1').roles = [];
+  await apply('');
+  const shown = await run('site/show', { site }, { remote });
+  expect(shown).toMatchObject({ protocol: 'h2c', users: ['ann'], stripPrefix: true });
+  expect(JSON.stringify([shown, auditedParams(given)])).not.toContain('$2');
+  expect(isShownLeaf('/basicAuth')).toBe(false);
+  await run(
+    'site/add',
+    { site, protocol: 'http', credentials: ['none'], stripPrefix: false, noWait: true },
+    { remote },
+  );
+  expect(exportFile(node.envView())['sites']).toEqual({ [site]: { service: 'shop', tls: 'off' } });
+});
+
+const users = `basicAuth: "ann:$2y$05$${'a'.repeat(53)}"`;
+
+test.each([users, 'protocol: https', 'stripPrefix: true'])('%s needs level 7', async (field) => {
+  node.doc.edit(session.id, 'level', [levelPut(6)]);
+  await expect(apply(`a.test/x: { service: shop, ${field} }`)).rejects.toMatchObject({
+    code: 'LEVEL_TOO_LOW',
+  });
+});
+
+test('the plan warns of a path without a password below a site that has one', async () => {
+  const { plan } = await apply(`a.test: { service: shop, ${users} }, a.test/x: { service: shop }`);
+  expect(plan?.warnings).toEqual([expect.stringContaining('site a.test/x requires no password')]);
+});
+
+test.each([
+  ['timeout: 5m', '', ['timeout of 5m, but shop drains for only 30s']],
+  ['', 'update: { drain: 5s }, ', ['timeout of 1m, but shop drains for only 5s']],
+  ['timeout: 5m', 'update: { drain: 5m }, ', []],
+])('with site {%s} and service {%s} the plan warns of %j', async (site, service, warnings) => {
+  const { plan } = await apply(
+    `a.test: { service: shop, ${site} }`,
+    {},
+    shop.replace('role', `${service}role`),
+  );
+  expect(plan?.warnings).toEqual(warnings.map((words) => expect.stringContaining(words)));
+});
+
+test('a site whose balancers see only errors is down, with an alert', async () => {
+  await apply('a.test: { service: shop, tls: off }');
+  for (const host of ['h1', 'h2']) says(host, { failing: ['a.test'] });
+  expect(await row()).toMatchObject({ state: 'down', todo: expect.stringContaining('--protocol') });
+  expect(siteTroubles(node, 0)).toMatchObject([{ subject: 'site a.test' }]);
+});
+
+test('health checks use the domain of a site, and a wildcard only as a last resort', async () => {
+  const requests = async (sites: string) => {
+    await apply(`"*.a.test": { service: shop, tls: off }, ":5000": { service: shop }, ${sites}`);
+    return siteRequests(resolveSites(node.committed!.inputs)).get('shop');
+  };
+  expect(await requests('')).toEqual({
+    8080: { host: 'www.a.test', scheme: 'http', protocol: 'http' },
+  });
+  expect(await requests('b.test/x: { service: shop, protocol: h2c }')).toEqual({
+    8080: { host: 'b.test', scheme: 'https', protocol: 'h2c' },
+  });
+});
+
+test('site add takes port 80 over from its service, whose file can be applied unchanged afterwards', async () => {
+  const ports =
+    '[{ name: http, container: 8080, host: 80, expose: public, reach: cluster }, "2222:22"]';
+  const applyProject = () => apply('', {}, `shop: { role: web, image: "shop:1", ports: ${ports} }`);
+  const published = () =>
+    node
+      .envView()
+      .services.get('shop')
+      ?.ports.flatMap(({ host }) => host ?? []);
+  await applyProject();
+  const remote = async () => ({
+    host: 'h1',
+    isInstalled: true,
+    taken: [{ port: 80, by: 'docker-proxy' }],
+    counts: [],
+  });
+  const given = { site: '192.0.2.7', service: 'shop', tls: 'off', noWait: true };
+  const { parts } = await run<SiteAddAnswer>('site/add', { ...given, dryRun: true }, { remote });
+  expect(parts[0]).toMatchObject({ what: 'take over port 80 from shop' });
+  expect(published()).toEqual([80, 2222]);
+  await run('site/add', given, { remote });
+  expect(published()).toEqual([2222]);
+  expect(await applyProject()).toMatchObject({ changed: 0 });
 });

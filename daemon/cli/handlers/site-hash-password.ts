@@ -1,0 +1,18 @@
+/** `trellis site hash-password`: the password is read here, so that it is never an argument. */
+import { ClusterError } from '../../errors.ts';
+import { show } from '../show.ts';
+import type { Run } from '../spec.ts';
+import type { Terminal } from '../terminal.ts';
+
+export async function run(run: Run): Promise<number> {
+  const password = await readPassword(run.terminal);
+  await show(run, await run.client.call('site/hash-password', { ...run.params, password }));
+  return 0;
+}
+
+async function readPassword(terminal: Terminal): Promise<string> {
+  if (!terminal.isInTty) return (await terminal.readInput()).toString().replace(/\r?\n$/, '');
+  const password = await terminal.askSecret('Password: ');
+  if ((await terminal.askSecret('Repeat the password: ')) === password) return password;
+  throw new ClusterError('INVALID', { reason: 'the passwords differ' });
+}

@@ -1,0 +1,37 @@
+/** `trellis site hash-password`: makes an entry for a site's `basicAuth`. Nothing is stored. */
+import { randomBytes } from 'node:crypto';
+import { z } from 'zod';
+import { userPattern, userWords } from '../../../crdt/sites/basic-auth.ts';
+import { define, params } from '../define.ts';
+
+/** haproxy computes the hash for every request; this cost takes about 4 ms. */
+const costFactor = 6;
+/** bcrypt ignores the rest. */
+const passwordBytesMax = 72;
+
+export const hashPasswordOperation = define({
+  group: 'site',
+  command: 'hash-password',
+  summary: 'hash a password for the basic authentication of a site',
+  access: 'operator',
+  isMutation: false,
+  privilege: 'none',
+  params: params({
+    user: z.string().regex(userPattern, `must be ${userWords}`),
+    password: z
+      .string()
+      .regex(/^\P{Cc}+$/u, 'must be one line of text')
+      .refine(
+        (text) => Buffer.byteLength(text) <= passwordBytesMax,
+        `must have at most ${passwordBytesMax} bytes`,
+      ),
+  }),
+  run: async (_context, { user, password }) => ({
+    entry: `${user}:${await hashPassword(password)}`,
+  }),
+});
+
+export async function hashPassword(password: string): Promise<string> {
+  const { bcrypt } = await import('hash-wasm');
+  return await bcrypt({ password, salt: randomBytes(16), costFactor });
+}

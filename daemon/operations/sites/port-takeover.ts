@@ -1,0 +1,63 @@
+/** A site takes over the ports, such as 80, that its own service publishes on the balancers. */
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { pointerOf } from '../../../crdt/document/pointer.ts';
+import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
+import type { Service, ServicePort } from '../../../crdt/objects.ts';
+import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
+import { listenedFor, resolveSites } from '../../../crdt/sites/resolve.ts';
+import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
+import { balancersOf } from '../../plan/sites/balancers.ts';
+import { hostTakenBy } from '../../plan/sites/site-warnings.ts';
+
+export function portsToTake(
+  one: ResolvedSite,
+  service: Service,
+  hosts: readonly PlanHost[],
+): readonly ServicePort[] {
+  const balancers = balancersOf(one, hosts);
+  return service.ports.filter((port) =>
+    listenedFor(one).some(
+      (number) => hostTakenBy({ ...service, ports: [port] }, number, balancers) !== undefined,
+    ),
+  );
+}
+
+/** The service keeps these ports inside its container. */
+export function unpublishPuts(service: Service, ports: readonly ServicePort[]): readonly LeafPut[] {
+  return ports
+    .flatMap(({ name, expose }) => [
+      pointerOf('ports', name, 'host'),
+      ...(expose === 'public' ? [pointerOf('ports', name, 'expose')] : []),
+      ...(service.publish?.[name] === undefined ? [] : [pointerOf('publish', name)]),
+    ])
+    .map((pointer) => ({ object: service.id, pointer, value: null }));
+}
+
+/** The file of a service may go on publishing a port that a site from elsewhere has taken over: the port stays with the site. */
+export function withoutTakenPorts(file: DesiredFile, inputs: PlanInputs | undefined): DesiredFile {
+  if (inputs?.sites === undefined) return file;
+  const sites = Map.groupBy(resolveSites(inputs), ({ site }) => site.service);
+  const services = file.services.map((said) => {
+    const { ports = [], publish = {} } = said;
+    const published = ports.map(
+      (port) => ({ protocol: 'tcp', expose: 'members', ...port }) as const,
+    );
+    const taken = new Set(
+      (sites.get(said.name) ?? []).flatMap((one) => {
+        if (one.service === null || one.service.source === one.site.source) return [];
+        const service = { ...one.service, ports: published, publish };
+        return portsToTake(one, service, inputs.hosts).map(({ name }) => name);
+      }),
+    );
+    if (taken.size === 0) return said;
+    return {
+      ...said,
+      ports: ports.map((port) => {
+        const { host: _host, expose: _expose, ...unpublished } = port;
+        return taken.has(port.name) ? unpublished : port;
+      }),
+      publish: Object.fromEntries(Object.entries(publish).filter(([name]) => !taken.has(name))),
+    };
+  });
+  return { ...file, services };
+}

@@ -1,0 +1,30 @@
+/** Health checks of a port behind a site carry that site's headers, because many frameworks reject any other host name. Pure. */
+import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
+import { isWildcard } from '../../../crdt/sites/site-name.ts';
+import type { DesiredInstance } from '../../../plugins/api.ts';
+import type { SiteRequest } from '../../../plugins/balancer-api.ts';
+
+/** By service name and container port. */
+export type SiteRequests = ReadonlyMap<string, Readonly<Record<number, SiteRequest>>>;
+
+/** Of several sites for one port the first by name counts, and a wildcard only if there is no other. */
+export function siteRequests(sites: readonly ResolvedSite[]): SiteRequests {
+  const requests = new Map<string, Record<number, SiteRequest>>();
+  const rank = ({ site }: ResolvedSite): number => Number(isWildcard(site.name));
+  for (const { site, place, port, tls } of sites.toSorted((a, b) => rank(a) - rank(b))) {
+    if (place.kind === 'tcp' || port === null) continue;
+    const byPort = requests.get(site.service) ?? {};
+    byPort[port.container] ??= {
+      host: place.domain.replace('*', 'www'),
+      scheme: tls === 'off' ? 'http' : 'https',
+      protocol: site.protocol ?? 'http',
+    };
+    requests.set(site.service, byPort);
+  }
+  return requests;
+}
+
+export function withSiteRequests(instance: DesiredInstance, all: SiteRequests): DesiredInstance {
+  const own = all.get(instance.service);
+  return own === undefined ? instance : { ...instance, siteRequests: own };
+}

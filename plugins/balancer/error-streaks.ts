@@ -1,0 +1,61 @@
+/** Finds sites whose latest responses were all errors although their service passes its check. */
+import { balancerListMax } from '../../crdt/facts/balancer-fact.ts';
+import type { DesiredBalancer } from '../balancer-api.ts';
+import type { StatRow } from './control.ts';
+import { backendOf } from './labels.ts';
+
+/** So many responses with a 5xx status in a row make a site fail. */
+const streakMin = 3;
+/** A site without requests may have been repaired meanwhile. */
+const forgetMs = 600_000;
+
+interface Streak {
+  /** Changes with the process and with the instances: earlier errors say nothing about new ones. */
+  readonly epoch: string;
+  readonly errors: number;
+  readonly others: number;
+  readonly length: number;
+  readonly lastErrorMs: number;
+}
+
+interface Sample {
+  readonly pid: number;
+  /** Of all backends. */
+  readonly rows: readonly StatRow[];
+  /** Pools without a healthy host, which are reported as such. */
+  readonly empty: readonly string[];
+  readonly nowMs: number;
+}
+
+export class ErrorStreaks {
+  #streaks: ReadonlyMap<string, Streak> = new Map();
+
+  /** Returns the names of the sites that fail. */
+  update(
+    { sites, pools }: Pick<DesiredBalancer, 'sites' | 'pools'>,
+    { pid, rows, empty, nowMs }: Sample,
+  ): readonly string[] {
+    const byName = new Map(rows.map((row) => [row['pxname'], row]));
+    const instances = new Map(
+      pools.map(({ key, candidates }) => [key, candidates.map(({ leads }) => leads).join()]),
+    );
+    const next = new Map<string, Streak>();
+    for (const { name, pool } of sites) {
+      if (pool === null || empty.includes(pool)) continue;
+      const count = (digit: number): number =>
+        Number(byName.get(backendOf(name))?.[`hrsp_${digit}xx`] ?? 0);
+      const [errors, others] = [count(5), count(1) + count(2) + count(3) + count(4)];
+      const now = { epoch: `${pid} ${instances.get(pool)}`, errors, others };
+      const was = this.#streaks.get(name);
+      const isContinued = was?.epoch === now.epoch && was.others === others;
+      const lastErrorMs = was?.errors === errors ? was.lastErrorMs : nowMs;
+      const length =
+        isContinued && nowMs - lastErrorMs < forgetMs ? was.length + errors - was.errors : 0;
+      next.set(name, { ...now, length, lastErrorMs });
+    }
+    this.#streaks = next;
+    return [...next]
+      .flatMap(([name, { length }]) => (length >= streakMin ? name : []))
+      .slice(0, balancerListMax);
+  }
+}
