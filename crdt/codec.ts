@@ -2,7 +2,7 @@
  * Deterministic CBOR (RFC 8949 core rules via cborg): equal values give equal bytes, so hashes and signatures are stable.
  * Received bytes are kept and forwarded as they came, never re-encoded: that is how fields of a newer version survive.
  */
-import { decode as cborDecode, encode as cborEncode } from 'cborg';
+import { Tokenizer, decode as cborDecode, encode as cborEncode } from 'cborg';
 
 const decodeOptions = {
   allowIndefinite: false,
@@ -24,6 +24,22 @@ export function decode(bytes: Uint8Array): unknown {
     // Garbage from a peer is an expected input; the caller counts and drops it.
     return null;
   }
+}
+
+/** One byte can decode to an object, so a frame of a few megabytes could take a gigabyte. Real frames have far fewer items. */
+const frameItemsMax = 500_000;
+
+/** As `decode`, and null for a frame with too many items. */
+export function decodeFrame(frame: Uint8Array): unknown {
+  if (frame.length <= frameItemsMax) return decode(frame);
+  const tokens = new Tokenizer(frame, decodeOptions);
+  try {
+    for (let items = 0; !tokens.done(); tokens.next()) if (++items > frameItemsMax) return null;
+  } catch {
+    // Garbage, as in `decode`.
+    return null;
+  }
+  return decode(frame);
 }
 
 /** Compares byte strings as unsigned bytes, shorter first on a tie. The one order used for hashes and keys. */

@@ -10,15 +10,19 @@ import type { Stream } from '@libp2p/interface';
 /** Unread messages beyond this pause the stream. */
 const bufferedBytesMax = 1 << 20;
 const resumeBelowBytes = 256 << 10;
+/** Memory of an unread message beyond its bytes: empty ones must pause the stream too. */
+const frameOverheadBytes = 64;
 const lengthBytesMax = 5;
 
 export class FramedStream {
   readonly #stream: Stream;
   readonly #frameBytesMax: number;
   readonly #ended = new AbortController();
-  #chunks: Uint8Array[] = [];
-  #chunkBytes = 0;
-  #needed: number | null = null;
+  /** The length of the next message, as far as it has arrived. */
+  #prefix = { value: 0, bytes: 0 };
+  /** A copy: the receiver may keep it without keeping the packets it came in. Null: its length is still being read. */
+  #partial: Uint8Array | null = null;
+  #filled = 0;
 
   #frames: Uint8Array[] = [];
   #frameBytes = 0;
@@ -61,7 +65,7 @@ export class FramedStream {
   async next(signal?: AbortSignal): Promise<Uint8Array | null> {
     const frame = this.#frames.shift();
     if (frame !== undefined) {
-      this.#frameBytes -= frame.length;
+      this.#frameBytes -= frame.length + frameOverheadBytes;
       if (this.#frameBytes < resumeBelowBytes) this.#resume();
       return frame;
     }
@@ -134,62 +138,30 @@ export class FramedStream {
   }
 
   #feed(bytes: Uint8Array): void {
-    if (this.#error !== null) return;
-    this.#chunks.push(bytes);
-    this.#chunkBytes += bytes.length;
-    for (;;) {
-      if (this.#needed === null && !this.#readLength()) break;
-      if (this.#needed === null || this.#chunkBytes < this.#needed) break;
-      const frame = this.#take(this.#needed);
-      this.#needed = null;
+    for (let at = 0; at < bytes.length && this.#error === null;) {
+      if (this.#partial === null) this.#readLength(bytes[at++] ?? 0);
+      const frame = this.#partial;
+      if (frame === null) continue;
+      const part = bytes.subarray(at, at + frame.length - this.#filled);
+      frame.set(part, this.#filled);
+      at += part.length;
+      this.#filled += part.length;
+      if (this.#filled < frame.length) return;
+      this.#partial = null;
+      this.#filled = 0;
       this.#deliver(frame);
     }
   }
 
-  /** False: the length is not all here yet, or it is wrong. */
-  #readLength(): boolean {
-    let length = 0;
-    for (let i = 0; i < lengthBytesMax && i < this.#chunkBytes; i++) {
-      const byte = this.#peek(i);
-      length += (byte & 0x7f) * 2 ** (7 * i);
-      if ((byte & 0x80) !== 0) continue;
-      if (length > this.#frameBytesMax) break;
-      this.#take(i + 1);
-      this.#needed = length;
-      return true;
-    }
-    if (this.#chunkBytes < lengthBytesMax && length <= this.#frameBytesMax) return false;
-    const error = new MalformedFrame(`a message of more than ${this.#frameBytesMax} bytes`);
-    this.#chunks = [];
-    this.#chunkBytes = 0;
-    this.#finish(error);
-    this.#stream.abort(error);
-    return false;
-  }
-
-  #peek(index: number): number {
-    let left = index;
-    for (const chunk of this.#chunks) {
-      if (left < chunk.length) return chunk[left] ?? 0;
-      left -= chunk.length;
-    }
-    return 0;
-  }
-
-  /** A copy: the receiver may keep it without keeping the packet it came in. */
-  #take(count: number): Uint8Array {
-    const out = new Uint8Array(count);
-    let filled = 0;
-    while (filled < count) {
-      const chunk = this.#chunks[0] ?? new Uint8Array(0);
-      const part = chunk.subarray(0, count - filled);
-      out.set(part, filled);
-      filled += part.length;
-      if (part.length === chunk.length) this.#chunks.shift();
-      else this.#chunks[0] = chunk.subarray(part.length);
-    }
-    this.#chunkBytes -= count;
-    return out;
+  #readLength(byte: number): void {
+    const value = this.#prefix.value + (byte & 0x7f) * 2 ** (7 * this.#prefix.bytes);
+    const isLast = (byte & 0x80) === 0;
+    this.#prefix = isLast ? { value: 0, bytes: 0 } : { value, bytes: this.#prefix.bytes + 1 };
+    if (value > this.#frameBytesMax || this.#prefix.bytes === lengthBytesMax) {
+      const error = new MalformedFrame(`a message of more than ${this.#frameBytesMax} bytes`);
+      this.#finish(error);
+      this.#stream.abort(error);
+    } else if (isLast) this.#partial = new Uint8Array(value);
   }
 
   #deliver(frame: Uint8Array): void {
@@ -201,7 +173,7 @@ export class FramedStream {
       waiting.resolve(frame);
     } else {
       this.#frames.push(frame);
-      this.#frameBytes += frame.length;
+      this.#frameBytes += frame.length + frameOverheadBytes;
       if (this.#frameBytes > bufferedBytesMax && this.#stream.readStatus === 'readable')
         this.#stream.pause();
     }
@@ -226,7 +198,7 @@ export class FramedStream {
   #finish(error: Error | null): void {
     if (this.#isAtEnd) return;
     this.#isAtEnd = true;
-    const isCutOff = this.#chunkBytes > 0 || this.#needed !== null;
+    const isCutOff = this.#prefix.bytes > 0 || this.#partial !== null;
     this.#error = error ?? (isCutOff ? new Error('the stream ended within a message') : null);
     const waiting = this.#waiting;
     this.#waiting = null;

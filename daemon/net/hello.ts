@@ -2,7 +2,7 @@
  * The first frame on a control stream, from the dialer and then from the other side. A dialer's `dial()` resolves even
  * when the listener refuses it, so a peer counts as connected only after this exchange.
  */
-import { decode, encode } from '../../crdt/codec.ts';
+import { decodeFrame, encode } from '../../crdt/codec.ts';
 import type { ClusterId } from '../../crdt/ids.ts';
 
 /** Versions of the frames that this release speaks. */
@@ -23,7 +23,7 @@ export function encodeHello(hello: Hello): Uint8Array {
 
 /** Unknown fields of newer versions are ignored. Null: not a hello. */
 export function decodeHello(bytes: Uint8Array): Hello | null {
-  const value = decode(bytes);
+  const value = decodeFrame(bytes);
   if (typeof value !== 'object' || value === null) return null;
   const { kind, clusterId, min, max, run } = value as Record<string, unknown>;
   if (kind !== 'hello' || typeof clusterId !== 'string' || typeof run !== 'string') return null;

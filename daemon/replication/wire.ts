@@ -4,7 +4,7 @@
  * Bytes from peers are values and never throw: a frame that does not parse is counted and dropped. Unknown types are ignored,
  * so that a newer peer can speak more; unknown fields of known types too. Golden bytes in `test/fixtures/` hold every type.
  */
-import { decode, encode } from '../../crdt/codec.ts';
+import { decodeFrame, encode } from '../../crdt/codec.ts';
 import { unhex } from '../../crdt/ids.ts';
 import type { ClusterId, Hash } from '../../crdt/ids.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
@@ -92,7 +92,7 @@ export function encodeMessage(clusterId: ClusterId, message: Message): Uint8Arra
 export type Rejected = { readonly rejected: 'shape' | 'version' | 'cluster' | 'type' };
 
 export function decodeMessage(clusterId: ClusterId, frame: Uint8Array): Message | Rejected {
-  const value = decode(frame);
+  const value = decodeFrame(frame);
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     return { rejected: 'shape' };
   const { v, c, t } = value as Record<string, unknown>;
