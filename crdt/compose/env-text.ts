@@ -7,7 +7,7 @@
  * was set above them too. Quoted ones may go over several lines, and nothing but a comment may follow them. A name alone takes the
  * caller's value.
  */
-import { FileErrors } from '../file/file-tree.ts';
+import { FileErrors, errorsMax } from '../file/file-tree.ts';
 import type { FileError } from '../file/file-tree.ts';
 import type { ComposeWarning } from './warnings.ts';
 import { replaceVariables, unsetWords } from './variables.ts';
@@ -53,7 +53,7 @@ export function readEnvText(
   const found: EnvLine[] = [];
   const visible: Record<string, string> = Object.assign(Object.create(null), earlier, caller);
   let chars = 0;
-  for (let at = 0; at < lines.length; at++) {
+  for (let at = 0; at < lines.length && errors.count <= errorsMax; at++) {
     const line = lines[at] ?? '';
     const place = { line: at + 1, column: 1 };
     if (/^\s*(#|$)/.test(line)) continue;
@@ -76,7 +76,9 @@ export function readEnvText(
     const replaced = (raw: string): string =>
       replaceVariables(raw, visible, {
         unset: (variable) => unset.add(variable),
-        error: (words) => errors.add(place, name, `${name}: ${words}`),
+        error: (words) => {
+          if (errors.count <= errorsMax) errors.add(place, name, `${name}: ${words}`);
+        },
       });
     const quoted = isRaw ? null : quotedValue(lines, at, rest);
     let value: string;

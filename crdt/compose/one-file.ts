@@ -1,5 +1,5 @@
 /** One Compose file as a tree that knows its places, with its variables replaced. */
-import { FileErrors, parseTree } from '../file/file-tree.ts';
+import { FileErrors, parseTree, textBytesMax } from '../file/file-tree.ts';
 import type { FileNode, MapNode } from '../file/file-tree.ts';
 import { mergeTags } from './merge.ts';
 import type { ProjectFiles } from './project-files.ts';
@@ -20,6 +20,8 @@ export interface Loading {
   readonly warnings: ComposeWarning[];
   /** Variables that are named without a default and have no value. */
   readonly unset: Set<string>;
+  /** Characters that variables have added so far, and the warnings that were given about them. */
+  readonly expansion: { chars: number; readonly warned: Set<string> };
   /** Of these files; an included project has more of its own. */
   readonly variables: Variables;
   /** Directory that the paths of these files begin in, from that of the project on; '' is that one. */
@@ -55,24 +57,31 @@ const nameMaps: ReadonlySet<string> = new Set([
 
 /** In every text, but not in the keys of maps, nor in what is for other programs. */
 export function withVariables(tree: FileNode, loading: Loading): FileNode {
-  const { errors, warnings, unset, variables } = loading;
+  const { errors, warnings, unset, variables, expansion } = loading;
   const replace = (node: FileNode, key = ''): FileNode => {
     if (node.kind === 'list') return { ...node, items: node.items.map((item) => replace(item)) };
     if (node.kind === 'map') return replaceIn(node, nameMaps.has(key));
     if (typeof node.value !== 'string' || !node.value.includes('$')) return node;
+    if (expansion.chars > textBytesMax) return node;
     const text = replaceVariables(node.value, variables, {
       unset: (name) => {
         unset.add(name);
         const message = `${unsetWords(name)}; write $$ if a $ is meant`;
         const { line, file } = node;
-        const isTold = warnings.some(
-          (one) => one.file === file && one.line === line && one.message === message,
-        );
-        if (!isTold)
-          warnings.push({ ...(file === undefined ? {} : { file }), line, path: '', message });
+        const warning = `${file}:${line} ${name}`;
+        if (expansion.warned.has(warning)) return;
+        expansion.warned.add(warning);
+        warnings.push({ ...(file === undefined ? {} : { file }), line, path: '', message });
       },
       error: (words) => errors.add(node, '', words),
     });
+    expansion.chars += Math.max(0, text.length - node.value.length);
+    if (expansion.chars > textBytesMax)
+      errors.add(
+        node,
+        '',
+        `the variables of this project expand to more than ${textBytesMax >> 20} MiB; put such data into a file`,
+      );
     return { ...node, value: text, text, isPlain: false };
   };
   const replaceIn = (node: MapNode, hasNames: boolean): MapNode => ({

@@ -21,6 +21,7 @@ interface Published {
 }
 
 const portMax = 65_535;
+const expandedMax = 16 * portsMax;
 const portWords = `ports are numbers from 1 to ${portMax}, and ranges such as 8000-8010`;
 
 export function portsOf(service: ServiceReading): DesiredFields {
@@ -28,16 +29,17 @@ export function portsOf(service: ServiceReading): DesiredFields {
   const items = (ports === undefined ? [] : ports.kind === 'list' ? ports.items : [ports]).map(
     asPortText,
   );
-  const published = distinct(
-    items.flatMap((item) =>
-      item.kind === 'scalar' ? shortPort(service, item) : longPort(service, item),
-    ),
+  const published = expand(items, (item) =>
+    item.kind === 'scalar' ? shortPort(service, item) : longPort(service, item),
   );
   const taken = new Set(published.map(({ container, protocol }) => `${container}/${protocol}`));
-  const exposed = (service.texts('expose') ?? [])
-    .flatMap((text) => exposedPort(service, text))
-    .filter(({ container, protocol }) => !taken.has(`${container}/${protocol}`));
-  const all = [...published, ...distinct(exposed)];
+  const exposed = expand(service.texts('expose') ?? [], (text) =>
+    exposedPort(service, text),
+  ).filter(
+    ({ container, protocol }, _, found) =>
+      found.length > expandedMax || !taken.has(`${container}/${protocol}`),
+  );
+  const all = [...published, ...exposed];
   if (all.length === 0) return {};
   if (all.length > portsMax) {
     const field = published.length > portsMax || exposed.length === 0 ? 'ports' : 'expose';
@@ -49,6 +51,13 @@ export function portsOf(service: ServiceReading): DesiredFields {
     return service.error(service.at(field), field, words) ?? {};
   }
   return { ports: service.text('network_mode') === 'host' ? ofHost(service, all) : named(all) };
+}
+
+/** The distinct ports of all entries. Far beyond the limit it stops and keeps the duplicates, so that the limit is reported. */
+function expand<T>(entries: readonly T[], read: (entry: T) => Published[]): Published[] {
+  const ports: Published[] = [];
+  for (const entry of entries) if (ports.push(...read(entry)) > expandedMax) return ports;
+  return distinct(ports);
 }
 
 /** A port that is listed twice, in any syntax, counts once; the later entry wins. */

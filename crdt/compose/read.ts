@@ -112,6 +112,7 @@ export function readCompose(input: ComposeInput): ComposeResult {
     variables,
     base,
     unset: new Set(),
+    expansion: { chars: 0, warned: new Set() },
     trail: [],
     owners: new Map(),
   };
