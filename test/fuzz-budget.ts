@@ -11,8 +11,6 @@ export function withinBudget<T>(input: string, work: () => T): T {
   const { user, system } = process.threadCpuUsage(cpu);
   const grownBytes = (process.resourceUsage().maxRSS - peakKb) * 1_024;
   const label = `${input.length} characters: ${JSON.stringify(input.slice(0, 200))}`;
-  if (process.env['SHOW'] && user + system > 150_000)
-    console.log(Math.round((user + system) / 1e3), grownBytes >> 20, label);
   expect((user + system) / 1_000, `CPU ms for ${label}`).toBeLessThan(cpuMsMax);
   expect(grownBytes, `memory for ${label}`).toBeLessThan(growthBytesMax);
   return result;

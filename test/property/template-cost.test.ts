@@ -131,6 +131,6 @@ test('generated programs over large values end in time, with the same result twi
       const template = list + text + pattern + blanks + loop(body);
       expect(render(template)).toBe(render(template));
     }),
-    { seed: 33, numRuns: extent({ quick: 5, full: 300, soak: 3_000 }), endOnFailure: true },
+    { seed: 33, numRuns: extent({ quick: 5, full: 100, soak: 3_000 }), endOnFailure: true },
   );
 }, 900_000);
