@@ -50,6 +50,9 @@ export const raisedLimitsLevel = 7;
 /** Ports of one service below `raisedLimitsLevel`. */
 export const earlierPortsMax = 64;
 
+/** From here on, exclusive work on two hosts prefers the only voter. */
+export const soleVoterLevel = 7;
+
 interface FieldLevel {
   /** Kind of object, as its leaf /kind says, or 'settings'. */
   readonly of: string;

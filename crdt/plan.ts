@@ -44,7 +44,7 @@ export interface PlanInputs extends ObjectLists {
    * did not say.
    */
   readonly files?: readonly StorageFiles[];
-  /** Voters that an operator has chosen, sorted; only for warnings. Absent: chosen by themselves. */
+  /** Voters that an operator has chosen, sorted, or the only voter of two hosts. Absent: chosen automatically. */
   readonly voters?: readonly HostId[];
   readonly hosts: readonly PlanHost[];
   /** Images of those services that the cluster holds, sorted by reference: a later push of a name changes nothing until it is committed. */

@@ -36,6 +36,7 @@ const instead: Readonly<Record<string, string>> = {
   restart: both('restart'),
   remove: takeAway,
   rm: takeAway,
+  rmi: '`trellis image rm IMAGE`',
   rollback: '`trellis history`, and `trellis history undo EDIT`',
   run: '`trellis exec SERVICE -- COMMAND`, in a container that runs',
   scale: '`trellis service scale SERVICE COUNT`',

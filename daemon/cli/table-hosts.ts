@@ -1,6 +1,6 @@
 /** Commands about hosts and their roles. */
 import type { Command, Flag } from './spec.ts';
-import { editFlags, waitFlags } from './table-cluster.ts';
+import { dryRunFlag, editFlags, waitFlags } from './table-cluster.ts';
 
 const hostPositional = { name: 'HOST', param: 'host', complete: 'host' } as const;
 const hostFlag: Flag = {
@@ -80,6 +80,19 @@ export const hostCommands: readonly Command[] = [
     examples: ['trellis host rename h2 web-1'],
     call: 'host/rename',
     view: 'edited',
+  },
+  {
+    words: ['host', 'reconnect'],
+    section: 'hosts',
+    summary: 'connect to a member at its new address',
+    about:
+      'Needed only when all hosts have changed their addresses at once. Run it on one host, once for each member that is missing. ' +
+      'The hosts then exchange their new addresses.',
+    positionals: [hostPositional, { name: 'ADDRESS', param: 'address' }],
+    flags: [dryRunFlag],
+    examples: ['trellis host reconnect h2 192.168.7.12'],
+    call: 'host/reconnect',
+    view: 'hostReconnect',
   },
   {
     words: ['host', 'rescan'],

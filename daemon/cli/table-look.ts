@@ -1,4 +1,5 @@
 /** Commands that look, and tools around the cluster. */
+import { isInformational } from '../operations/overview/finding-kinds.ts';
 import type { Command, Flag } from './spec.ts';
 
 const onHost: Flag = {
@@ -106,7 +107,7 @@ export const lookCommands: readonly Command[] = [
     view: 'findings',
     isFailure: (data) =>
       (data as readonly { acknowledged: unknown; kind: unknown }[]).some(
-        ({ acknowledged, kind }) => acknowledged === null && kind !== 'under-way',
+        ({ acknowledged, kind }) => acknowledged === null && !isInformational({ kind }),
       ),
   },
   {

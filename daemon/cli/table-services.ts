@@ -404,6 +404,20 @@ export const serviceCommands: readonly Command[] = [
     view: 'imageLs',
   },
   {
+    words: ['image', 'rm'],
+    section: 'services',
+    summary: 'remove images that no service uses from the cluster',
+    about:
+      'An image that a service or its rollback needs is refused. Hosts free the disk space within about an hour.',
+    positionals: [
+      { name: 'NAME', param: 'images', isMany: true, isOptional: true, complete: 'image' },
+    ],
+    flags: [{ name: 'unused', kind: 'boolean', summary: 'remove all unused images' }, ...editFlags],
+    examples: ['trellis image rm demo/site:7.0', 'trellis image rm --unused --dry-run'],
+    call: 'image/rm',
+    view: 'imageRm',
+  },
+  {
     words: ['volume', 'ls'],
     section: 'services',
     summary: 'data of images that hosts keep, also of services that are gone',

@@ -61,6 +61,8 @@ export const hostViews: Views = {
     );
     return host.instances.length === 0 ? text : `${text}\n${instanceTable(host.instances, style)}`;
   },
+  hostReconnect: (data: { host: string; wasConnected: boolean }) =>
+    data.wasConnected ? `${data.host} is already connected` : `connected to ${data.host}`,
   hostRescan: (data: { host: string }) => `inventory of ${data.host} is taken anew`,
   hostWait: (data: { host: string; state: string; waitedMs: number }) =>
     `${data.host} is ${data.state} (${(data.waitedMs / 1000).toFixed(1)} s)`,

@@ -1,4 +1,5 @@
 /** Views of status, info, doctor, audit and names. */
+import { isInformational } from '../operations/overview/finding-kinds.ts';
 import type { Finding } from '../live/topics.ts';
 import type { DoctorAnswer } from '../operations/doctor/doctor-answers.ts';
 import type { NameRow } from '../operations/services/service-answers.ts';
@@ -38,7 +39,7 @@ export const lookViews: Views = {
     if (rows.length === 0) return 'nothing needs you';
     const lines = rows.map((row) => findingCells(row, style));
     const ids = rows.flatMap(({ id, kind, acknowledged }) =>
-      acknowledged === null && kind !== 'under-way' ? [id] : [],
+      acknowledged === null && !isInformational({ kind }) ? [id] : [],
     );
     const [first] = ids;
     const hint = `say that you have seen one: \`trellis alert ack ${shellWord(first ?? '')}\`; or all: \`--all\``;

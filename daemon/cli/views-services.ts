@@ -71,6 +71,8 @@ export const serviceViews: Views = {
   imagePush: (data: ImageRow & { changed: number }) =>
     `${data.reference} is in the cluster (${size(data.sizeBytes)})` +
     (data.changed === 0 ? '; it was there already' : ''),
+  imageRm: ({ removed }: { removed: readonly string[] }) =>
+    removed.map((image) => `removed ${image}`).join('\n') || 'there are no unused images',
   imageLs: (rows: readonly ImageRow[], { style }) =>
     table(
       ['IMAGE', 'ID', 'SIZE', 'MANIFEST'],

@@ -14,7 +14,7 @@ interface Beginning {
 }
 
 interface Found {
-  /** Null: the cluster has to know, since a host is off that may have files of it. */
+  /** Null: the cluster decides, for example because a host is off that may have files of it. */
   readonly host: string | null;
   readonly notes: readonly string[];
 }
@@ -35,6 +35,11 @@ export function firstHost({ hosts }: Ground, { role, ports, isBound }: Beginning
   if (found !== undefined || able.some(({ isAlive }) => !isAlive))
     return { host: found ?? null, notes: [] };
   const self = able.find(({ isSelf }) => isSelf);
+  const voter = able.find(
+    ({ isSoleVoter, leaseFault }) => isSoleVoter === true && leaseFault === null,
+  );
+  // On this host it would need both hosts. The planner prefers the voter, and knows whether the project fits there.
+  if (voter !== undefined && voter !== self && !isBound) return { host: null, notes: [] };
   const takenOn = ({ ports: taken = [] }: Ground['hosts'][number]): string | undefined =>
     ports.find((port) => taken.includes(port));
   const taken = self === undefined ? undefined : takenOn(self);

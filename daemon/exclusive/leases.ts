@@ -8,7 +8,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { HostView } from '../../crdt/model.ts';
-import type { ObjectId } from '../../crdt/ids.ts';
+import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { ContainerRuntime, JobTurn, ReconcileOutcome } from '../../plugins/api.ts';
 import type { ExclusiveControl } from '../../plugins/docker/exclusive.ts';
 import type { GuardNotice } from '../lease/guard-api.ts';
@@ -230,8 +230,11 @@ export class Leases implements PlanningLeases {
   }
 
   grants(): Grants | null {
-    const voters = this.link.status()?.chosen?.config.voters ?? [];
-    return this.#votersWord.look(this.#options.member.node, voters);
+    return this.#votersWord.look(this.#options.member.node, this.voters());
+  }
+
+  voters(): readonly HostId[] {
+    return this.link.status()?.chosen?.config.voters ?? [];
   }
 
   jobTurns(): ReadonlyMap<ObjectId, JobTurn> {

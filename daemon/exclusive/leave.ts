@@ -21,6 +21,8 @@ export interface YieldOptions {
    * its containers have stopped.
    */
   readonly isShutdown?: boolean;
+  /** No other host can keep a lease while this one is off. */
+  readonly isSoleVoter?: boolean;
   readonly signal: AbortSignal;
   readonly progress: (text: string) => void;
 }
@@ -89,6 +91,7 @@ async function giveAway(name: LeaseName, options: YieldOptions): Promise<string 
       const reply = await link.command({ kind: 'unpark', name }, signal);
       if (!reply.isOk) return isShutdown ? null : `lease ${name} stays parked: ${reply.code}`;
     }
+    if (isShutdown && options.isSoleVoter === true) return null;
     if ((await link.command(what, signal)).isOk) return null;
   } catch {
     // The answer to the release says what is wrong with the guard.

@@ -54,6 +54,11 @@ function silentFinding(seen: Situation, host: Silent): Draft {
     ...leaseAlerts(services, host.alerts),
   ];
   const [first] = still;
+  const todo =
+    still.length === 1 && first?.row.todo != null
+      ? first.row.todo
+      : (own?.todo ??
+        `look after its power and network; what it ran comes back with it. If it is gone for good: ${removalOf(seen.world, name)}`);
   const isExclusive = still.some(({ exclusive }) => exclusive !== null);
   return {
     id,
@@ -73,10 +78,9 @@ function silentFinding(seen: Situation, host: Silent): Draft {
     ],
     text: line(own?.text ?? 'does not answer', ...costOf(seen, host, still, isTold)),
     todo:
-      still.length === 1 && first?.row.todo != null
-        ? first.row.todo
-        : (own?.todo ??
-          `look after its power and network; what it ran comes back with it. If it is gone for good: ${removalOf(seen.world, name)}`),
+      own === undefined
+        ? `${todo}. If its address has changed: \`trellis host reconnect ${name} ADDRESS\``
+        : todo,
     since: seen.silentSince.get(name) ?? null,
     alerts: still.flatMap(({ alert }) => alert ?? []),
     isMore: true,

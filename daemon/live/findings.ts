@@ -9,6 +9,7 @@ import { hash32 } from '../../crdt/hash32.ts';
 import { listed } from '../../crdt/listed.ts';
 import { storageProgress } from '../alerts/storage.ts';
 import type { ClusterError } from '../errors.ts';
+import { underWayKind } from '../operations/overview/finding-kinds.ts';
 import { moveFindings } from '../operations/overview/move-findings.ts';
 import type { Situation } from '../operations/overview/situation.ts';
 import type { Thing } from '../operations/overview/status.ts';
@@ -30,6 +31,7 @@ import {
 } from './findings-others.ts';
 import { privilegeFindings } from './findings-privileges.ts';
 import { idleFindings, serviceFindings } from './findings-services.ts';
+import { twoHostFindings } from './findings-two-hosts.ts';
 import type { Finding } from './topics.ts';
 
 /** Objects that one finding names; its text says how many there are beyond. */
@@ -72,7 +74,14 @@ function draftsOf(seen: Situation): readonly Draft[] {
   for (const { objects } of alerts) for (const one of objects) told.add(keyOf(one));
   const passing = underWay(seen, causes, told);
   for (const { objects } of passing) for (const one of objects) told.add(keyOf(one));
-  return [...named, ...alerts, ...passing, ...placeFindings(seen, told), ...asideFindings(seen)];
+  return [
+    ...named,
+    ...alerts,
+    ...passing,
+    ...placeFindings(seen, told),
+    ...asideFindings(seen),
+    ...twoHostFindings(seen),
+  ];
 }
 
 function removedFinding({ self, env }: Situation, { details }: ClusterError): Draft {
@@ -89,7 +98,6 @@ function removedFinding({ self, env }: Situation, { details }: ClusterError): Dr
   };
 }
 
-export const underWayKind = 'under-way';
 const heldNamedMax = 3;
 
 /** One finding for everything that goes on by itself and needs no person. */

@@ -16,7 +16,8 @@ import type { ServiceStanding } from '../operations/services/service-standing.ts
 import { RowMemory } from '../operations/row-memory.ts';
 import type { Situation } from '../operations/overview/situation.ts';
 import { judgeSlot } from '../operations/services/work-state.ts';
-import { findingsIn, underWayKind } from './findings.ts';
+import { isInformational } from '../operations/overview/finding-kinds.ts';
+import { findingsIn } from './findings.ts';
 import type { LiveCluster, LiveDrain, LiveHost, LiveRows, LiveService, Topic } from './topics.ts';
 
 const eventsMax = 200;
@@ -36,7 +37,7 @@ export function snapshotOf(node: NodeApi, seen: Situation, memory = new RowMemor
   );
   const held = seen.removed === null ? leaseRows(seen.world) : [];
   // Work that goes on by itself needs nobody: its own rows say so.
-  const findings = findingsIn(seen).filter(({ kind }) => kind !== underWayKind);
+  const findings = findingsIn(seen).filter((finding) => !isInformational(finding));
   const events = seen.events.slice(-eventsMax);
   return {
     cluster: new Map([['cluster', clusterOf(node, seen)]]),

@@ -24,6 +24,10 @@ export function clusterAccess(member: OwnMember, api: ApiPlace): ClusterAccess {
       const own = addressPort(ownFact.advertise(), api.port());
       return [own, ...others.flatMap((other) => addresses.apiOf(other.node) ?? [])];
     },
+    dialAt: (peer, address) => {
+      addresses.give(peer, address);
+      member.network.rosterChanged();
+    },
     login: (request) => logins.login(request),
     keep: (record) => member.keep(record),
     begin: (login, isKept) => logins.begin(login, isKept),

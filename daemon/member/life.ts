@@ -253,6 +253,7 @@ function onceThere(leases: () => PlanningLeases | null, leaseRoot: string): Plan
     held: () => now().held(),
     holders: () => now().holders(),
     grants: () => now().grants(),
+    voters: () => now().voters?.() ?? [],
     plannerLease: () => now().plannerLease(),
     jobTurns: () => now().jobTurns?.() ?? new Map(),
     leaseRoot,

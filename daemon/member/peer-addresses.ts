@@ -4,8 +4,12 @@ import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import { addressPort, tcpMultiaddr } from '../net/written-address.ts';
 import type { PeerHint } from '../trust/join-wire.ts';
 
+const peerPortDefault = 7440;
+
 export class PeerAddresses {
   readonly #hints: ReadonlyMap<NodeId, readonly string[]>;
+  /** Given by an operator. Not stored: a member publishes its addresses as soon as it is connected. */
+  readonly #given = new Map<NodeId, string>();
   readonly #hostFactOf: (node: NodeId) => HostFact | undefined;
 
   constructor(hints: readonly PeerHint[], hostFactOf: (node: NodeId) => HostFact | undefined) {
@@ -22,7 +26,16 @@ export class PeerAddresses {
         : [fact.advertise, ...fact.addresses]
             .filter((address) => address !== '')
             .map((address) => tcpMultiaddr(address, fact.peerPort));
-    return [...new Set([...known, ...(this.#hints.get(node) ?? [])])];
+    const given = this.#given.get(node);
+    const first =
+      given === undefined ? [] : [tcpMultiaddr(given, fact?.peerPort || peerPortDefault)];
+    return [...new Set([...first, ...known, ...(this.#hints.get(node) ?? [])])];
+  }
+
+  /** Puts an IP address ahead of the known ones. Null removes it. */
+  give(node: NodeId, address: string | null): void {
+    if (address === null) this.#given.delete(node);
+    else this.#given.set(node, address);
   }
 
   /** 'address:port' of its HTTPS API; null while that is closed, or nothing is known of it. */

@@ -20,6 +20,7 @@ import { historyOperations } from './history/history.ts';
 import { hostPartOperations } from './hosts/host-parts.ts';
 import { hostOperations } from './hosts/host.ts';
 import { imageOperations } from './images/image.ts';
+import { imageRemoveOperation } from './images/unused-images.ts';
 import type { InviteDeps } from './cluster/invite.ts';
 import { jobOperations } from './jobs/job.ts';
 import { leaseOperations } from './leases/lease.ts';
@@ -80,6 +81,7 @@ export function allOperations(deps: OperationsDeps): readonly Operation[] {
     ...psOperations,
     ...logsOperations,
     ...imageOperations,
+    imageRemoveOperation,
     ...volumeOperations,
     ...statusOperations,
     ...liveOperations,

@@ -39,7 +39,12 @@ import type {
   LackingParts,
   DrainAnswer,
 } from './hosts/host-answers.ts';
-import type { ImageRow, VolumeRow, VolumesRemovedAnswer } from './images/image-answers.ts';
+import type {
+  ImageRow,
+  ImagesRemovedAnswer,
+  VolumeRow,
+  VolumesRemovedAnswer,
+} from './images/image-answers.ts';
 import type { ChangeAnswer } from './services/change-answers.ts';
 import type {
   InstanceRow,
@@ -67,6 +72,7 @@ import type {
   OperatorRightsAnswer,
   OwnLogoutAnswer,
   PassphraseAnswer,
+  ReconnectAnswer,
   RecoverAnswer,
   StrangerRow,
   WhoAnswer,
@@ -144,6 +150,7 @@ export interface Answers extends FilesAnswers, FirewallAnswers, SiteAnswers {
   'host/load': HostLoadAnswer;
   'host/ls': readonly HostRow[];
   'host/remove': HostRemovedAnswer;
+  'host/reconnect': ReconnectAnswer;
   'host/rename': EditAnswer;
   'host/rescan': RescanAnswer;
   'host/set': EditAnswer;
@@ -155,6 +162,7 @@ export interface Answers extends FilesAnswers, FirewallAnswers, SiteAnswers {
   'image/keep': { readonly kept: number };
   'image/ls': readonly ImageRow[];
   'image/push': ImageRow & EditAnswer;
+  'image/rm': ImagesRemovedAnswer;
   'instance/ends': readonly MomentRow[];
   'instance/exec': ExecAnswer;
   'instance/logs': Collected;

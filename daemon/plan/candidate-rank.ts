@@ -28,7 +28,8 @@ export function rankOf(view: LeaseView, host: PlanHost): Ranked {
   const group = host.isAlive ? (hasRoom(view, host) ? 0 : 1) : 2;
   const weight = pairWeight(view.hash, view.board.hashOf(host.id));
   const crowd = Number(view.isCrowded(host));
-  return { id: host.id, keys: [group, crowd, ...policyKeys(view, host), -weight] };
+  const vote = Number(host.id !== view.soleVoter?.id);
+  return { id: host.id, keys: [group, crowd, ...policyKeys(view, host), vote, -weight] };
 }
 
 function policyKeys(view: LeaseView, host: PlanHost): readonly number[] {

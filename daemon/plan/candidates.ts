@@ -4,7 +4,7 @@
  * first, whom acceptors refuse, and where containers are made ready beforehand.
  *
  * Order: hosts that fit and answer; those without room for the reservation; those that do not answer; the holder that has
- * to leave. Within each by policy, then by rendezvous hash, then by id: a total order, whatever the order of the inputs.
+ * to leave. Within each by policy, then the only voter of two hosts, then by rendezvous hash, then by id: a total order.
  * Taking a host away changes the order of no other two, unless it was the last holder, which `sticky` and `location` ask.
  *
  * The last holder is never dropped while somebody else could take over: a host that is left out here is refused its

@@ -14,6 +14,7 @@ import type { LeaseSubject } from './leases.ts';
 import { reservationsOf } from './reservations.ts';
 import type { Reservations } from './reservations.ts';
 import { promisedBy, usableMemory } from './room.ts';
+import { soleVoterOf } from './sole-voter.ts';
 
 interface Refusal {
   readonly reason: string;
@@ -30,6 +31,8 @@ export class LeaseView {
   readonly #own: ReadonlySet<ObjectId>;
   readonly need: { readonly cpu: number; readonly memoryBytes: number };
   readonly hash: number;
+  /** See `sole-voter.ts`. */
+  readonly soleVoter: PlanHost | null;
   readonly #isRelocatable: boolean;
   /** Host that the work must not leave; null: it may move. */
   readonly #boundTo: PlanHost | null;
@@ -46,6 +49,7 @@ export class LeaseView {
     this.#own = new Set(services.map((service) => service.id));
     this.need = promisedBy(services);
     this.hash = hash32(subject.id);
+    this.soleVoter = soleVoterOf(inputs);
     this.#isRelocatable =
       services.length > 0 && services.every((service) => service.relocatable === 'yes');
     const isBound = services.some((service) => service.relocatable === 'no');

@@ -1,6 +1,6 @@
 /** The leases of this host, as planning sees them. */
 import type { Epoch, LeaseName } from '../lease/model.ts';
-import type { ObjectId } from '../../crdt/ids.ts';
+import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { JobTurn } from '../../plugins/api.ts';
 import type { Grants, Holder } from './leases.ts';
 
@@ -18,6 +18,8 @@ export interface PlanningLeases {
   holders(): ReadonlyMap<LeaseName, Holder>;
   /** Leases as most voters have granted them; null: most voters say nothing. */
   grants(): Grants | null;
+  /** The current voters. Empty or absent: not known. */
+  voters?(): readonly HostId[];
   /** Epoch of `planner/<env>` while this host's guard holds it, else null. */
   plannerLease(): Epoch | null;
   /** Runs for which the containers of jobs are made here, by service. Absent: this host runs none. */

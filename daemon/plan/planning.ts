@@ -7,7 +7,7 @@ import { compareText } from '../../crdt/codec.ts';
 import { decidedOf, isSamePlaces } from '../../crdt/decided.ts';
 import type { DecidedInputs } from '../../crdt/decided.ts';
 import type { HostId } from '../../crdt/ids.ts';
-import { firstLevel } from '../../crdt/levels.ts';
+import { firstLevel, soleVoterLevel } from '../../crdt/levels.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { Placement, Plan, PlanInputs } from '../../crdt/plan.ts';
 import type { DesiredView } from '../../plugins/api.ts';
@@ -37,6 +37,7 @@ import { Rolling } from './rolling.ts';
 import type { Turned } from './rolling.ts';
 import { renderBalancer } from './sites/render-balancer.ts';
 import { isOfOneHost } from './storage-files.ts';
+import { soleVoterOf } from './sole-voter.ts';
 
 export class Planning {
   readonly #options: PlanningOptions;
@@ -234,11 +235,16 @@ export class Planning {
 
   /** The part of a plan's inputs that nobody decides: hosts and placements as they are. */
   #situation(): Omit<PlanInputs, keyof DecidedInputs> {
-    const { voters } = this.#options.envView();
+    const view = this.#options.envView();
+    const hosts = this.hosts.forPlan();
+    const present =
+      (view.needs ?? firstLevel) < soleVoterLevel ? [] : (this.#options.leases.voters?.() ?? []);
+    const voters =
+      view.voters ?? (soleVoterOf({ hosts, voters: present }) === null ? null : present);
     return {
       v: 1,
       env: this.#options.env(),
-      hosts: this.hosts.forPlan(),
+      hosts,
       previous: this.#options.committed()?.plan.placements ?? [],
       ...(voters === null ? {} : { voters }),
     };

@@ -141,6 +141,18 @@ describe.each([
     await keyboard.page.getByRole('heading', { name: /shelf/ }).waitFor();
   });
 
+  test('the new address of an offline host is entered', async () => {
+    const keyboard = await sit();
+    await keyboard.press('g', 'h');
+    await keyboard.use(/^h4 dead/);
+    await keyboard.use(/^More about h4$/);
+    await keyboard.use(/^Reconnect/);
+    await keyboard.reach(/^New IP address$/);
+    await keyboard.type('192.0.2.4');
+    await keyboard.press('Enter');
+    await keyboard.page.getByText('connect to h4 at 192.0.2.4', { exact: true }).waitFor();
+  });
+
   test('a host gets a role, is drained, and another one removed', async () => {
     const keyboard = await sit();
     await keyboard.press('g', 'h');

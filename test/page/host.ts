@@ -306,6 +306,7 @@ function accessOf(
     caPem,
     mayWrite: (session, doc) => node.mayWrite(session, doc),
     apiPeers: () => [address()],
+    dialAt: () => undefined,
     login: (request) => logins.login(request),
     begin: (login, isKept) => logins.begin(login, isKept),
     enter: (request) => logins.enter(request),

@@ -11,6 +11,7 @@ const leases = [
   'exclusive-pause',
   'exclusive-processes',
   'exclusive-two-hosts',
+  'two-hosts',
   'fence',
   'gate-v2.guest',
   'guard-acquire',
@@ -75,6 +76,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'plugins/inventory': ['commands'],
   'plugins/names': [
     'addresses',
+    'two-hosts',
     'change',
     'compose-hosts',
     'failures',

@@ -113,6 +113,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   'page-first-minutes': 60,
   volumes: 60,
   addresses: 50,
+  'two-hosts': 60,
   dev: 50,
   'exclusive-becoming': 50,
   'exclusive-pause': 50,

@@ -149,3 +149,11 @@ export interface DisplayAnswer {
   /** SHA-256 of the certificate, of which browsers will warn. */
   readonly fingerprint: string;
 }
+
+export interface ReconnectAnswer {
+  readonly host: string;
+  /** The member was already connected, so the address was not used. */
+  readonly wasConnected: boolean;
+  /** With `dryRun`: what it would do. */
+  readonly plan?: readonly string[];
+}

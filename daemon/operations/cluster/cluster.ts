@@ -13,6 +13,7 @@ import { inviteOperations } from './invite.ts';
 import type { InviteDeps } from './invite.ts';
 import { clusterOf } from './lifecycle.ts';
 import type { Lifecycle } from './lifecycle.ts';
+import { reconnectOperation } from './reconnect.ts';
 import type { Operation } from '../operation.ts';
 import { onlyHere } from '../storage/storage-copies.ts';
 
@@ -21,7 +22,14 @@ const joinTimeLimitMs = 300_000;
 const dnsName = nameSchema.describe('lower-case letters, digits and -, at most 63');
 
 export function clusterOperations(deps: InviteDeps): readonly Operation[] {
-  return [init(deps), join(deps), leave(deps), info(deps), ...inviteOperations(deps)];
+  return [
+    init(deps),
+    join(deps),
+    leave(deps),
+    info(deps),
+    reconnectOperation(deps.lifecycle),
+    ...inviteOperations(deps),
+  ];
 }
 
 function init({ lifecycle }: Pick<InviteDeps, 'lifecycle'>): Operation {

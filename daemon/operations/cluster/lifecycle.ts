@@ -2,7 +2,7 @@
  * How a daemon becomes a member and stops being one, as `init`, `join`, `leave` and the other operations of cluster and
  * operators see it. `daemon/daemon.ts` implements it: it brings the node up and down in this process.
  */
-import type { SessionId } from '../../../crdt/ids.ts';
+import type { NodeId, SessionId } from '../../../crdt/ids.ts';
 import { ClusterError } from '../../errors.ts';
 import type { DocName, EditSession, NodeApi } from '../../node-api.ts';
 import type { SignedBytes } from '../../../crdt/records.ts';
@@ -54,6 +54,8 @@ export interface ClusterAccess {
   mayWrite(session: SessionId, doc: DocName): boolean;
   /** 'address:port' of HTTPS APIs: own first, then those of live members. */
   apiPeers(): readonly string[];
+  /** Dials a member at this IP address before its known ones. Null removes the address. */
+  dialAt(node: NodeId, address: string | null): void;
   /** Unlocks an operator's key on this host (`trust/login.ts`). Fails with LOGIN_REFUSED. */
   login(request: LoginRequest): Promise<EditSession>;
   /** Makes a signed record durable and tells others. Fails with JOIN_REFUSED, DISK_FULL. */

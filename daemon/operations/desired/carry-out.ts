@@ -5,7 +5,6 @@ import type { NodeApi } from '../../node-api.ts';
 import type { ApplyAnswer } from './desired-answers.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
 import { breathe } from '../turns.ts';
-import { editDocument } from '../edit-document.ts';
 import { usersIn } from '../files/file-edits.ts';
 import { nodeOf, sessionOf } from '../member-access.ts';
 import { waitForSpread } from '../until.ts';
@@ -17,6 +16,7 @@ import { bringImages } from '../images/fetch-images.ts';
 import { expectedImages } from '../images/expected-images.ts';
 import { waitForCopies } from '../images/image.ts';
 import { withImagePorts } from '../images/image-ports.ts';
+import { editAndRemoveImages } from '../images/unused-images.ts';
 import type { OperationContext } from '../operation.ts';
 import { partWarnings } from './part-warnings.ts';
 import { viewAfter } from '../planning/plan-after.ts';
@@ -106,7 +106,8 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
   const { result: fresh } = isSame ? compared : compare(context, given, brought.file, was);
   const puts = [...withFirst(node, fresh.edit.puts, first), ...carried];
   if (!given.noPlan) tellFirst(context, told(proposal.answer));
-  const { hash, changed } = await editDocument(context, { ...fresh.edit, puts });
+  const next = given.noPlan ? null : proposal.inputs;
+  const { hash, changed } = await editAndRemoveImages(context, { ...fresh.edit, puts }, next);
   const done: ApplyAnswer = {
     ...answer,
     hash,

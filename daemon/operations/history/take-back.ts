@@ -87,6 +87,10 @@ function whyLeftAlone(node: NodeApi, change: OwnChange): string | null {
 function whySettingStays(node: NodeApi, { pointer, value, before }: OwnChange): string | null {
   const [group, name = '', field, role] = segmentsOf(pointer);
   if (pointer === levelPointer) return 'is never lowered';
+  const isUnused = (): boolean =>
+    [...node.envView().services.values()].every(({ image }) => image !== name);
+  if (group === 'images' && value === null && isUnused())
+    return 'stays removed, since its layers may be deleted; push it again with `trellis image push`';
   if (group === 'numbers' && [...node.envView().numbers.values()].includes(before as number))
     return 'stays: another service has the number now';
   const members = new Set<unknown>(node.hosts().map(({ id }) => id));

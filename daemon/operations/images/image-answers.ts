@@ -2,6 +2,7 @@
  * Shapes of the answers about images and the volumes that they brought: types only, shared with the client's views.
  * A contract: add fields, never change or drop one.
  */
+import type { EditAnswer } from '../edit-answers.ts';
 
 export interface ImageRow {
   readonly reference: string;
@@ -13,6 +14,11 @@ export interface ImageRow {
   readonly platform?: string;
   /** Declared by the image, as '5432/tcp'. Absent: not looked at yet. */
   readonly ports?: readonly string[];
+}
+
+export interface ImagesRemovedAnswer extends EditAnswer {
+  /** With `dryRun`: the images that would be removed. */
+  readonly removed: readonly string[];
 }
 
 export interface VolumeRow {

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { HostId } from '../../../crdt/ids.ts';
 import { ClusterError } from '../../errors.ts';
 import { define, envParam, params } from '../define.ts';
+import { votersOf } from '../environments/quorum.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
 import { storageOfLease } from '../services/bound-work.ts';
 import type { MoveAnswer, ParkAnswer, YieldAnswer } from './lease-answers.ts';
@@ -73,6 +74,7 @@ async function yieldAll(
     reason,
     keepsParked,
     isShutdown,
+    isSoleVoter: votersOf(world).join() === self.host,
     progress: (text) => context.progress(text),
   });
   if (left.length > 0)

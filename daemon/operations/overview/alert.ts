@@ -3,7 +3,8 @@ import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { ClusterError } from '../../errors.ts';
-import { findingsIn, underWayKind, wordsOf } from '../../live/findings.ts';
+import { findingsIn, wordsOf } from '../../live/findings.ts';
+import { isInformational } from './finding-kinds.ts';
 import type { Finding } from '../../live/topics.ts';
 import { alertRows } from './alert-rows.ts';
 import type { EditAnswer } from '../edit-answers.ts';
@@ -100,7 +101,7 @@ function seeables(
       { id, isSeen: acknowledged !== null, newestMs: Date.parse(since), words: null, alerts: [] },
     ]),
   );
-  for (const finding of findings.filter(({ kind }) => kind !== underWayKind)) {
+  for (const finding of findings.filter((one) => !isInformational(one))) {
     const { id, since, acknowledged, objects } = finding;
     const alerts = objects.flatMap(({ kind, name }) => (kind === 'alert' ? [name] : []));
     const known = [id, ...alerts].flatMap((one) => all.get(one) ?? []);

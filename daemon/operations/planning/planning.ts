@@ -25,6 +25,7 @@ import { objectWarnings, plannedObjects } from '../../plan/planned-objects.ts';
 import { plannedServices } from '../../plan/planned-services.ts';
 import { summaryOf } from '../../plan/plan-words.ts';
 import { sharedMemoryWarnings } from '../../plan/shared-memory.ts';
+import { twoHostWarnings } from '../../plan/sole-voter.ts';
 import { completeSteps } from '../../plan/step-effects.ts';
 import { unfitWarnings } from '../../plan/unfit-images.ts';
 import type { EditAnswer, PlanAnswer } from '../edit-answers.ts';
@@ -90,6 +91,7 @@ export function propose(
   const warnings = [
     ...plan.warnings,
     ...pinWarnings(inputs, former),
+    ...twoHostWarnings(inputs, plan.placements),
     ...homelessWarnings(inputs, former),
     ...unfitWarnings(inputs, former),
     ...sharedMemoryWarnings(inputs, former),

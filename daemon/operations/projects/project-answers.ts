@@ -35,6 +35,8 @@ export interface ProjectGround {
     readonly isAlive: boolean;
     /** Why it cannot hold leases; null: it can. */
     readonly leaseFault: string | null;
+    /** For a new project: the only voter of two hosts. Absent: no. */
+    readonly isSoleVoter?: true;
     /** Something lies where a new project would have its data. */
     readonly hasFiles: boolean;
     /** Of the directories and devices that were asked for. Absent: nobody asked, or the host does not say. */

@@ -16,6 +16,7 @@ import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { LeaseName } from '../../lease/model.ts';
 import { leaseNameOf, leaseNameOfService } from '../../plan/leases.ts';
+import { soleVoterOf } from '../../plan/sole-voter.ts';
 import type { ProjectGround } from './project-answers.ts';
 import { define, envParam, params } from '../define.ts';
 import { nodeOf } from '../member-access.ts';
@@ -66,6 +67,8 @@ export const projectOperations: readonly Operation[] = [
       const self = full.find(({ id }) => id === node.self.host);
       const begun = self === undefined ? null : await lookOn(context, self, `${path}/volumes`);
       const volumes = storage === undefined ? await volumesHere(context) : null;
+      const voter =
+        storage === undefined && alive.length === 2 ? soleVoterOf(node.planInputs()) : null;
       const { uses = [], images = [] } = given;
       const lacking = uses.length === 0 ? null : await lackingParts(context, alive, uses);
       const declared = await declaredPorts(context, [...images, ...imagesOnHosts(node)]);
@@ -90,6 +93,7 @@ export const projectOperations: readonly Operation[] = [
           isSelf: host.id === node.self.host,
           isAlive: host.liveness === 'alive',
           leaseFault: faults.get(host.id) ?? null,
+          ...(host.id === voter?.id ? { isSoleVoter: true as const } : {}),
           hasFiles: full.some(({ id }) => id === host.id),
           ports: portsOn(node, host, declared),
           ...lacksRow(lacking?.get(host.name)),

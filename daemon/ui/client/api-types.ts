@@ -1360,6 +1360,14 @@ export interface HostRemovedAnswer {
   readonly removed?: string;
 }
 
+export interface ReconnectAnswer {
+  readonly host: string;
+  /** The member was already connected, so the address was not used. */
+  readonly wasConnected: boolean;
+  /** With `dryRun`: what it would do. */
+  readonly plan?: readonly string[];
+}
+
 export interface RescanAnswer {
   readonly host: string;
   readonly inventory: InventoryFact;
@@ -1574,6 +1582,23 @@ export interface ImagesFound {
     readonly image: string;
     readonly at: 'host' | 'cluster' | 'registry';
   }[];
+}
+
+export interface ImagesRemovedAnswer {
+  /** Null: nothing had to change. */
+  readonly hash: string | null;
+  readonly changed: number;
+  /** With `wait`: names of live members that have it. */
+  readonly seenBy?: readonly string[];
+  /** With `dryRun`: what it would do, one line each. */
+  readonly plan?: readonly string[];
+  readonly warnings?: readonly string[];
+  /** Plan that comes of the edit, with `dryRun` the one that would; null: nothing was planned. */
+  readonly planned?: PlanAnswer | null;
+  /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
+  readonly dryRun?: true;
+  /** With `dryRun`: the images that would be removed. */
+  readonly removed: readonly string[];
 }
 
 export interface ExecAnswer {
@@ -2060,6 +2085,8 @@ export interface ProjectGround {
     readonly isAlive: boolean;
     /** Why it cannot hold leases; null: it can. */
     readonly leaseFault: string | null;
+    /** For a new project: the only voter of two hosts. Absent: no. */
+    readonly isSoleVoter?: true;
     /** Something lies where a new project would have its data. */
     readonly hasFiles: boolean;
     /** Of the directories and devices that were asked for. Absent: nobody asked, or the host does not say. */
@@ -3412,6 +3439,19 @@ export interface Operations {
     readonly answer: readonly HostRow[];
     readonly message: never;
   };
+  /** connect to a member at its new address */
+  'host/reconnect': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      /** say what would happen and touch nothing */
+      readonly dryRun?: boolean | undefined;
+      readonly host: string;
+      readonly address: string;
+    };
+    readonly answer: ReconnectAnswer;
+    readonly message: never;
+  };
   /** take a dead host out of the cluster for good */
   'host/remove': {
     readonly params: {
@@ -3604,6 +3644,25 @@ export interface Operations {
       /** Declared by the image, as '5432/tcp'. Absent: not looked at yet. */
       readonly ports?: readonly string[];
     };
+    readonly message: never;
+  };
+  /** remove images that no service uses from the cluster */
+  'image/rm': {
+    readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
+      /** return only when all live members have it */
+      readonly wait?: boolean | undefined;
+      /** give up waiting after this long; default 120s */
+      readonly timeoutMs?: number | undefined;
+      /** say what would happen and touch nothing */
+      readonly dryRun?: boolean | undefined;
+      readonly seenPlan?: string | undefined;
+      readonly images?: readonly string[] | undefined;
+      /** remove all unused images */
+      readonly unused?: boolean | undefined;
+    };
+    readonly answer: ImagesRemovedAnswer;
     readonly message: never;
   };
   /** when programs of this host have ended */

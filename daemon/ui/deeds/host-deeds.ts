@@ -63,3 +63,13 @@ export function takeRole(host: string, role: string): Deed {
     done: `${host} has no longer the role ${role}`,
   };
 }
+
+export function reconnect(host: string, address: string): Deed {
+  return {
+    title: `Connect to ${host} at ${address}`,
+    call: 'host/reconnect',
+    params: { host, address },
+    word: 'Connect',
+    done: `Connected to ${host}`,
+  };
+}

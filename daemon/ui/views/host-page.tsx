@@ -19,6 +19,7 @@ import { RightButton } from '../parts/right-button.tsx';
 import { Sign } from '../parts/sign.tsx';
 import { toneOfHost, toneOfWork } from '../parts/tone.ts';
 import { at, go, route, setQuery } from '../route.ts';
+import { HostAddress } from './host-address.tsx';
 import { HostRoles } from './host-roles.tsx';
 
 export function HostPage({ name }: { readonly name: string }) {
@@ -39,8 +40,7 @@ export function HostPage({ name }: { readonly name: string }) {
 }
 
 function Known({ host }: { readonly host: LiveHost }) {
-  const isChoosingRoles =
-    route.value.query.get('do') === 'roles' && whyNot('operator') === undefined;
+  const dialog = whyNot('operator') === undefined ? route.value.query.get('do') : null;
   const { name, state, roles, addresses, system, version, silentSince, meta } = host;
   const about = [
     addresses[0],
@@ -92,7 +92,8 @@ function Known({ host }: { readonly host: LiveHost }) {
       </section>
       {host.drain !== undefined && <Drained name={name} drain={host.drain} />}
       <Instances host={host} />
-      {isChoosingRoles && <HostRoles host={host} onClose={() => setQuery({ do: null })} />}
+      {dialog === 'reconnect' && <HostAddress name={name} onClose={() => setQuery({ do: null })} />}
+      {dialog === 'roles' && <HostRoles host={host} onClose={() => setQuery({ do: null })} />}
     </>
   );
 }
@@ -161,6 +162,11 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
       word: 'Drain until it has started again',
       not: whyNot('operator') ?? (isAway ? 'it does not answer' : notDrained),
       act: () => consider(drainUntilBoot(name)),
+    },
+    {
+      word: 'Reconnect at a new address…',
+      not: whyNot('operator') ?? (isAway ? undefined : 'the host is online'),
+      act: () => setQuery({ do: 'reconnect' }),
     },
     {
       word: 'Remove…',

@@ -110,6 +110,7 @@ export async function startWorld(
     caPem: cluster.founding.caPem,
     mayWrite: () => true,
     apiPeers: () => ['127.0.0.1:8443'],
+    dialAt: () => undefined,
     login: (request) => logins.login(request),
     begin: (login, isKept) => logins.begin(login, isKept),
     enter: (request) => logins.enter(request),

@@ -57,7 +57,7 @@ const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
   [/^operator enter/, 'OPERATOR_CODE_REFUSED'],
   [/^login --operator/, 'LOGIN_REFUSED'],
   [
-    /^(conflicts pick|volume rm|cert (renew|rm)|alert ack daemon|map --lane|service rm)/,
+    /^(conflicts pick|volume rm|image rm demo|cert (renew|rm)|alert ack daemon|map --lane|service rm)/,
     'NOT_FOUND',
   ],
   [/^(storage (begin|restore|discard)|operator (revert ann|rm ben --yes))/, 'NOT_FOUND'],

@@ -12,6 +12,7 @@ async function leave(
   wanted: readonly string[],
   parked: readonly string[] = [],
   isShutdown = false,
+  isSoleVoter = false,
 ) {
   const kept = new Set(parked);
   const left = new Set(held);
@@ -45,6 +46,7 @@ async function leave(
     planner: 'planner/prod',
     hasOthers: true,
     isShutdown,
+    isSoleVoter,
     signal: new AbortController().signal,
     progress: () => undefined,
   } as unknown as Parameters<typeof giveUpLeases>[0]);
@@ -81,4 +83,9 @@ test('a lease is given up even when no other host is ready for it', async () => 
 test('during a shutdown, a lease that no host is ready for is left to the guard', async () => {
   const { asked, said } = await leave(['storage/prod/a'], [], [], true);
   expect([asked, said]).toEqual([['switch storage/prod/a'], []]);
+});
+
+test('the only voter keeps its leases through a reboot, since no other host could renew them', async () => {
+  const held = ['storage/prod/a'];
+  expect(await leave(held, held, [], true, true)).toEqual({ asked: [], said: [], left: held });
 });

@@ -333,6 +333,17 @@ describe('undo', () => {
     ]);
   });
 
+  test('does not restore a removed image, whose layers may be deleted', async () => {
+    for (const value of [['ab'.repeat(32), 'sha256:1', 7], null]) {
+      world.node(0).edit([{ object: 'settings', pointer: '/images/app:1', value }], () => {});
+      world.run({ forMs: 100 });
+    }
+    const [newest] = await history({ max: 1 });
+    expect((await undo(String(newest?.hash), { dryRun: true })).kept).toMatchObject([
+      { reason: expect.stringContaining('trellis image push') },
+    ]);
+  });
+
   test('leaves files where they are: a role stays on a host with files of its work, and so does the place where storage begins', async () => {
     const added = await run('role/add', { roles: ['extra'], hosts: ['h2'] });
     const [data, db] = ['d'.repeat(16), 'e'.repeat(16)] as [ObjectId, ObjectId];

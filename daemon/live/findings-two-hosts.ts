@@ -1,0 +1,46 @@
+/** Says which host failure exclusive work survives on two hosts, unless an operator has chosen the voters. */
+import { listed } from '../../crdt/listed.ts';
+import { votersOf } from '../operations/environments/quorum.ts';
+import { holderOf } from '../operations/leases/lease-world.ts';
+import { noteKind } from '../operations/overview/finding-kinds.ts';
+import type { Situation } from '../operations/overview/situation.ts';
+import { plain, ranks } from './findings-draft.ts';
+import type { Draft } from './findings-draft.ts';
+
+export function twoHostFindings({ world, env }: Situation): Draft[] {
+  const hosts = [...world.hosts.values()].filter(
+    (host) => host.env === env && host.liveness !== 'left',
+  );
+  // A host that has already failed has a finding of its own.
+  const isPair = hosts.length === 2 && hosts.every(({ liveness }) => liveness !== 'dead');
+  if (!isPair || world.view.voters !== null) return [];
+  const voter = hosts.find(({ id }) => id === votersOf(world).join());
+  const other = hosts.find((host) => host !== voter);
+  const work = world.subjects.filter(({ objects }) => objects.length > 0);
+  if (voter === undefined || other === undefined || work.length === 0) return [];
+  const exposed = work
+    .filter(({ name }) => holderOf(world, name)?.host === other.id)
+    .map(({ title }) => title);
+  const common = {
+    ...plain,
+    id: `two-hosts:${env}`,
+    severity: 'warn',
+    subject: 'two hosts',
+    objects: [],
+  } as const;
+  const addHost = 'to survive the failure of any host, add a third one with `trellis invite`';
+  const [first] = exposed;
+  if (first === undefined) {
+    const text = `exclusive services and Compose projects survive a failure of ${other.name}, but not of ${voter.name}, the only voter`;
+    return [{ ...common, kind: noteKind, rank: ranks.underWay, text, todo: addHost }];
+  }
+  return [
+    {
+      ...common,
+      kind: 'two-hosts',
+      rank: ranks.warnings,
+      text: `${listed(exposed)} on ${other.name} will also stop if ${voter.name} fails, because ${voter.name} is the only voter`,
+      todo: `run \`trellis lease switch '${first}' --to ${voter.name}\`, or move the vote with \`trellis env set voters ${other.name}\`; ${addHost}`,
+    },
+  ];
+}

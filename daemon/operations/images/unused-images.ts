@@ -1,0 +1,126 @@
+/** Removes images from the cluster's list. Each host then deletes the layers that no other image has: see `blob-collection.ts`. */
+import { z } from 'zod';
+import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
+import { pointerOf } from '../../../crdt/document/pointer.ts';
+import type { PlanInputs } from '../../../crdt/plan.ts';
+import { ClusterError } from '../../errors.ts';
+import type { EditReceipt, NodeApi } from '../../node-api.ts';
+import { formersOf } from '../../plan/changes.ts';
+import { define, editParams, params } from '../define.ts';
+import { editDocument } from '../edit-document.ts';
+import { envDoc, nodeOf } from '../member-access.ts';
+import type { Operation, OperationContext } from '../operation.ts';
+import { viewAfter } from '../planning/plan-after.ts';
+import { editAndPlan } from '../planning/planning.ts';
+import type { ImagesRemovedAnswer } from './image-answers.ts';
+import { imageReference } from './image.ts';
+
+const imagesMax = 250;
+
+export const imageRemoveOperation: Operation = define({
+  group: 'image',
+  command: 'rm',
+  summary: 'remove images that no service uses from the cluster',
+  access: 'operator',
+  privilege: 'none',
+  isMutation: true,
+  params: params({
+    ...editParams,
+    images: z.array(imageReference).max(imagesMax).default([]),
+    /** All images that no service or rollback needs. */
+    unused: z.boolean().default(false),
+  }),
+  run: async (context, given): Promise<ImagesRemovedAnswer> => {
+    const node = nodeOf(context, given);
+    if (given.unused === given.images.length > 0)
+      throw new ClusterError('INVALID', { reason: 'give either the names of images or --unused' });
+    const { images, services } = node.envView();
+    const committed = node.committedPlan()?.inputs ?? { services: [] };
+    const users = new Map([
+      ...usersOf(committed),
+      ...usersOf({ services: [...services.values()] }),
+    ]);
+    const removed = given.unused
+      ? [...images.keys()].filter((image) => !users.has(image))
+      : [...new Set(given.images)];
+    for (const name of removed) {
+      if (!images.has(name))
+        throw new ClusterError('NOT_FOUND', { kind: 'image', name, list: 'trellis image ls' });
+      if (users.has(name))
+        throw new ClusterError('CONFLICT', {
+          reason: `image ${name} is needed by ${users.get(name)}`,
+          todo: 'update or remove that service first',
+        });
+    }
+    const deeds = removed.map((image) => `remove image ${image}`);
+    const message = removed.length === 1 ? deeds.join('') : `remove ${removed.length} images`;
+    const edit = { message, puts: removalPuts(node, removed) };
+    return { ...(await editAndPlan(context, { ...given, deeds, noPlan: true }, edit)), removed };
+  },
+});
+
+/**
+ * Images of earlier versions that neither a service nor a rollback needs after the edit `puts`, whose plan has the inputs `next`. An image
+ * that was pushed for later use stays, and so do the images of a removed service, which `history undo` may bring back.
+ */
+function supersededImages(
+  node: NodeApi,
+  next: PlanInputs,
+  puts: readonly LeafPut[],
+): readonly string[] {
+  const before = node.committedPlan()?.inputs;
+  // Below the level of rollouts, the only rollback is `history undo`.
+  if (before === undefined || next.changes === undefined) return [];
+  const remaining = new Set(next.services.map(({ id }) => id));
+  const used = usersOf({
+    ...before,
+    services: before.services.filter(({ id }) => remaining.has(id)),
+  });
+  const needed = usersOf(next);
+  const found = [...used.keys()].filter(
+    (image) => !needed.has(image) && node.envView().images.has(image),
+  );
+  if (found.length === 0) return [];
+  // Somebody else may have changed a service since `next` was made.
+  const named = usersOf({ services: [...viewAfter(node, puts).services.values()] });
+  return found.filter((image) => !named.has(image));
+}
+
+/** Writes the edit of an `apply`, and removes the images that it makes unnecessary. `next`: inputs of its plan; null if it has none. */
+export async function editAndRemoveImages(
+  context: OperationContext,
+  edit: Edit,
+  next: PlanInputs | null,
+): Promise<EditReceipt> {
+  const node = nodeOf(context);
+  const unused = next === null ? [] : supersededImages(node, next, edit.puts);
+  const receipt = await editDocument(context, {
+    ...edit,
+    puts: [...edit.puts, ...removalPuts(node, unused)],
+  });
+  for (const image of unused) context.progress(`removed unused image ${image} from the cluster`);
+  return receipt;
+}
+
+function removalPuts(node: NodeApi, images: readonly string[]): readonly LeafPut[] {
+  const reader = node.reader(envDoc(node));
+  return images
+    .flatMap((image) => [pointerOf('images', image), pointerOf('exposed', image)])
+    .filter((pointer) => reader.leaf('settings', pointer) !== null)
+    .map((pointer) => ({ object: 'settings', pointer, value: null }));
+}
+
+/** One user of each image, for messages. */
+function usersOf({
+  services,
+  changes = [],
+}: Pick<PlanInputs, 'services' | 'changes'>): ReadonlyMap<string, string> {
+  const ids = new Set(services.map(({ id }) => id));
+  const previous = changes.filter(({ service }) => ids.has(service)).flatMap(formersOf);
+  return new Map([
+    ...previous.map(
+      ({ former }) => [former.image, `a rollback of service ${former.name}`] as const,
+    ),
+    ...services.map(({ image, name }) => [image, `service ${name}`] as const),
+  ]);
+}

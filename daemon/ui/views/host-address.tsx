@@ -1,0 +1,36 @@
+/** Asks for the new address of a host that is offline. */
+import { useSignal } from '@preact/signals';
+import { consider } from '../deeds/deed.ts';
+import { reconnect } from '../deeds/host-deeds.ts';
+import { Dialog } from '../parts/dialog.tsx';
+
+interface HostAddressProps {
+  readonly name: string;
+  readonly onClose: () => void;
+}
+
+export function HostAddress({ name, onClose }: HostAddressProps) {
+  const address = useSignal('');
+  return (
+    <Dialog title={`Reconnect to ${name}`} onClose={onClose}>
+      <form
+        class="inline"
+        onSubmit={(event) => {
+          event.preventDefault();
+          onClose();
+          consider(reconnect(name, address.value.trim()));
+        }}
+      >
+        <label>
+          New IP address
+          <input
+            value={address}
+            required
+            onInput={(event) => (address.value = event.currentTarget.value)}
+          />
+        </label>
+        <button type="submit">Continue</button>
+      </form>
+    </Dialog>
+  );
+}
