@@ -138,7 +138,7 @@ function rig(
       fillNetworkVolumes: () => Promise.resolve(),
       networkVolumes: { mounts: () => Promise.resolve([]), explain: () => null },
       given: new GivenFiles({ stateDir: '/nowhere' } as PluginContext),
-      networks: { join: () => Promise.resolve(), of: () => [] },
+      networks: { ensure: () => Promise.resolve(), join: () => Promise.resolve(), of: () => [] },
     },
     lastEnds: { willEnd: quiet },
     past: {
