@@ -104,7 +104,8 @@ export class Acceptance {
     const config = all[files.config] ?? '';
     const blamed = blamedSite(message, config, draft.balancer.sites);
     const certificate = [...draft.secure.certificates].find(([file]) => message.includes(file));
-    if (blamed !== null) refuse(blamed.site.name, blamed.site.include.join('\n'), blamed.reason);
+    if (blamed !== null)
+      refuse(blamed.site.name, blamed.site.include.join('\n'), blamed.publicReason);
     else if (certificate !== undefined) refuse(...certificate, message);
     else if (balancer.adopted !== null && draft.adopted !== null && draft.adopted !== lastGood)
       refuse(balancer.adopted, draft.adopted, inOwnLines(message, config, draft.adopted));

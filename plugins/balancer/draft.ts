@@ -53,12 +53,19 @@ function configInput(input: DraftInput): ConfigInput {
   return { ...input, hasDefaultCertificate: input.secure.first !== null };
 }
 
+interface BlamedSite {
+  readonly site: DesiredSite;
+  readonly reason: string;
+  /** For findings, which viewers and displays see: quotes nothing of the lines, which may hold passwords. */
+  readonly publicReason: string;
+}
+
 /** The site whose backend a message of haproxy is about, with the message in words that people can place. Null: it is about none. */
 export function blamedSite(
   message: string,
   config: string,
   sites: readonly DesiredSite[],
-): { readonly site: DesiredSite; readonly reason: string } | null {
+): BlamedSite | null {
   const number = Number(/haproxy\.cfg:(\d+)/.exec(message)?.[1] ?? 0);
   const lines = config.split('\n').slice(0, number);
   const [, backend] = lines.findLast((line) => /^\S/.test(line))?.split(' ') ?? [];
@@ -71,5 +78,10 @@ export function blamedSite(
   const refused = lines.at(-1)?.trim();
   const line = site.include.find((one) => one === refused || withClientTls(one) === refused);
   const words = message.replace(/^(parsing )?\[haproxy\.cfg:\d+\] ?:? */, '').slice(0, 300);
-  return { site, reason: line === undefined ? words : `\`${line}\`: ${words}` };
+  const place = line === undefined ? '' : `rule ${site.include.indexOf(line) + 1}: `;
+  return {
+    site,
+    reason: line === undefined ? words : `\`${line}\`: ${words}`,
+    publicReason: place + words.replace(/['"<`].*/s, '…'),
+  };
 }

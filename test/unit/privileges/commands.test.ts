@@ -7,6 +7,8 @@ import type { OperationsDeps } from '../../../daemon/operations/all-operations.t
 import type { AuditEntry } from '../../../daemon/operations/audit/audit-line.ts';
 import { Bus } from '../../../daemon/operations/bus.ts';
 import type { Right } from '../../../daemon/operations/bus.ts';
+import { blamedSite } from '../../../plugins/balancer/draft.ts';
+import { backendOf } from '../../../plugins/balancer/labels.ts';
 import { FakeNode, runOperation, session } from '../operations/fake-node.ts';
 
 const tools = {
@@ -78,6 +80,18 @@ test('a viewer sees no password in a conflict', async () => {
     JSON.stringify(await caller(right, node).run('conflicts/ls', {}));
   expect(await seenBy('viewer')).toMatch(/^(?!.*s3cret).*\(hidden\)/);
   expect(await seenBy('operator')).toContain('s3cret');
+});
+
+test('the finding about a refused include quotes nothing of it', () => {
+  const include = ['retries 1', 'http-request set-header Key s3cret more'];
+  const site = { name: 'a.test', include } as never;
+  const config = [`backend ${backendOf('a.test')}`, ...include].join('\n');
+  const message =
+    "parsing [haproxy.cfg:3] : error detected in backend 'x' while parsing rule : expects 'if' but found 's3cret'.";
+  expect(blamedSite(message, config, [site])).toMatchObject({
+    reason: expect.stringContaining('s3cret'),
+    publicReason: 'rule 2: error detected in backend …',
+  });
 });
 
 const fileWith = (secret: string): string => `
