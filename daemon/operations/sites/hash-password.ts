@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import { userPattern, userWords } from '../../../crdt/sites/basic-auth.ts';
-import { define, params } from '../define.ts';
+import { define, envParam, params } from '../define.ts';
 
 /** haproxy computes the hash for every request; this cost takes about 4 ms. */
 const costFactor = 6;
@@ -17,6 +17,7 @@ export const hashPasswordOperation = define({
   isMutation: false,
   privilege: 'none',
   params: params({
+    ...envParam,
     user: z.string().regex(userPattern, `must be ${userWords}`),
     password: z
       .string()

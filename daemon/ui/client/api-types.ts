@@ -4758,6 +4758,8 @@ export interface Operations {
   /** hash a password for the basic authentication of a site */
   'site/hash-password': {
     readonly params: {
+      /** environment; default: that of this host */
+      readonly env?: string | undefined;
       readonly user: string;
       readonly password: string;
     };

@@ -111,7 +111,7 @@ test('a name that moves while a container is made does not change what that runs
   const lifecycle = new Lifecycle({
     engine,
     images: { names: names() },
-    surroundings: { filled: nothing, networks: { join: nothing } },
+    surroundings: { filled: nothing, networks: { ensure: nothing, join: nothing } },
   } as unknown as ConstructorParameters<typeof Lifecycle>[0]);
   const instance = { image: 'site:1', containerName: 'c' } as DesiredInstance;
   expect(await lifecycle.createOnly(instance, { Image: meant })).toBe('c2');

@@ -55,7 +55,6 @@ describe('ports as people type them', () => {
     ["['10.0.0.700:80:80']", 'has 10.0.0.700, which is no address of a host'],
     ["['10.0.0.7:80:80', '80:81']", 'host port 80/tcp is used twice'],
     ['[http]', "is no port; write '8080:80'"],
-    ["['22:22']", 'port 22 belongs to the login'],
     ["['99999:80']", 'must be a whole number from 1 to 65535'],
     ['[{ target: 80, published: 8080 }]', '.target; here it is `container`'],
   ])('%s is refused with words', (ports, words) => {

@@ -85,7 +85,7 @@ test('a viewer sees no password in a conflict', async () => {
 test('the finding about a refused include quotes nothing of it', () => {
   const include = ['retries 1', 'http-request set-header Key s3cret more'];
   const site = { name: 'a.test', include } as never;
-  const config = [`backend ${backendOf('a.test')}`, ...include].join('\n');
+  const config = [`backend ${backendOf('a.test')}`, ...include].join('\n  ');
   const message =
     "parsing [haproxy.cfg:3] : error detected in backend 'x' while parsing rule : expects 'if' but found 's3cret'.";
   expect(blamedSite(message, config, [site])).toMatchObject({

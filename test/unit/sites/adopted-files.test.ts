@@ -1,4 +1,4 @@
-/** What the balancer does for an adopted configuration and on a host with SELinux. */
+/** The balancer with an adopted configuration, and on a host with SELinux. */
 import { mkdirSync, mkdtempDisposableSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
