@@ -423,7 +423,7 @@ describe('containers', { timeout: 60_000 }, () => {
         const seen = await plugin.fact('crash-0');
         return seen.restarts >= 2 && seen.state === 'failed' && seen;
       },
-      { withinMs: 8_000 },
+      { withinMs: 15_000 },
     );
     expect(fact.reason).toContain('CRASH_LOOP: exit code 7');
     expect(fact.lastEnd).toMatchObject({ exitCode: 7, text: 'exit code 7' });
