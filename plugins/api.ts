@@ -1,9 +1,10 @@
 /**
- * The contract between the daemon and whatever touches a host. A leaf: it imports only types of `crdt/` and of the leaves beside it.
+ * The interface between the daemon and the plugins that change a host. This file imports only types from `crdt/` and
+ * from the `*-api.ts` files next to it.
  *
- * Level-triggered on purpose: in a gossip system edges get lost and merged, and a plugin that counts edges is wrong on
- * the first partition. A plugin gets the whole desired slice of this host, makes the world match it and may be called
- * again at any time.
+ * Plugins are level-triggered on purpose: gossip loses and merges events, so a plugin that counts events would be wrong
+ * after the first network partition. A plugin receives the complete desired state of this host, makes the host match
+ * it, and may be called again at any time.
  */
 import type { ContainerSettings } from '../crdt/containers/container-settings.ts';
 import type { ClusterId, Hash, HostId, ObjectId } from '../crdt/ids.ts';
@@ -23,60 +24,81 @@ import type { DesiredFirewall } from './firewall-api.ts';
 
 export const pluginApiVersion = 1;
 
-/** For example 'containers/1'. */
+/** A versioned feature that a plugin provides or requires, for example 'containers/1'. */
 export type Capability = string;
 
 export interface Plugin<Config = unknown> {
-  /** kebab-case, unique on a node; prefixes logs, metrics and state keys. */
+  /** The plugin's name in kebab-case, unique on a host. Used as the prefix of logs, metrics and state keys. */
   readonly name: string;
   readonly apiVersion: typeof pluginApiVersion;
   readonly provides: readonly Capability[];
-  /** Unmet, or a cycle: the node refuses to boot. */
+  /**
+   * Capabilities that other plugins must provide. The daemon refuses to start if one is missing or the dependencies
+   * form a cycle.
+   */
   readonly requires: readonly Capability[];
-  /** Pure. Rejects bad input by throwing an Error whose message names the field. */
+  /** Validates the plugin's configuration without side effects. Throws an Error that names the invalid field. */
   parseConfig(raw: unknown): Config;
-  /** Must settle within 10 s. A throw disables this plugin; the node keeps running. */
+  /**
+   * Starts the plugin, and must finish within 10 s. If it throws, the plugin is disabled and the daemon keeps running.
+   */
   start(context: PluginContext, config: Config): Promise<RunningPlugin>;
 }
 
 export interface RunningPlugin {
-  /** The plugin's work keeps others on this host waiting: while more is to be done, it rests after a slow run. Absent: it does not. */
+  /**
+   * True if the plugin's work slows down everything else on this host. The daemon then waits after a slow run before it
+   * starts the next one.
+   */
   readonly isHeavy?: boolean;
   /**
-   * Makes the outside world match `view`. Idempotent, coalesced, never called concurrently with itself. One failing
-   * item must not block the others: return it in `failures` and it is retried with backoff.
+   * Makes the host match `view`. Must be idempotent. Calls are coalesced and never overlap. One failing item must not
+   * block the others: return it in `failures` and it is retried with backoff.
    */
   reconcile(view: DesiredView, signal: AbortSignal): Promise<ReconcileOutcome>;
-  /** Called once, in reverse start order; must leave everything running. After 5 s the node exits anyway. */
+  /**
+   * Stops the plugin and leaves its workloads running. Called once, in reverse start order. The daemon exits after 5 s
+   * even if this has not finished.
+   */
   stop(): Promise<void>;
-  /** Removes everything this plugin owns on the host (`trellis leave`, uninstall). Foreign things stay. */
+  /**
+   * Removes everything that this plugin created on the host, for `trellis leave` and uninstall. Objects not managed by
+   * Trellis are left alone.
+   */
   purge(signal: AbortSignal): Promise<void>;
 }
 
 export interface ReconcileOutcome {
-  /** Steps that changed something, for events and tests: [] means the world already matched. */
+  /** Descriptions of the changes made, for events and tests. Empty if the host already matched the desired state. */
   readonly changes: readonly string[];
   readonly failures: readonly ItemFailure[];
-  /** Items still being worked on (a large image, a long grace period); a reconcile is asked for when they end. */
+  /**
+   * Items still in progress, such as a large image pull or a long grace period. The plugin requests another reconcile
+   * when they finish.
+   */
   readonly pending?: readonly string[];
 }
 
 export interface ItemFailure {
   readonly item: string;
-  /** A code of the error table, e.g. 'CONTAINER_FOREIGN'. */
+  /** A code from the daemon's error table, such as 'CONTAINER_FOREIGN'. */
   readonly code: string;
   readonly message: string;
   readonly details?: Readonly<Record<string, unknown>>;
-  /** False: the same input will fail again (a foreign container on our name); look again only on change or slowly. */
+  /**
+   * False if the same input will fail again, for example because an unmanaged container has the name we need. Such
+   * items are retried only slowly or after a change.
+   */
   readonly isTransient: boolean;
 }
 
 /**
- * How a plugin rejects: plugins may not import the daemon's error table, so the code travels as a string and the daemon
- * turns it into the ClusterError of that code. `message` is for logs; users see the table's text filled from `details`.
+ * The error type that plugins throw. Plugins may not import the daemon's error table, so the code is a plain string
+ * that the daemon converts to a ClusterError. `message` is for logs; users see the table's text, filled in from
+ * `details`.
  */
 export class PluginError extends Error {
-  /** A code of the error table. */
+  /** A code from the daemon's error table. */
   readonly code: string;
   readonly details: Readonly<Record<string, unknown>>;
 
@@ -102,75 +124,91 @@ export interface PluginContext {
     warn(event: string, values?: Record<string, unknown>): void;
     error(event: string, values?: Record<string, unknown>): void;
   };
-  /** Directory that is this plugin's alone; survives restarts. */
+  /** The plugin's private directory, which persists across restarts. */
   readonly stateDir: string;
-  /** Asks for a reconcile soon: something changed outside (an engine event). Coalesced. */
+  /** Schedules a reconcile after an external change, such as a Docker event. Requests are coalesced. */
   requestReconcile(reason: string): void;
-  /** Publishes this plugin's fact (topic = plugin name, at most 256 KiB as JSON). Equal values cost nothing. */
+  /**
+   * Publishes this plugin's status fact under the plugin's name (at most 256 KiB of JSON). Publishing an unchanged
+   * value is a no-op.
+   */
   publish(value: unknown): void;
   readonly blobs: Blobs;
   /**
-   * True: nobody has begun this before, on any host of the environment, and nobody else ever will. Numbers of one lease grow. Rejects while
-   * no majority of voters answers. Absent: this host is alone.
+   * Claims a numbered one-time action for this host. Resolves to true if no host in the environment has claimed it
+   * before, and then no other host ever will. Numbers must increase within a lease. Rejects if there is no quorum.
+   * Omitted if this is the only host.
    */
   readonly once?: (lease: string, number: number) => Promise<boolean>;
 }
 
-/** Content-addressed bytes (sha-256) shared by the cluster. */
+/** The cluster's shared content-addressed blob store (SHA-256). */
 export interface Blobs {
   has(hash: Hash): boolean;
-  /** File with exactly these bytes, verified when it was stored; null when not here. */
+  /**
+   * Returns the path of the blob's file, which was verified when it was stored, or null if this host does not have the
+   * blob.
+   */
   path(hash: Hash): string | null;
-  /** Stores a stream under its own hash; atomic, idempotent. Rejects below the disk floor (DISK_FULL). */
+  /**
+   * Stores a stream under its hash, atomically and idempotently. Rejects with DISK_FULL if free disk space is below the
+   * minimum.
+   */
   put(bytes: AsyncIterable<Uint8Array> | Uint8Array): Promise<{ hash: Hash; sizeBytes: number }>;
-  /** Gets it from whoever has it; resumes a part that is here; concurrent calls share one transfer. */
+  /** Downloads a blob from any host that has it, resuming a partial download. Concurrent calls share one transfer. */
   fetch(
     hash: Hash,
     options: { signal?: AbortSignal; onProgress?: (doneBytes: number, totalBytes: number) => void },
   ): Promise<string>;
 }
 
-/** Questions and orders of operations to the container engine of this host; the docker plugin provides it. */
+/** The daemon's interface to this host's container engine, implemented by the docker plugin. */
 export interface ContainerRuntime {
-  /** Chunks of a container's output, oldest first. `follow` ends with the signal or the container's end. */
+  /**
+   * Streams a container's output in chunks, oldest first. With `follow`, continues until the signal aborts or the
+   * container exits.
+   */
   logs(
     containerId: string,
     options: {
       follow: boolean;
       tail?: number;
       sinceMs?: number;
-      /** A moment as `startedAt` tells it. */
+      /** A timestamp in the format that `startedAt` returns. */
       since?: string;
       timestamps?: boolean;
       signal: AbortSignal;
     },
   ): AsyncIterable<{ stream: 'stdout' | 'stderr'; bytes: Uint8Array }>;
-  /** The same as whole lines, each with its time. */
+  /** Streams a container's output as complete lines with timestamps. */
   lines(
     containerId: string,
     options: {
       follow: boolean;
       tail?: number;
-      /** A moment as `startedAt` tells it. */
+      /** A timestamp in the format that `startedAt` returns. */
       since?: string;
       signal: AbortSignal;
     },
   ): AsyncIterable<OutputLine>;
   /**
-   * The newest lines of an instance in a span of time, oldest first. Also of its containers that were made anew since, as far as they
-   * are kept.
+   * Returns an instance's most recent log lines within a time range, oldest first. Includes any saved output of its
+   * previous containers.
    */
   pastLines(
     of: {
       readonly instance: string;
-      /** '': it has none now. */
+      /** Empty if the instance currently has no container. */
       readonly containerId: string;
     },
     span: OutputSpan & { readonly tail: number; readonly signal: AbortSignal },
   ): Promise<readonly OutputLine[]>;
-  /** Tries of an instance on this host, oldest first: as many as are known, also in containers that were made anew since. */
+  /** Lists the known runs of an instance on this host, oldest first, including runs in its previous containers. */
   runs(instance: string): readonly InstanceRun[];
-  /** When a container was started last, by the engine's clock, also when it has ended since; null: never, or it is behind a closed gate. */
+  /**
+   * Returns the container's last start time by the engine's clock, even if it has exited since. Null if it never
+   * started or its cgroup gate is closed.
+   */
   startedAt(containerId: string): Promise<string | null>;
   exec(
     containerId: string,
@@ -178,20 +216,26 @@ export interface ContainerRuntime {
       command: readonly string[];
       isTty: boolean;
       env?: readonly string[];
-      /** Absent: those of the container. */
+      /** Defaults to the container's own setting. */
       user?: string;
       workingDir?: string;
       signal: AbortSignal;
     },
   ): Promise<ExecSession>;
-  /** Puts a local image into the blob plane. Rejects IMAGE_UNAVAILABLE when the engine does not have it, and may not pull it. */
+  /**
+   * Copies a local image into the cluster's blob store. Rejects with IMAGE_UNAVAILABLE if the engine does not have the
+   * image and pulling is not allowed.
+   */
   pushImage(
     reference: string,
     options: {
       signal: AbortSignal;
-      /** From its registry, when the engine does not have it; `anew`: also when it has. Absent: no. */
+      /**
+       * Whether to pull the image from its registry if the engine does not have it; 'anew' always pulls. Defaults to
+       * false.
+       */
       mayPull?: boolean | 'anew';
-      /** For which it is pulled. Absent: that of this host. */
+      /** The platform to pull the image for. Defaults to this host's platform. */
       platform?: string;
       onProgress: (what: string, doneBytes: number, totalBytes: number) => void;
     },
@@ -200,33 +244,42 @@ export interface ContainerRuntime {
     manifest: Hash;
     imageId: string;
     sizeBytes: number;
-    /** As `imagePlatform`. */
+    /** The image's platform, in the format that `imagePlatform` returns. */
     platform?: string | null;
     layers: readonly Hash[];
   }>;
-  /** Data of images that this host's engine keeps; see `VolumeFact`. */
+  /** Lists the volumes in which this host's engine stores the data of images' VOLUME paths. See `VolumeFact`. */
   volumes(): Promise<readonly VolumeDetails[]>;
-  /** Deletes one with all that is in it. Rejects NOT_FOUND, and CONFLICT while a container has it. */
+  /**
+   * Deletes a volume and its contents. Rejects with NOT_FOUND if it does not exist, or with CONFLICT while a container
+   * uses it.
+   */
   removeVolume(name: string): Promise<void>;
-  /** Volumes with a name and with files that somebody else has made. */
+  /** Lists named, non-empty volumes that were not created by Trellis. */
   othersVolumes(): Promise<readonly OthersVolume[]>;
-  /** Image id of a local image, null when the engine does not have it. */
+  /** Returns the ID of a local image, or null if the engine does not have it. */
   localImageId(reference: string): Promise<string | null>;
-  /** Asks its registry, and fetches nothing. Null: the registry does not have it for this host, or does not answer. */
+  /**
+   * Looks up an image in its registry without pulling it. Returns null if the registry does not have it for this host
+   * or does not respond.
+   */
   atRegistry(reference: string): Promise<AtRegistry | null>;
-  /** System and processor of a local image, such as 'linux/arm64'; null: the engine does not have it, or it does not say. */
+  /**
+   * Returns a local image's OS and CPU architecture, such as 'linux/arm64', or null if the image is missing or declares
+   * none.
+   */
   imagePlatform(reference: string): Promise<string | null>;
-  /** Ports that a local image declares, as '8123/tcp'; none where the engine does not have it. */
+  /** Returns the ports that a local image exposes, such as '8123/tcp'. Empty if the engine does not have the image. */
   imagePorts(reference: string): Promise<readonly string[]>;
-  /** Null: the engine does not have it. */
+  /** Returns a local image's ports, volumes and labels, or null if the engine does not have the image. */
   imageHints(reference: string): Promise<ImageHints | null>;
-  /** Does a local image bring a health check? Null: the engine does not have it. */
+  /** Whether a local image defines a health check, or null if the engine does not have the image. */
   imageHealth(reference: string): Promise<boolean | null>;
-  /** When this host got what the cluster holds under a name, by its wall clock; null: nobody knows. */
+  /** Returns the wall-clock time at which this host received a cluster image, or null if it is unknown. */
   imageSinceMs(held: { readonly manifest: Hash }): Promise<number | null>;
   /**
-   * Compares the image that this host has under a name with the one that the cluster holds under it. Their ids alone do not tell,
-   * because engines differ in what an id is. `other`: both are of one time, or nobody knows which of them is older.
+   * Compares this host's image with the cluster's image of the same name. Comparing IDs is not enough, because engines
+   * compute IDs differently. Returns 'other' if the images differ but are equally old or their order is unknown.
    */
   compareImage(
     reference: string,
@@ -237,17 +290,17 @@ export interface ContainerRuntime {
     version?: string;
     apiVersion?: string;
     endpoint: string;
-    /** Where images and containers are, as the engine sees its host. */
+    /** The engine's data directory for images and containers, as a path in the engine's view of the host. */
     dataDir?: string;
-    /** Of one that answers, and still cannot do all that is needed. */
+    /** Problems of an engine that responds but lacks something that Trellis needs. */
     faults?: readonly EngineFault[];
     reason?: string;
   }>;
 }
 
-/** An image's own word on how it is run. */
+/** Metadata in which an image declares how it should be run. */
 export interface ImageHints {
-  /** As '8123/tcp'. */
+  /** Exposed ports, such as '8123/tcp'. */
   readonly ports: readonly string[];
   readonly volumes: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
@@ -259,102 +312,116 @@ export interface EngineFault {
 }
 
 export interface AtRegistry {
-  /** 'sha256:…', of all that the registry has under the name. */
+  /** The 'sha256:…' digest of the registry's manifest for this name, covering all platforms. */
   readonly digest: string;
-  /** 'linux/amd64', as far as the registry says. */
+  /** The platforms that the registry reports, such as 'linux/amd64'. */
   readonly platforms: readonly string[];
 }
 
 export interface OutputLine {
   readonly stream: 'stdout' | 'stderr';
-  /** Exact moment (`plugins/shared/moments.ts`), by the engine's clock. */
+  /** The line's exact timestamp by the engine's clock (see `plugins/shared/moments.ts`). */
   readonly at: string;
-  /** Without its line feed. What is no UTF-8 is replaced, terminal escapes stay. */
+  /** The line without its line feed. Invalid UTF-8 is replaced, and terminal escape sequences are kept. */
   readonly text: string;
-  /** Of a line that is too long; the text ends with '…' then. */
+  /** The number of bytes cut from an overlong line, whose text then ends with '…'. */
   readonly leftOutBytes?: number;
 }
 
-/** Exact moments, both exclusive. Null: no bound. */
+/** A time range of exact timestamps. Both bounds are exclusive, and null means unbounded. */
 export interface OutputSpan {
   readonly after: string | null;
   readonly before: string | null;
 }
 
-/** One try: from a start of the program to its end. Times are exact moments. */
+/** One run of an instance's process, from start to exit. Times are exact timestamps. */
 export interface InstanceRun {
-  /** Null: nobody saw it begin. */
+  /** The start time, or null if the start was not observed. */
   readonly startedAt: string | null;
-  /** After all that it has said. Null: it runs. */
+  /** The exit time, which is later than the run's last output. Null while the process is running. */
   readonly endedAt: string | null;
-  /** Null: it runs, or nobody knows. */
+  /** The exit code, or null if the process is still running or the code is unknown. */
   readonly exitCode: number | null;
-  /** For people: 'exit code 1', 'stopped by Trellis'. */
+  /** A human-readable outcome, such as 'exit code 1' or 'stopped by Trellis'. */
   readonly text: string;
-  /** Trellis has ended it: that is no failure. */
+  /** Set if Trellis stopped the process, which does not count as a failure. */
   readonly isOwn?: true;
 }
 
 export interface VolumeDetails extends VolumeFact {
-  /** Null: the engine does not say. */
+  /** The volume's size, or null if the engine does not report it. */
   readonly bytes: number | null;
 }
 
 export interface OthersVolume {
   readonly name: string;
-  /** In which its files are, as the engine sees its host. */
+  /** The directory that contains the volume's files, as a path in the engine's view of the host. */
   readonly directory: string;
-  /** Project of Docker Compose, and the volume's name in the file of that; null: made by something else. */
+  /**
+   * The Docker Compose project and the volume's name in its Compose file. Null if Compose did not create the volume.
+   */
   readonly project: string | null;
   readonly volume: string | null;
 }
 
 export interface ExecSession {
-  /** Output; with a tty everything is 'stdout'. */
+  /** The command's output. With a TTY, all output is reported as 'stdout'. */
   readonly output: AsyncIterable<{ stream: 'stdout' | 'stderr'; bytes: Uint8Array }>;
-  /** Resolves when there is room for more: whoever waits for that loses nothing, however slowly the command reads. */
+  /**
+   * Writes to the command's input and resolves when it can accept more. Callers that await this lose no data, however
+   * slowly the command reads.
+   */
   write(bytes: Uint8Array): Promise<void>;
-  /** Half-close: no more input. */
+  /** Closes the command's input and leaves its output open. */
   end(): void;
   resize(columns: number, rows: number): Promise<void>;
-  /** Settles after output has ended. */
+  /** Resolves to the exit code after the output has ended. */
   exitCode(): Promise<number>;
 }
 
-/** The desired slice of one host. Everything a plugin needs, nothing it has to ask for. */
+/** The desired state of one host. It contains everything that plugins need, so they never have to query the daemon. */
 export interface DesiredView extends ViewFiles {
   readonly clusterId: ClusterId;
-  /** First 8 digits of the cluster id: prefix of everything we own. */
+  /** The first 8 characters of the cluster ID, used as a prefix for everything that Trellis creates. */
   readonly cluster8: string;
   readonly hostId: HostId;
   readonly hostName: string;
   readonly env: string;
-  /** Where members reach this host; ports for members are published here. */
+  /** The address at which other cluster members reach this host. Cluster-internal ports are published on it. */
   readonly advertise: string;
-  /** Address on this host to which service names lead, e.g. '169.254.71.12'; the same on every host of the cluster. */
+  /**
+   * The local address that service names resolve to, such as '169.254.71.12'. It is the same on every host in the
+   * cluster.
+   */
   readonly virtualAddress: string;
-  /** Instances that must run here, in start order (dependencies first). */
+  /** Instances that must run on this host, in start order (dependencies first). */
   readonly instances: readonly DesiredInstance[];
-  /** Instances that this host has but the plan has given to others and which may still run (draining, hand-back). */
+  /**
+   * Local instances that the plan has moved to other hosts but that may keep running for now, while they drain or are
+   * handed back.
+   */
   readonly keep: readonly string[];
-  /** Kept instances whose traffic others take now: each ends as soon as nobody needs it any more. Absent: none. */
+  /**
+   * The kept instances whose traffic has moved to other instances. Each is stopped as soon as it has drained. Omitted
+   * if there are none.
+   */
   readonly leaving?: readonly Leaving[];
   /**
-   * A daemon that has just started does not know yet what runs here and elsewhere: what it would end or replace for that may be
-   * right as it is, and stays until it knows. Absent: it knows.
+   * True while a freshly started daemon does not yet know what runs on this and other hosts. Until it does, containers
+   * that look obsolete may be correct, so they are not stopped or replaced.
    */
   readonly isEarly?: boolean;
-  /** Storage of this host's roles. Absent: none. */
+  /** The storage assigned to this host's roles. Omitted if there is none. */
   readonly storage?: readonly DesiredStorage[];
-  /** Every service of the environment with its number and where it can be reached now. */
+  /** Every service in the environment, with its cluster-wide port numbers and current endpoints. */
   readonly routes: readonly ServiceRoute[];
-  /** Absent: this host carries no site. */
+  /** The load balancer configuration. Omitted if this host serves no sites. */
   readonly balancer?: DesiredBalancer;
-  /** Ports that sites lead to, as '<service>/<port>'. Absent: none. */
+  /** The service ports that sites route to, as '<service>/<port>'. Omitted if there are none. */
   readonly balanced?: readonly string[];
-  /** Absent: none. */
+  /** Site domains and the load balancer addresses they resolve to. Omitted if there are none. */
   readonly siteNames?: readonly SiteName[];
-  /** Absent: this host closes nothing. */
+  /** The firewall configuration. Omitted if the firewall blocks nothing on this host. */
   readonly firewall?: DesiredFirewall;
 }
 
@@ -362,102 +429,143 @@ export interface DesiredInstance extends InstanceFiles {
   readonly service: string;
   readonly serviceId: ObjectId;
   readonly slot: Slot;
-  /** '<service>-<slot>', label `trellis.instance`. */
+  /** The instance name, '<service>-<slot>', which is stored in the `trellis.instance` label. */
   readonly instance: string;
-  /** 'trellis-<cluster8>-<service>-<slot>'. */
+  /** The container name, 'trellis-<cluster8>-<service>-<slot>'. */
   readonly containerName: string;
-  /** As the user wrote it. */
+  /** The image reference exactly as the user wrote it. */
   readonly image: string;
-  /** Set when the cluster holds the image: fetch this manifest blob, run this image id. */
+  /** Set if the image is stored in the cluster: the manifest blob to fetch and the image ID to run. */
   readonly clusterImage: { readonly manifest: Hash; readonly imageId: string } | null;
   readonly command: readonly string[];
-  /** Rendered. */
+  /** Environment variables, with templates already rendered. */
   readonly env: Readonly<Record<string, string>>;
   readonly ports: readonly ServicePort[];
-  /** How far fixed ports reach, by port name. No part of the spec. */
+  /** Where each fixed port can be reached from, by port name. Not part of the spec hash. */
   readonly publish?: Readonly<Record<string, PortReach>>;
   readonly resources: { readonly cpu?: number; readonly memoryBytes?: number };
   readonly health?: HealthCheck;
-  /** For the health check, by container port. No part of the spec. */
+  /** The site request that the health check imitates, by container port. Not part of the spec hash. */
   readonly siteRequests?: Readonly<Record<number, SiteRequest>>;
   readonly dependsOn: readonly Dependency[];
   readonly stopGraceMs: number;
-  /** False: present but stopped. An exclusive one that is enabled runs while its gate is open, and only then. */
+  /**
+   * False if the container should exist but be stopped. An enabled exclusive instance runs only while its cgroup gate
+   * is open.
+   */
   readonly isEnabled: boolean;
-  /** 'unless-stopped' for work that may run twice. */
+  /** The Docker restart policy. It is 'unless-stopped' for services that can safely run twice at once. */
   readonly restart: 'unless-stopped' | 'on-failure' | 'no';
-  /** Present: runs under a lease. The container is created beforehand, in the gate, and started only while the gate is open. */
+  /**
+   * Set if the instance runs under a lease. Its container is created in advance inside the cgroup gate, and is started
+   * only while the gate is open.
+   */
   readonly exclusive?: ExclusiveInstance;
-  /** Directories of this host that are mounted. */
+  /** Host directories to mount into the container. */
   readonly mounts?: readonly DesiredMount[];
-  /** Part of a storage in which what the image declares as volumes is kept. Absent: wherever the engine keeps volumes. */
+  /**
+   * The storage directory for the volumes that the image declares. If omitted, the engine stores them in its default
+   * location.
+   */
   readonly imageVolumes?: { readonly storage: string; readonly directory: string };
-  /** Services of this host that must be 'started', 'healthy' or 'done' before it runs for the first time. No part of the spec. */
+  /**
+   * Services on this host that must be 'started', 'healthy' or 'done' before this instance first starts. Not part of
+   * the spec hash.
+   */
   readonly waitFor?: Readonly<Record<string, string>>;
-  /** When its program is not started again: 'on-error', 'on-error:TIMES' or 'never'; absent: always. No part of the spec. */
+  /**
+   * When to restart the process after it exits: 'on-error', 'on-error:TIMES' or 'never'. If omitted, it is always
+   * restarted. Not part of the spec hash.
+   */
   readonly whenEnded?: string;
-  /** Present: the service is a job, and runs when it is due. Its container is made for one run, and started once at most. */
+  /** Set if the service is a job. A job's container is created for a single run and started at most once. */
   readonly run?: JobTurn;
-  /** Hash of all that its service says, the same on every host. Only of jobs: one that runs once is known by it. No part of the spec. */
+  /**
+   * For jobs only: a hash of the complete service spec, equal on every host, which identifies a run-once job. Not part
+   * of the spec hash.
+   */
   readonly work?: string;
-  /** How the same work has ended on another host, as far as that has told. Absent: it has not. */
+  /** The result that another host reported for the same job. Omitted if the job has not finished elsewhere. */
   readonly endedElsewhere?: InstanceEnd;
   /**
-   * Names by which it knows services that share a network with it, and their own addresses; null: the engine of this host answers for the
-   * name, or nobody does. They come before names of other services. No part of the spec. Absent: there are none.
+   * Maps the names of services that share a network with this instance to their service addresses. Null leaves a name
+   * to the local engine's DNS, which may not resolve it. These names take precedence over other service names. Not part
+   * of the spec hash.
    */
   readonly networkNames?: Readonly<Record<string, string | null>>;
-  /** Further settings of the container, without those above. Absent: none. */
+  /** Additional container settings beyond the fields above. */
   readonly settings?: ContainerSettings;
-  /** Hash of what its service says of its containers, the same on every host. No part of the spec. */
+  /** A hash of the service's container configuration, equal on every host. Not part of the spec hash. */
   readonly revision?: string;
   /**
-   * The service has changed, and this describes the instance as it was before: the change waits for its turn, or was taken back. No part
-   * of the spec.
+   * Set if this is the instance's previous spec, because the rollout has not reached the instance yet or was rolled
+   * back. Not part of the spec hash.
    */
   readonly isFormer?: true;
-  /** Another host serves for it until this one does. No part of the spec. Absent: none does. */
+  /** Set while another host handles this instance's traffic until it is ready here. Not part of the spec hash. */
   readonly isComing?: true;
-  /** How a container that runs is replaced. Absent: at once, the old one first. No part of the spec. */
+  /**
+   * How to replace a running container. If omitted, it is replaced immediately, and the old container stops first. Not
+   * part of the spec hash.
+   */
   readonly replacement?: Replacement;
-  /** Hash of all of the above that shape the container; label `trellis.spec`. A difference recreates it. */
+  /**
+   * A hash of all the fields above that affect the container, stored in the `trellis.spec` label. The container is
+   * recreated when it changes.
+   */
   readonly spec: string;
 }
 
 export interface JobTurn {
-  /** Names the run. Part of the spec; label `trellis.run`. 0: the container is only made ready. */
+  /**
+   * The run number, which is part of the spec hash and stored in the `trellis.run` label. With 0, the container is
+   * created but not started.
+   */
   readonly number: number;
-  /** False: the run is over, or there was none yet. */
+  /** False if the run has finished or no run has been scheduled yet. */
   readonly mayStart: boolean;
 }
 
 export interface Leaving {
-  /** '<service>-<slot>'. */
+  /** The instance name, '<service>-<slot>'. */
   readonly instance: string;
-  /** The instance may go on for so long with the connections that it has. */
+  /** How long the instance may keep serving its existing connections. */
   readonly drainMs: number;
 }
 
 export interface Replacement {
-  /** False: a container that runs stays although it does not fit, because others of its service are replaced now. */
+  /** False if an outdated container must keep running because other instances of its service are being replaced. */
   readonly mayBegin: boolean;
-  /** A change under way wants this description, and it serves nowhere yet: every container of it is tried. Absent: it is no such one. */
+  /**
+   * Set if a rollout in progress wants this spec and no instance of it is ready yet. Every container with this spec
+   * then runs on trial.
+   */
   readonly isUnproven?: true;
-  /** The new container serves before the old one ends. False: the two cannot run beside each other. */
+  /** True if the new container must be ready before the old one stops. False if the two cannot run side by side. */
   readonly isNewFirst: boolean;
-  /** Until the new one serves. */
+  /** How long to wait for the new container to become ready. */
   readonly healthTimeoutMs: number;
-  /** The new one must serve for so long before it gets traffic; 0 where the same has served elsewhere. */
+  /**
+   * How long the new container must stay ready before it receives traffic. It is 0 if the same version has already been
+   * ready elsewhere.
+   */
   readonly watchMs: number;
-  /** The old one may go on for so long with the connections that it has. */
+  /** How long the old container may keep serving its existing connections. */
   readonly drainMs: number;
-  /** Number of the service's last change: a version that was refused is tried again by another one. Absent: it never changed. */
+  /**
+   * The number of the service's latest rollout. A version that failed is tried again in a new rollout. Omitted if the
+   * service has never changed.
+   */
   readonly change?: number;
-  /** The image that the instance is to have when its turn comes: fetched meanwhile. Absent: that of its description. */
+  /**
+   * The image to pull in advance while the instance waits for its rollout step. Defaults to the image in the instance's
+   * spec.
+   */
   readonly nextImage?: Pick<DesiredInstance, 'image' | 'clusterImage' | 'settings'>;
   /**
-   * A command that has to end well in a container of its own before this description is tried anywhere, once for each change. `lease`
-   * and `number` name the change. Absent: there is none, or it has ended well.
+   * A pre-rollout command that must succeed in a separate container before this spec is started on any host. It runs
+   * once per rollout, which `lease` and `number` identify. Omitted if there is no such command or it has already
+   * succeeded.
    */
   readonly before?: {
     readonly command: readonly string[];
@@ -471,13 +579,13 @@ export interface DesiredMount {
   readonly target: string;
   readonly isReadOnly: boolean;
   /**
-   * Present: part of the storage at this path, made before the container is started if it is missing; while it is empty it
-   * begins with `begin`. Absent: all of a storage, which is there.
+   * Set if only a part of the storage at this path is mounted. A missing part is created before the container starts,
+   * and an empty one is initialized from `begin`. If omitted, the entire storage is mounted and already exists.
    */
   readonly part?: {
     readonly storage: string;
     readonly begin: StoragePart['begin'];
-    /** A single file, which is replaced whenever `begin` has another content than last time. */
+    /** Set if the part is a single file, which is replaced whenever the content of `begin` changes. */
     readonly isBrought?: true;
   };
 }
@@ -486,25 +594,31 @@ export interface DesiredStorage {
   readonly id: ObjectId;
   readonly name: string;
   readonly driver: 'local' | 'sync';
-  /** The method for new storage. Absent: some hosts may run a release without snapshots, so it is rsync. */
+  /**
+   * The replication method for new storage. Omitted if some hosts may run a release without snapshot support, in which
+   * case rsync is used.
+   */
   readonly replication?: 'snapshots' | 'rsync';
-  /** Shortest time between two replicated versions. Absent: one second. */
+  /** The minimum time between two replicated versions. Defaults to one second. */
   readonly intervalMs?: number;
-  /** Automatic snapshots to keep. Absent: the defaults. */
+  /** How many automatic snapshots to keep. If omitted, the defaults apply. */
   readonly retention?: {
     readonly hourly?: number | undefined;
     readonly daily?: number | undefined;
   };
   readonly path: string;
-  /** Null: it needs none, or this host could not take it up now. */
+  /** The storage's lease, or null if it needs none or this host cannot currently become its primary. */
   readonly lease: string | null;
-  /** Held here, under this epoch; null: a replica. */
+  /** The lease epoch if this host is the primary, or null if it is a replica. */
   readonly epoch: number | null;
-  /** An operator's word on whose files count, as if that host had run on it under this number. Absent: none. */
+  /**
+   * Set if an operator chose the host whose files initialize the storage. That host is treated as if it had been the
+   * primary under this number.
+   */
   readonly begin?: StorageBegin;
-  /** Hosts that may have a copy. Absent: nobody may copy from here. */
+  /** The hosts that may have a replica. If omitted, no host may copy from this one. */
   readonly hosts?: readonly HostId[];
-  /** The host that holds the storage, as far as known: a replica copies from there. */
+  /** The last known primary of the storage, which replicas copy from. */
   readonly active: {
     readonly host: HostId;
     readonly address: string;
@@ -514,28 +628,35 @@ export interface DesiredStorage {
 }
 
 export interface ExclusiveInstance {
-  /** Name of the lease, e.g. 'service/prod/…'. */
+  /** The name of the lease, such as 'service/prod/…'. */
   readonly lease: string;
-  /** Parent cgroup without driver's spelling, e.g. 'trellis-x-1a2b3c4d-…'. Part of the spec. */
+  /** The parent cgroup's name without driver-specific syntax, such as 'trellis-x-1a2b3c4d-…'. Part of the spec hash. */
   readonly gate: string;
-  /** Host directory with `epoch` and `lease.json`; mounted read-only at /run/trellis/lease. Part of the spec. */
+  /**
+   * The host directory that contains `epoch` and `lease.json`, mounted read-only at /run/trellis/lease. Part of the
+   * spec hash.
+   */
   readonly leaseDir: string;
-  /** Epoch under which it must run now; null: the lease is not held here or its gate is closed, it must not be started. */
+  /**
+   * The epoch under which the instance must run. Null if this host does not hold the lease or the cgroup gate is
+   * closed, in which case the instance must not be started.
+   */
   readonly epoch: number | null;
   /**
-   * Name of another host that still has the service as it was before it came under this lease, and may run it. It must not be
-   * started meanwhile; what runs already goes on. No part of the spec. Absent: there is none.
+   * The name of another host that may still run the service with its spec from before it needed this lease. While this
+   * is set, the instance must not be started, but keeps running if it already is. Not part of the spec hash.
    */
   readonly heldBackBy?: string;
 }
 
 export interface ServiceRoute {
   readonly service: string;
-  /** '<service>.<env>.internal', which leads to the cluster's address. */
+  /** The DNS name '<service>.<env>.internal', which resolves to the cluster's virtual address. */
   readonly name: string;
   /**
-   * The service's own address, e.g. '169.254.33.7', the same on every host: its ports answer there under the numbers that they have
-   * inside, and its plain name leads there. Absent: not every host of the environment knows of such addresses.
+   * The service's dedicated address, such as '169.254.33.7', equal on every host. The service's short name resolves to
+   * it, and it accepts connections on the container port numbers. Omitted until every host in the environment supports
+   * service addresses.
    */
   readonly address?: string;
   readonly ports: readonly RoutePort[];
@@ -544,46 +665,54 @@ export interface ServiceRoute {
 export interface RoutePort {
   readonly name: string;
   readonly protocol: 'tcp' | 'udp';
-  /** Cluster-wide number, 20000 to 29999. */
+  /** The cluster-wide port number, from 20000 to 29999. */
   readonly number: number;
   readonly container: number;
   /**
-   * Ports inside those containers that listen on another one, by address: they were made before the service was changed. Absent: there
-   * are none.
+   * Container port overrides by container address, for containers that were created before the service's port changed.
    */
   readonly inside?: Readonly<Record<string, number>>;
-  /** Container addresses of instances on this host that may get traffic now. Sorted. */
+  /** The sorted container addresses of local instances that may currently receive traffic. */
   readonly local: readonly string[];
-  /** Advertised addresses of other hosts that have a live instance; each forwards `number` to its own. Sorted. */
+  /**
+   * The sorted advertised addresses of other hosts with a live instance. Each of them forwards `number` to its own
+   * instances.
+   */
   readonly remote: readonly string[];
   /**
-   * Container addresses of this host's instances for what other hosts send here; absent: `local`. Others decide whether
-   * to send, and do so the moment they hear that an instance is well: the way in must be open before. Sorted.
+   * The sorted container addresses for traffic that arrives from other hosts. Defaults to `local`. Other hosts start
+   * sending as soon as they learn that an instance is healthy, so the inbound route must exist before then.
    */
   readonly inbound?: readonly string[];
-  /** The fixed port on hosts, where the service has one. */
+  /** The service's fixed host port, if it has one. */
   readonly fixed?: FixedPort;
-  /** Only one may run: whoever was a target before the present one is dead, or stands still for good. */
+  /** True if only one instance may run, so any previous target is dead or permanently frozen. */
   readonly isExclusive?: boolean;
 }
 
 export interface FixedPort {
   readonly number: number;
-  /** `host`: found on the host where an instance runs. */
+  /** Where the port is reachable. With 'host', it is only open on hosts that run an instance. */
   readonly reach: 'host' | PortReach;
-  /** On every address of a host, not only on the advertised one. */
+  /** True if the port is open on all of a host's addresses, not just the advertised one. */
   readonly isPublic: boolean;
 }
 
-/** Rules lead fixed ports to containers, so that the engine need not publish them. The names plugin provides it. */
+/**
+ * Forwards fixed ports to containers with iptables rules, so that the engine does not have to publish them. Implemented
+ * by the names plugin.
+ */
 export interface PortForwarding {
-  /** False: this host does not let us, and the engine has to publish it. */
+  /** Returns false if Trellis cannot forward the port on this host, so the engine has to publish it. */
   canForward(port: FixedPort, advertise: string): boolean;
-  /** Does a rule of this host lead to this container's address, as far as is known? */
+  /** Whether any known forwarding rule on this host points to this container address. */
   leadsTo(address: string): boolean;
-  /** Call before a container ends to which no rule leads any more: the kernel forgets its closed connections. Never rejects. */
+  /**
+   * Removes a container's closed connections from the kernel's connection tracking. Call it after the last rule to the
+   * container is removed and before the container stops. Never rejects.
+   */
   forgetClosed(address: string, signal: AbortSignal): Promise<void>;
-  /** Another program that listens on the port already, as people know it; null: none. */
+  /** Returns the display name of another process that already listens on the port, or null if there is none. */
   takenBy(
     port: FixedPort,
     place: { readonly protocol: 'tcp' | 'udp'; readonly advertise: string },

@@ -1,66 +1,69 @@
-/** The part of a host's desired view that says which sites it carries. A leaf, like `api.ts`. */
+/**
+ * The part of a host's desired state that lists the sites its load balancer serves. Like `api.ts`, this file imports
+ * only types.
+ */
 import type { HostId } from '../crdt/ids.ts';
 import type { SiteProtocol } from '../crdt/sites/site.ts';
 
 export interface DesiredBalancer {
-  /** Sorted by name. */
+  /** The sites to serve, sorted by name. */
   readonly sites: readonly DesiredSite[];
-  /** Pools that the sites lead to, sorted by key. */
+  /** The backend pools that the sites route to, sorted by key. */
   readonly pools: readonly DesiredPool[];
-  /** Networks of proxies whose word on the client's address counts. */
+  /** Networks of upstream proxies that are trusted to report the client's address. */
   readonly trust: readonly string[];
-  /** Path of the administrator's configuration that is carried too; null: none. */
+  /** The path of the administrator's existing haproxy configuration to serve as well, or null if there is none. */
   readonly adopted: string | null;
-  /** Names the plan that this is of. */
+  /** Identifies the plan that this configuration was derived from. */
   readonly plan: string;
 }
 
 export interface DesiredSite {
-  /** See `crdt/sites/site-name.ts`. */
+  /** The site's name, in the format defined in `crdt/sites/site-name.ts`. */
   readonly name: string;
-  /** Key of its pool; null: it leads nowhere. */
+  /** The key of the site's pool, or null if the site has no backend. */
   readonly pool: string | null;
-  /** 'acme', 'off', or the name of an uploaded certificate. */
+  /** The TLS mode: 'acme', 'off', or the name of an uploaded certificate. */
   readonly tls: string;
   readonly aliases: readonly string[];
-  /** Null: everybody. */
+  /** The networks that may access the site, or null to allow all clients. */
   readonly allow: readonly string[] | null;
   readonly isSticky: boolean;
   readonly timeoutMs: number;
-  /** Absent: 'http'. */
+  /** The protocol used to reach the service. Defaults to 'http'. */
   readonly protocol?: SiteProtocol;
-  /** Each 'USER:HASH'. Absent: no password is asked for. */
+  /** Basic authentication entries as 'USER:HASH'. Omitted if the site needs no password. */
   readonly basicAuth?: readonly string[];
   readonly isPrefixStripped?: true;
-  /** Lines for its backend. */
+  /** Extra haproxy configuration lines for the site's backend. */
   readonly include: readonly string[];
 }
 
-/** How a health check imitates a request to the site that leads to its port. */
+/** The request details that a health check uses to imitate a request to the site on its port. */
 export interface SiteRequest {
   readonly host: string;
-  /** For X-Forwarded-Proto. */
+  /** The value of the X-Forwarded-Proto header. */
   readonly scheme: 'http' | 'https';
   readonly protocol: SiteProtocol;
 }
 
-/** One port of a service, with every host that may run it. */
+/** A load balancer pool: one port of a service, with every host that may run the service. */
 export interface DesiredPool {
-  /** '<service>/<port>'. */
+  /** The pool's key, '<service>/<port>'. */
   readonly key: string;
-  /** Under which every host leads to its own instances. */
+  /** The cluster-wide port number that every host forwards to its own instances. */
   readonly number: number;
-  /** Only one may run: connections to a former holder are ended. */
+  /** True if only one instance may run. Connections to the previous lease holder are then closed. */
   readonly isExclusive: boolean;
-  /** An instance that is replaced has so long to end its requests. */
+  /** How long an instance that is being replaced has to finish its requests. */
   readonly drainMs: number;
-  /** Null: whoever takes a connection is well. */
+  /** The HTTP health check. If null, any host that accepts a connection counts as healthy. */
   readonly check: {
     readonly path: string;
     readonly timeoutMs: number;
     readonly site?: SiteRequest;
   } | null;
-  /** Sorted by name. */
+  /** The hosts that may run the service, sorted by name. */
   readonly candidates: readonly Candidate[];
 }
 
@@ -68,13 +71,13 @@ export interface Candidate {
   readonly host: HostId;
   readonly name: string;
   readonly address: string;
-  /** Instances there that are to get requests now. */
+  /** The number of instances on that host that should currently receive requests. */
   readonly serving: number;
-  /** Changes when the host leads new connections to other containers than before. */
+  /** A fingerprint that changes when the host starts forwarding new connections to different containers. */
   readonly leads: string;
 }
 
-/** A domain of a site, and the balancer that this host and its containers find under it. */
+/** A site's domain and the load balancer address that it resolves to on this host and in its containers. */
 export interface SiteName {
   readonly name: string;
   readonly address: string;

@@ -1,6 +1,6 @@
 /**
- * Finds a configuration that haproxy accepts. Lines of a site, a certificate or an administrator's edit may be refused: that one is left
- * out and told of, and the rest goes on.
+ * Finds a configuration that haproxy accepts. If haproxy rejects a site's custom lines, a certificate or an
+ * administrator's edit, only that part is left out and reported.
  */
 import type { DesiredBalancer } from '../balancer-api.ts';
 import { withOurRules } from './adopted.ts';
@@ -19,25 +19,25 @@ export interface Wish {
   readonly ground: Ground;
   readonly program: string;
   readonly held: Held;
-  /** The administrator's text that was accepted last. */
+  /** The last version of the administrator's configuration that haproxy accepted. */
   readonly lastGood: string | null;
 }
 
 export interface Draft extends DraftInput {
   readonly mark: Mark;
-  /** By site, certificate file or adopted path: why it is left out. */
+  /** The reason why each part was left out, by site name, certificate file or adopted path. */
   readonly refusals: ReadonlyMap<string, string>;
 }
 
-/** Each round finds all that haproxy names at once. */
+/** Limits validation rounds. Each round excludes every part that haproxy's errors mention. */
 const roundsMax = 8;
 const rememberedMax = 2_000;
 
 export class Acceptance {
-  /** By a hash of what was refused: haproxy is not asked the same again. */
+  /** Rejection reasons by a hash of the rejected text, so that haproxy does not validate the same text again. */
   readonly #refused = new Map<string, string>();
 
-  /** Without what is known to be refused. */
+  /** Builds a draft configuration without the parts that haproxy is known to reject. */
   async draft({ balancer, ground, program, held, lastGood }: Wish): Promise<Draft> {
     const refusals = new Map<string, string>();
     const isRefused = (name: string, text: string): boolean => {
@@ -45,7 +45,7 @@ export class Acceptance {
       if (reason !== undefined) refusals.set(name, reason);
       return reason !== undefined;
     };
-    // The lines may be what keeps strangers out, so the site does not go on without them.
+    // The rejected lines may be access restrictions, so the site is disabled instead of being served without them.
     const sites = balancer.sites.map((site) =>
       site.include.length > 0 && isRefused(site.name, site.include.join('\n'))
         ? { ...site, pool: null, include: [] }
@@ -75,7 +75,10 @@ export class Acceptance {
     return { ...input, mark: markOf(input), refusals };
   }
 
-  /** `put` returns haproxy's refusal. Rejects when that is about nothing which could be left out. */
+  /**
+   * Retries `put`, which returns haproxy's validation error, until a draft is accepted. Rejects if the error is not
+   * about a part that can be left out.
+   */
   async accept(
     wish: Wish,
     put: (all: Files) => Promise<string | null>,
@@ -112,7 +115,10 @@ export class Acceptance {
   }
 }
 
-/** haproxy counts our lines too; the administrator is told the number in the file as it is. */
+/**
+ * Converts line numbers in a haproxy message, which include the lines that Trellis inserted, to line numbers in the
+ * administrator's file.
+ */
 export function inOwnLines(message: string, config: string, own: string): string {
   return message.replace(/(?:parsing )?\[haproxy\.cfg:(\d+)\] ?:?/, (_, number: string) => {
     const start = (line: string): string => line.trim().split(' crt-list ')[0] ?? '';

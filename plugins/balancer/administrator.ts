@@ -1,4 +1,7 @@
-/** The haproxy that an administrator ran before ours: its file stays theirs, and its process makes way once ours carries that file. */
+/**
+ * Takes over from a haproxy that the administrator was already running. Their configuration file is never modified, and
+ * their process is stopped once the Trellis haproxy serves that file.
+ */
 import { existsSync } from 'node:fs';
 import { readFile, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,9 +16,9 @@ const unit = 'haproxy.service';
 export const usualFile = '/etc/haproxy/haproxy.cfg';
 
 export class Administrator {
-  /** The last text that haproxy has accepted together with ours. */
+  /** Path of the last version of the adopted file that haproxy accepted together with the Trellis configuration. */
   readonly #good: string;
-  /** There while we have switched the distribution's unit off. */
+  /** Path of a marker file that exists while Trellis has the distribution's haproxy unit disabled. */
   readonly #switchedOff: string;
 
   constructor(stateDir: string) {
@@ -23,12 +26,15 @@ export class Administrator {
     this.#switchedOff = join(stateDir, 'unit-switched-off');
   }
 
-  /** Null: there is none. */
+  /** Returns the last accepted version of the adopted file, or null if there is none. */
   lastGood(): Promise<string | null> {
     return readFile(this.#good, 'utf8').catch(() => null);
   }
 
-  /** Changes with the files that the configuration names. While it cannot be read, its last good version counts. */
+  /**
+   * Returns a fingerprint of the files that the configuration refers to. If the configuration is unreadable, its last
+   * accepted version is used.
+   */
   async filesStamp(path: string): Promise<string> {
     const read = await readAdopted(path);
     return await namedFilesStamp('text' in read ? read.text : ((await this.lastGood()) ?? ''));
@@ -39,7 +45,7 @@ export class Administrator {
     else await keepFile(this.#good, text, 0o600);
   }
 
-  /** Ends the haproxy that was started with this file. True: there was one. */
+  /** Stops the haproxy that was started with this file. Returns true if one was running. */
   async makeWay(path: string): Promise<boolean> {
     const pids = await processesOf(path);
     if (await isOfUnit(path, pids)) {
@@ -49,7 +55,10 @@ export class Administrator {
     return pids.length > 0;
   }
 
-  /** When ours is gone. True: the distribution's unit runs again. */
+  /**
+   * Re-enables the distribution's haproxy unit after the Trellis haproxy is removed. Returns true if the unit was
+   * re-enabled.
+   */
   async giveBack(): Promise<boolean> {
     if (!existsSync(this.#switchedOff)) return false;
     await mustRunTool('systemctl', ['enable', '--quiet', '--now', unit]);
@@ -58,7 +67,7 @@ export class Administrator {
   }
 }
 
-/** The distribution's unit may run another file than the adopted one, and then is none of our business. */
+/** Whether the distribution's unit runs the adopted file. If it runs a different file, Trellis leaves it alone. */
 async function isOfUnit(path: string, pids: readonly number[]): Promise<boolean> {
   if (!hasSystemd() || (await runTool('systemctl', ['is-enabled', unit])).code !== 0) return false;
   const main = Number(await mustRunTool('systemctl', ['show', '--value', '-p', 'MainPID', unit]));
@@ -73,7 +82,8 @@ export async function readAdopted(
     if (!about.isFile() || about.size > fileBytesMax)
       return { refusal: `it is no file of at most ${fileBytesMax >> 20} MiB` };
     const text = await readFile(path, 'utf8');
-    // Editors empty a file before they write it, and a full disk leaves it so.
+    // An empty file is not a valid configuration: editors truncate a file before writing it, and a full disk leaves it
+    // empty.
     return text.trim() === '' ? { refusal: 'it is empty' } : { text };
   } catch (error) {
     const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
@@ -85,7 +95,10 @@ export function isStartedWith(words: readonly string[], path: string): boolean {
   return /(^|\/)haproxy$/.test(words[0] ?? '') && words.includes(path);
 }
 
-/** Containers have their own haproxy under the same path, and their own network. */
+/**
+ * Finds haproxy processes that were started with this file. Containers may run haproxy with the same path, so only the
+ * host's network namespace counts.
+ */
 async function processesOf(path: string): Promise<readonly number[]> {
   const networkOf = async (pid: string): Promise<number | undefined> =>
     (await stat(`/proc/${pid}/ns/net`).catch(() => null))?.ino;

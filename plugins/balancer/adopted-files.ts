@@ -1,10 +1,13 @@
-/** Files that an adopted configuration names. haproxy reads them only at a start or reload, so a renewed certificate needs a reload. */
+/**
+ * Tracks the files that an adopted haproxy configuration refers to. haproxy reads them only on start or reload, so a
+ * renewed certificate requires a reload.
+ */
 import { readFile, readdir, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { wordsOf } from './adopted.ts';
 import { digest } from './labels.ts';
 
-/** Keywords that a path follows, each with the setting against which a relative path is resolved. */
+/** Maps each haproxy keyword that takes a path to the setting against which a relative path is resolved. */
 const keywords: ReadonlyMap<string, string> = new Map([
   ['crt', 'crt-base'],
   ['crt-list', 'crt-base'],
@@ -16,11 +19,11 @@ const keywords: ReadonlyMap<string, string> = new Map([
   ['lua-load', ''],
   ['-f', ''],
 ]);
-/** haproxy loads these from beside a certificate. */
+/** Suffixes of the files that haproxy loads from next to a certificate. */
 const companions = ['', '.key', '.ocsp', '.issuer', '.rsa', '.ecdsa'];
 const filesMax = 5_000;
 
-/** Changes when a certificate, list, map or error page that the configuration names does. */
+/** Returns a fingerprint that changes when any certificate, list, map or error page in the configuration changes. */
 export async function namedFilesStamp(config: string): Promise<string> {
   const lines = config
     .split('\n')
@@ -42,7 +45,7 @@ export async function namedFilesStamp(config: string): Promise<string> {
   return digest(stamps.join('\n'));
 }
 
-/** Pairs of keyword and path. */
+/** Returns the keyword and path pairs in a configuration line. */
 function namedIn(words: readonly string[]): readonly (readonly [string, string])[] {
   if (words[0] === 'errorfile') return [['errorfile', words[2] ?? '']];
   return words.flatMap((word, at) => {
@@ -62,13 +65,16 @@ async function listedIn(list: string): Promise<readonly string[]> {
   return text.split('\n').flatMap((line) => wordsOf(line)[0] || []);
 }
 
-/** Follows symbolic links, which certbot points at a new file with each renewal. Empty: there is no such file. */
+/**
+ * Returns a fingerprint of a file, or '' if it does not exist. Follows symbolic links, because certbot points them at a
+ * new file on each renewal.
+ */
 export async function fileStamp(path: string): Promise<string> {
   const about = await stat(path).catch(() => null);
   return about === null ? '' : `${about.ino} ${about.size} ${about.mtimeMs}`;
 }
 
-/** The socket inside the chroot to which the configuration sends its log; null: it needs none. */
+/** Returns the path of the syslog socket inside haproxy's chroot, or null if the configuration does not need one. */
 export function chrootedLogSocket(config: string): string | null {
   const lines = config.split('\n').map(wordsOf);
   const root = lines.findLast(([word]) => word === 'chroot')?.[1] ?? '';

@@ -1,29 +1,30 @@
 /**
- * An administrator's configuration of haproxy with our rules in it. Its HTTP frontends on 80 and 443 get them ahead of their own, and
- * our certificates beside theirs; every other line stays as it is. Pure.
+ * Merges the Trellis rules into an administrator's haproxy configuration. HTTP frontends on ports 80 and 443 get the
+ * Trellis rules before their own, and the Trellis certificates in addition to theirs. All other lines are unchanged. No
+ * side effects.
  */
 import { files } from './labels.ts';
 
 export interface Adopted {
   readonly text: string;
-  /** Of 80 and 443, those on which one of its frontends has our rules now. */
+  /** Which of ports 80 and 443 have an adopted frontend that now includes the Trellis rules. */
   readonly ports: ReadonlySet<number>;
-  /** Ports among these on which it listens at no address of IPv6. */
+  /** The subset of `ports` that has no IPv6 listener. */
   readonly withoutIpv6: readonly number[];
-  /** For people: what was put in, and where. */
+  /** The lines that were inserted into each section, for display to users. */
   readonly insertions: readonly { readonly section: string; readonly lines: readonly string[] }[];
-  /** Why it cannot carry sites; null: it can. */
+  /** Why this configuration cannot serve sites, or null if it can. */
   readonly refusal: string | null;
 }
 
 interface Section {
-  /** 'frontend www'. */
+  /** The section's heading, such as 'frontend www'. */
   readonly title: string;
   readonly kind: string;
   readonly name: string;
-  /** The defaults that it names. */
+  /** The name of the defaults section that this section inherits from. */
   readonly from: string | null;
-  /** With the line that opens it. */
+  /** The section's lines, including its heading. */
   readonly lines: string[];
 }
 
@@ -81,7 +82,10 @@ export function withOurRules(text: string, rules: readonly string[]): Adopted {
   return { text: lines.join('\n'), ports, withoutIpv6, insertions, refusal };
 }
 
-/** Rules for requests run before any backend is chosen, wherever they stand; haproxy warns if they do not stand so. */
+/**
+ * Inserts rules in the order in which haproxy evaluates them. Request rules always run before backend selection, and
+ * haproxy warns if they are written after it.
+ */
 function withRules(lines: readonly string[], rules: readonly string[]): readonly string[] {
   const isChoice = (line: string): boolean => wordsOf(line)[0] === 'use_backend';
   const first = (isOne: (line: string) => boolean): number => {
@@ -123,7 +127,10 @@ function sectionsOf(text: string): readonly Section[] {
   return sections;
 }
 
-/** Of a line such as `bind *:80,:::443`. One that listens on loopback alone is none for visitors. */
+/**
+ * Returns the web ports in a line such as `bind *:80,:::443`. Loopback binds are ignored, because clients cannot reach
+ * them.
+ */
 function webPortsOf(line: string, isMeant = (_place: string): boolean => true): readonly number[] {
   const [word, places = ''] = wordsOf(line);
   if (word !== 'bind') return [];

@@ -1,9 +1,10 @@
 /**
- * Backends: one for each site, and one for each pool that checks its hosts. Pure.
+ * Generates haproxy backends: one per site, and one per pool to health-check its hosts. No side effects.
  *
- * A host has three entries, all with its address and the number of the service. The daemon switches `a` and `b` on and off, see
- * `entries.ts`. Nobody touches `z`, the reserve: when no chosen entry works, requests go to every host that passes the check. So what
- * was switched off does no harm when no daemon is left to switch it on again.
+ * Each host has three server entries, all with the host's address and the service's port number. The daemon enables and
+ * disables `a` and `b` (see `entries.ts`). It never touches `z`, the backup: if no enabled entry works, requests go to
+ * every host that passes the check. A disabled entry therefore does no harm if the daemon is not running to enable it
+ * again.
  */
 import { placeOfSite } from '../../crdt/sites/site-name.ts';
 import type { Candidate, DesiredPool, DesiredSite } from '../balancer-api.ts';
@@ -23,7 +24,7 @@ export function checkerLines({
   check,
   candidates,
 }: DesiredPool): string[] {
-  // Two failures in a row: one lost packet must not end all connections to a database.
+  // Requires two consecutive failures, so that one lost packet does not close all connections to a database.
   const pace = isExclusive
     ? 'inter 500ms fastinter 100ms fall 2 rise 1'
     : 'inter 2s fastinter 500ms fall 3 rise 1';
@@ -53,7 +54,7 @@ function checkLines(
   ];
 }
 
-/** One section for each site with basic authentication, named like its backend. */
+/** Generates a userlist section for each site with basic authentication, named after the site's backend. */
 export function userLists(sites: readonly DesiredSite[]): string[][] {
   return sites.flatMap(({ name, basicAuth }) => {
     const users = basicAuth?.map((entry) => `user ${entry.replace(':', " password '")}'`);
@@ -61,7 +62,10 @@ export function userLists(sites: readonly DesiredSite[]): string[][] {
   });
 }
 
-/** `isOn` false: all entries are off, so that the text says nothing of where instances are. */
+/**
+ * Generates a site's backend. If `isOn` is false, all entries are disabled, so the text does not depend on where
+ * instances run.
+ */
 export function backendLines(site: DesiredSite, pool: DesiredPool | null, isOn: boolean): string[] {
   const isTcp = placeOfSite(site.name).kind === 'tcp';
   const hasCookie = site.isSticky && !isTcp;
@@ -78,7 +82,7 @@ export function backendLines(site: DesiredSite, pool: DesiredPool | null, isOn: 
 function httpLines(site: DesiredSite): readonly string[] {
   const { name, allow, isSticky, timeoutMs, protocol } = site;
   const path = name.replace(/^[^/]*/, '');
-  // haproxy sets its cookie for the whole domain, which sites with paths share.
+  // haproxy sets its cookie for the whole domain, so sites that share a domain need different cookie names.
   const cookie = path === '' ? 'trellis-host' : `trellis-host-${digest(name).slice(0, 8)}`;
   return [
     `timeout server ${timeoutMs}ms`,
@@ -96,14 +100,15 @@ function httpLines(site: DesiredSite): readonly string[] {
           'http-request del-header authorization',
         ]),
     ...(site.isPrefixStripped === true && path !== '' ? stripLines(path) : []),
-    // Instances have no certificates for their addresses.
+    // Certificates are not verified, because instances have none for their IP addresses.
     ...(protocol === 'https'
       ? [`default-server ssl verify none sni req.hdr(host),field(1,:) ${alpn}`]
       : []),
     ...(protocol === 'h2c' ? ['default-server proto h2'] : []),
-    // Told of the close in `relay.ts`, an instance that rejects an upload would reset the connection, and its response could be lost.
+    // Hides the connection close in `relay.ts` from the instance. Otherwise an instance that rejects an upload would
+    // reset the connection, and its response could be lost.
     'option http-pretend-keepalive',
-    // A request that may have had an effect is never sent twice.
+    // Never retry a request that may have had a side effect.
     'retry-on conn-failure empty-response',
     'http-request disable-l7-retry if !METH_GET',
     ...(isSticky ? [`cookie ${cookie} insert indirect nocache httponly`] : []),
@@ -114,9 +119,10 @@ function stripLines(prefix: string): readonly string[] {
   const pattern = prefix.replaceAll('.', '[.]');
   const isPage = `METH_GET { path ${prefix} } { req.fhdr(accept) -m sub text/html }`;
   return [
-    // Other spellings of the prefix, such as '//tool', lead here too.
+    // Reject other spellings of the prefix, such as '//tool', which are also routed to this backend.
     `http-request deny deny_status 400 unless { path -m reg '^${pattern}(/|$)' }`,
-    // Without the slash, a browser resolves relative links against the parent directory.
+    // Redirect to the path with a trailing slash. Without it, browsers resolve relative links against the parent
+    // directory.
     `http-request redirect code 302 location ${prefix}/?%[query] if ${isPage} { query -m found }`,
     `http-request redirect code 302 location ${prefix}/ if ${isPage}`,
     String.raw`http-request replace-path '^${pattern}/*(.*)' '/\1'`,
@@ -143,14 +149,15 @@ function entryLines(
     placeOf(candidate, pool.number),
     `track ${checkerOf(pool.key)}/${serverOf(candidate)}`,
   ].join(' ');
-  // The reserve has no cookie: haproxy would send its visitors there also while the host is switched off.
+  // The backup entry has no cookie, or haproxy would keep sending sticky clients to the host while it is disabled.
   const chosen = `${common}${ending} weight ${weightOf(candidate)}${hasCookie ? ` cookie ${candidate.host.slice(0, 8)}` : ''}`;
   return [
     `server ${entryOf(candidate, 'a')} ${chosen}${candidate.serving > 0 ? '' : ' disabled'}`,
     ...(pool.isExclusive
       ? []
       : [`server ${entryOf(candidate, 'b')} ${chosen} pool-max-conn 0 disabled`]),
-    // A new haproxy counts every host as well until its first check: a visitor who waits for one then is to get an answer.
+    // A newly started haproxy treats every host as healthy until its first check. A client that is waiting for such a
+    // host should still get a response when the check fails.
     `server ${entryOf(candidate, 'z')} ${common}${isTcp ? ending : ''} backup`,
   ];
 }

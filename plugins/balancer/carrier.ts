@@ -1,4 +1,7 @@
-/** Brings the haproxy of this host to a wish: by commands where those do, by a new generation and a reload where they do not. */
+/**
+ * Applies the desired configuration to this host's haproxy. Uses runtime commands where possible, and otherwise writes
+ * a new configuration generation and reloads.
+ */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { PluginContext } from '../api.ts';
 import { reasonOf } from '../shared/reason.ts';
@@ -15,18 +18,18 @@ import { cannotBind } from './process.ts';
 import type { BalancerProcess } from './process.ts';
 import { fault } from './program.ts';
 
-/** Changes that follow a reload within this time are one further reload. */
+/** Changes within this time after a reload are batched into one further reload. */
 const reloadGapMs = 2_000;
 const upMsMax = 30_000;
 const lookMs = 10;
 const looksPerLog = 50;
-/** Files of the current generation are read again so often. */
+/** How often the files of the current configuration generation are verified on disk. */
 const verifyMs = 30_000;
 
 export interface Carried {
   readonly draft: Draft;
   readonly changes: readonly string[];
-  /** A reload is due after so long; null: the draft is in force. */
+  /** The time until the pending reload, or null if the draft is already active. */
   readonly waitMs: number | null;
 }
 
@@ -37,7 +40,7 @@ interface Parts {
   readonly process: BalancerProcess;
 }
 
-/** Of one process that serves; a reload makes another. */
+/** What is known about one haproxy worker process. A reload starts a new worker. */
 interface Known {
   readonly pid: number;
   entries: Entries;
@@ -62,7 +65,10 @@ export class Carrier {
     return isSwapDue(this.#known?.entries ?? new Map(), this.#parts.context.clock.monotonicMs());
   }
 
-  /** Sends requests where instances are now. Entries that the process does not have yet come with the next reload. */
+  /**
+   * Routes requests to the hosts that currently run instances. Server entries that haproxy does not have yet are added
+   * by the next reload.
+   */
   async follow(running: Running, routes: Wish['balancer']): Promise<void> {
     const { control, context } = this.#parts;
     const { content } = readMark(running.description);
@@ -74,14 +80,14 @@ export class Carrier {
       known.entries,
       context.clock.monotonicMs(),
     );
-    // If only some commands arrive, nothing is known any more.
+    // Forget the known state first, because it is unreliable if only some of the commands arrive.
     known.entries = new Map();
     await control.send(commands);
     if (endings.length > 0) await control.sendToFormer(endings);
     known.entries = entries;
   }
 
-  /** After `follow`, if a process runs. */
+  /** Applies the desired configuration. If haproxy is running, call `follow` first. */
   async carry(running: Running | null, wish: Wish, signal: AbortSignal): Promise<Carried> {
     const wanted = await this.acceptance.draft(wish);
     const isSame = readMark(running?.description ?? '').structure === wanted.mark.structure;
@@ -102,7 +108,7 @@ export class Carrier {
     return { draft, changes: [change], waitMs: null };
   }
 
-  /** Null: it takes a reload after all. */
+  /** Applies the draft with runtime commands. Returns null if a reload is needed after all. */
   async #withoutReload(wanted: Draft, wish: Wish): Promise<Carried | null> {
     const { control, context } = this.#parts;
     const known = this.#known;
@@ -153,14 +159,15 @@ export class Carrier {
     await process.markLog();
     await (before === null ? process.start() : control.reload());
     const { pid, description } = await this.#untilNew(before, signal);
-    // One that was just starting by itself may have read the generation before.
+    // A haproxy that was already starting on its own may have read the previous configuration generation.
     if (readMark(description).structure !== draft.mark.structure)
       throw fault('haproxy has started with an older configuration', `look at ${process.logPlace}`);
     this.#reloadedMs = context.clock.monotonicMs();
     this.counts.carryOver(counted);
     const { content } = readMark(description);
     const certificates = content === draft.mark.content ? draft.secure.certificates : new Map();
-    // After a start nobody knows which generation of this structure was read.
+    // After a fresh start, haproxy may have read any generation with this structure, so the state of its entries is
+    // unknown.
     const entries = before === null ? new Map() : writtenEntries(draft.balancer);
     this.#known = { pid, entries, content, certificates };
   }

@@ -1,4 +1,4 @@
-/** The text of haproxy's configuration. Pure. */
+/** Generates the haproxy configuration file. No side effects. */
 import { placeOfSite } from '../../crdt/sites/site-name.ts';
 import type { DesiredBalancer, DesiredSite } from '../balancer-api.ts';
 import { withOurRules } from './adopted.ts';
@@ -8,32 +8,38 @@ import { backendOf, files } from './labels.ts';
 import { relaySections } from './relay.ts';
 import { aclLines } from './rules.ts';
 
-/** The host, as far as the text depends on it. */
+/** The properties of the host that affect the haproxy configuration. */
 export interface Ground {
-  /** Of the socket for commands. */
+  /** The path of haproxy's command socket. */
   readonly socket: string;
-  /** 206 for 2.6. */
+  /** The haproxy version as a number, such as 206 for 2.6. */
   readonly release: number;
   readonly hasIpv6: boolean;
-  /** Under which requests are handled; null: as the process was started. */
+  /** The user that handles requests, or null to keep the user that started haproxy. */
   readonly user: { readonly uid: number; readonly gid: number } | null;
-  /** Ports that other programs have. */
+  /** Ports that are in use by other processes. */
   readonly taken: ReadonlySet<number>;
 }
 
 export interface ConfigInput {
   readonly balancer: Pick<DesiredBalancer, 'sites' | 'pools' | 'trust'>;
   readonly ground: Ground;
-  /** Text of the administrator's configuration; null: there is none. */
+  /** The text of the administrator's haproxy configuration, or null if there is none. */
   readonly adopted: string | null;
-  /** The first certificate is for visitors who name no domain, as those of an address do. */
+  /**
+   * True if the first certificate is the default for clients that send no SNI name, as when they connect to an IP
+   * address.
+   */
   readonly hasDefaultCertificate: boolean;
 }
 
-/** After a reload the former process keeps its connections for so long, and only so many former ones stay. */
+/** Limits how long old haproxy workers keep their connections after a reload, and how many old workers may remain. */
 const formerProcesses = ['hard-stop-after 1h', 'mworker-max-reloads 16'];
 
-/** `description` is told by the process that runs it. Null: the text says nothing of where instances are now, for comparisons. */
+/**
+ * Renders the configuration. The running haproxy reports `description` back. With null, the text omits where instances
+ * currently run, which makes it suitable for comparisons.
+ */
 export function renderConfig(input: ConfigInput, description: string | null): string {
   const { balancer, ground, adopted } = input;
   const pools = new Map(balancer.pools.map((pool) => [pool.key, pool]));
@@ -55,11 +61,11 @@ export function renderConfig(input: ConfigInput, description: string | null): st
   ];
   const own = sections.map(([head, ...lines]) => [head, ...lines.map((line) => `  ${line}`)]);
   const note = '# Written by Trellis at every change: an edit here is lost.';
-  // The administrator's lines come first, so that haproxy's messages have nearly their numbers.
+  // The administrator's lines come first, so that line numbers in haproxy's messages roughly match their file.
   return `${[...(shared === null ? [] : [shared.text]), note, ...own.map((lines) => lines.join('\n'))].join('\n\n')}\n`;
 }
 
-/** Sorted. */
+/** Returns the sorted ports that the sites listen on. */
 export function listenedPorts(sites: readonly DesiredSite[]): readonly number[] {
   const ports = sites.flatMap(({ name, tls }) => {
     const place = placeOfSite(name);
@@ -68,7 +74,7 @@ export function listenedPorts(sites: readonly DesiredSite[]): readonly number[] 
   return [...new Set(ports)].toSorted((a, b) => a - b);
 }
 
-/** An administrator's configuration has its own word on user and encryption. */
+/** Generates the global section. User and TLS settings are left to the adopted configuration, if there is one. */
 function globalLines(
   { socket, user, release }: Ground,
   isShared: boolean,
@@ -79,11 +85,11 @@ function globalLines(
     `description ${description === '' ? '-' : description}`,
     `stats socket '${socket}' mode 600 level admin expose-fd listeners`,
     ...formerProcesses,
-    // Until its first check every host counts as well.
+    // Start checks quickly, because every host counts as healthy until its first check.
     'max-spread-checks 100ms',
     ...(isShared || user === null ? [] : [`uid ${user.uid}`, `gid ${user.gid}`]),
     ...(isShared ? [] : ['ssl-default-bind-options ssl-min-ver TLSv1.2']),
-    // No line of ours uses haproxy's own client, for which every start would read all authorities of the system.
+    // Trellis does not use haproxy's HTTP client, which would otherwise load all system CA certificates on every start.
     ...(isShared || release < 206 ? [] : ['httpclient.ssl.verify none']),
   ];
 }
@@ -98,7 +104,7 @@ function defaultLines(): string[] {
     'option tcpka',
     'retries 3',
     'http-reuse safe',
-    // Idle connections are given up before programs close them, which some do after two seconds.
+    // Close idle backend connections before applications do, which some do after two seconds.
     'default-server pool-purge-delay 500ms',
     'timeout connect 1s',
     'timeout client 60s',
@@ -123,7 +129,7 @@ function webLines(input: ConfigInput, ports: readonly number[]): readonly string
     [
       'frontend trellis-web from trellis',
       ...binds,
-      // Else a reload closes idle connections at once, perhaps while a request is on its way.
+      // Without this option, a reload closes idle connections immediately, possibly while a request is in flight.
       ...(ground.release >= 205 ? ['option idle-close-on-response'] : []),
       ...requestRules(balancer, false),
       'default_backend trellis-none',
@@ -143,7 +149,7 @@ function tcpFrontend(site: DesiredSite, ports: readonly number[], ground: Ground
       `frontend trellis-port-${place.port} from trellis`,
       'mode tcp',
       ...bindLines(place.port, ground),
-      // The firewall refuses them too, where there is one.
+      // The firewall, if it is enabled, also blocks clients that are not on the allowlist.
       ...(site.allow === null
         ? []
         : [

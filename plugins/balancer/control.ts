@@ -1,11 +1,13 @@
-/** Talks to a running haproxy: to the process that serves, and to the one above it that starts it anew. */
+/**
+ * Sends commands to a running haproxy: to the worker that serves requests, and to the master process that reloads it.
+ */
 import { connect } from 'node:net';
 import { join } from 'node:path';
 
 export interface Running {
   readonly pid: number;
   readonly version: string;
-  /** As its configuration says. */
+  /** The value of `description` in the running configuration. */
   readonly description: string;
 }
 
@@ -13,7 +15,7 @@ export type StatRow = Readonly<Record<string, string>>;
 
 const answerMsMax = 10_000;
 const answerCharsMax = 64 << 20;
-/** haproxy reads a line into one buffer of 16 kB. */
+/** haproxy reads each command line into a single 16 kB buffer. */
 const lineCharsMax = 8_000;
 
 export class Control {
@@ -25,7 +27,7 @@ export class Control {
     this.masterSocket = join(runDir, 'master.sock');
   }
 
-  /** Null: none answers. */
+  /** Returns details of the running haproxy, or null if it does not respond. */
   async running(): Promise<Running | null> {
     const text = await this.ask('show info').catch(() => '');
     const field = (name: string): string =>
@@ -42,14 +44,14 @@ export class Control {
     return exchange(this.socket, command);
   }
 
-  /** In their order. Returns what was answered: most commands say nothing when they succeed. */
+  /** Sends commands in order and returns their output. Most commands print nothing on success. */
   async send(commands: readonly string[]): Promise<string> {
     const answers: string[] = [];
     for (const line of inLines(commands)) answers.push(await this.ask(line));
     return answers.join('');
   }
 
-  /** To the processes from before a reload, which still have connections. */
+  /** Sends commands to the old workers that still have connections after a reload. */
   async sendToFormer(commands: readonly string[]): Promise<void> {
     const [, former = ''] = (await exchange(this.masterSocket, 'show proc')).split('# old workers');
     for (const [, pid] of former.matchAll(/^(\d+)\s+worker/gm))
@@ -57,15 +59,15 @@ export class Control {
         await exchange(this.masterSocket, line);
   }
 
-  /** Says nothing of the outcome: `running` tells. */
+  /** Requests a reload without reporting the result. Use `running` to check it. */
   async reload(): Promise<void> {
     await exchange(this.masterSocket, 'reload').catch((error: NodeJS.ErrnoException) => {
-      // Before 2.7 the process is replaced in the middle of the conversation.
+      // Before haproxy 2.7, the master process re-executes itself without closing the connection cleanly.
       if (error.code !== 'ECONNRESET') throw error;
     });
   }
 
-  /** `filters`: each as `show stat` takes it. */
+  /** Returns statistics rows. Each filter is an argument list for `show stat`. */
   async stats(filters: readonly string[]): Promise<readonly StatRow[]> {
     const text = await this.send(filters.map((filter) => `show stat ${filter}`));
     const lines = text.split('\n').filter((line) => line.includes(','));

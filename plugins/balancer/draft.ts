@@ -1,4 +1,6 @@
-/** All files of one generation, and what tells it from another. Pure. */
+/**
+ * Generates the files of one haproxy configuration generation and the fingerprint that identifies it. No side effects.
+ */
 import type { DesiredSite } from '../balancer-api.ts';
 import { listenedPorts, renderConfig } from './config.ts';
 import type { ConfigInput } from './config.ts';
@@ -11,17 +13,20 @@ import type { SecureParts } from './secure-parts.ts';
 
 export interface DraftInput extends Omit<ConfigInput, 'hasDefaultCertificate'> {
   readonly secure: SecureParts;
-  /** Changes with the program on disk and with the files that an adopted configuration names: a reload reads them again. */
+  /**
+   * A fingerprint of the haproxy binary and of the files that an adopted configuration refers to. A change triggers a
+   * reload, which reads them again.
+   */
   readonly program: string;
 }
 
-/** A running haproxy tells this of itself, so that nothing has to be remembered of it. */
+/** The fingerprint of a configuration. The running haproxy reports it, so the daemon does not need to store it. */
 export interface Mark {
-  /** Another one takes a reload. */
+  /** A hash of everything that can only be changed by a reload. */
   readonly structure: string;
-  /** Of certificates and their maps. */
+  /** A hash of the certificates and their map files. */
   readonly content: string;
-  /** On which it listens for our sites. */
+  /** The ports on which haproxy listens for Trellis sites. */
   readonly ports: readonly number[];
 }
 
@@ -56,11 +61,17 @@ function configInput(input: DraftInput): ConfigInput {
 interface BlamedSite {
   readonly site: DesiredSite;
   readonly reason: string;
-  /** For findings, which viewers and displays see: quotes nothing of the lines, which may hold passwords. */
+  /**
+   * The reason as shown in findings, which viewers and status displays can see. It never quotes the lines, because they
+   * may contain passwords.
+   */
   readonly publicReason: string;
 }
 
-/** The site whose backend a message of haproxy is about, with the message in words that people can place. Null: it is about none. */
+/**
+ * Finds the site whose backend a haproxy error refers to, and rewrites the message to point at the offending line.
+ * Returns null if the error is not about a site.
+ */
 export function blamedSite(
   message: string,
   config: string,

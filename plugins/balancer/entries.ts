@@ -1,10 +1,12 @@
 /**
- * Commands that make haproxy send requests where instances are now, without a reload. Pure.
+ * Generates the runtime commands that make haproxy route requests to the current instances without a reload. No side
+ * effects.
  *
- * haproxy keeps idle connections for later requests, and those lead to a replaced instance although new ones no longer do. Switching
- * an entry off closes them and lets running requests end. So when a host leads to other containers than before, its spare entry is
- * switched on and then the first one off: the swap. The spare keeps no connection, so further changes need no swap. The first entry
- * comes back when the old instances are gone: until then a connection of it that carried a long request could be used again.
+ * haproxy reuses idle connections, which may still lead to a replaced instance. Disabling a server entry closes them
+ * and lets running requests finish. So when a host starts forwarding to different containers, its spare entry is
+ * enabled and then its main entry is disabled (a swap). The spare entry keeps no idle connections, so further changes
+ * need no swap. The main entry is enabled again once the old instances are gone; before that, a connection that served
+ * a long request could be reused.
  */
 import type { DesiredBalancer, DesiredPool, Candidate } from '../balancer-api.ts';
 import { weightOf } from './backends.ts';
@@ -12,27 +14,33 @@ import { backendOf, checkerOf, entryOf, serverOf } from './labels.ts';
 import type { Side } from './labels.ts';
 
 export interface EntryState extends Pick<Candidate, 'serving' | 'leads'> {
-  /** Until then the spare entry stands in; absent: the first one is on. */
+  /** The time until which the spare entry replaces the main entry. Omitted while the main entry is enabled. */
   readonly spareUntilMs?: number;
 }
 
-/** By pool and host. Of one that is missing nothing is known, and everything is said anew. */
+/**
+ * The known state of server entries, by pool and host. For a missing key the state is unknown, so all its commands are
+ * sent again.
+ */
 export type Entries = ReadonlyMap<string, EntryState>;
 
 export interface EntryCommands {
-  /** All that switches on comes before all that switches off. */
+  /** The commands to send. Those that enable entries come before those that disable entries. */
   readonly commands: readonly string[];
-  /** Connections to former holders; processes from before a reload may have some, too. */
+  /** Commands that close connections to previous lease holders. Old haproxy workers may have such connections too. */
   readonly endings: readonly string[];
   readonly entries: Entries;
 }
 
-/** Beyond its drain: an old instance is left alone for a moment first, and given time to stop afterwards. */
+/**
+ * Extra time beyond the drain period, because an old instance gets a short delay before draining and time to stop
+ * afterward.
+ */
 const endingMs = 15_000;
 
 type Routes = Pick<DesiredBalancer, 'sites' | 'pools'>;
 
-/** As a configuration that was just written has them. */
+/** Returns the state of the server entries in a newly written configuration. */
 export function writtenEntries({ pools }: Routes): Entries {
   return new Map(
     pools.flatMap((pool) =>
@@ -60,7 +68,8 @@ export function entryCommands(
     const isHeld = pool.candidates.some(({ serving }) => serving > 0);
     for (const candidate of pool.candidates) {
       const was = known.get(keyOf(pool, candidate));
-      // Switching off ends the connections of exclusive work, which a moment without news of its holder must not do.
+      // Disabling an entry closes an exclusive service's connections, so keep the previous state while the lease holder
+      // is briefly unknown.
       const is = pool.isExclusive && !isHeld ? was : nextState(pool, candidate, was, nowMs);
       if (is === undefined) continue;
       entries.set(keyOf(pool, candidate), is);
@@ -76,10 +85,11 @@ export function entryCommands(
           ...[...each('a'), ...each('z')].map((one) => `shutdown sessions server ${one}`),
         );
       if (is.serving === 0) continue;
-      // The check would find out too, up to two seconds later.
+      // Mark the host as up now instead of waiting up to two seconds for the health check.
       if (was?.serving === 0)
         on.push(`set server ${checkerOf(pool.key)}/${serverOf(candidate)} health up`);
-      // Leaving `maint` closes no idle connection, and entering it does; `drain` between the two lets no request in.
+      // haproxy closes idle connections when an entry enters `maint`, not when it leaves it. Passing through `drain`
+      // re-enters `maint` without admitting requests.
       if (was !== undefined && sideOf(was) === 'b' && chosen === 'a')
         on.push(
           ...each(chosen).flatMap((one) => [

@@ -1,16 +1,19 @@
-/** Finds sites whose latest responses were all errors although their service passes its check. */
+/** Detects sites whose recent responses were all errors even though their service passes its health check. */
 import { balancerListMax } from '../../crdt/facts/balancer-fact.ts';
 import type { DesiredBalancer } from '../balancer-api.ts';
 import type { StatRow } from './control.ts';
 import { backendOf } from './labels.ts';
 
-/** So many responses with a 5xx status in a row make a site fail. */
+/** A site counts as failing after this many consecutive 5xx responses. */
 const streakMin = 3;
-/** A site without requests may have been repaired meanwhile. */
+/** An error streak expires after this long without errors, because an idle site may have been fixed in the meantime. */
 const forgetMs = 600_000;
 
 interface Streak {
-  /** Changes with the process and with the instances: earlier errors say nothing about new ones. */
+  /**
+   * Changes when haproxy reloads or the instances change, which resets the streak because earlier errors no longer
+   * apply.
+   */
   readonly epoch: string;
   readonly errors: number;
   readonly others: number;
@@ -20,9 +23,9 @@ interface Streak {
 
 interface Sample {
   readonly pid: number;
-  /** Of all backends. */
+  /** The statistics rows of all backends. */
   readonly rows: readonly StatRow[];
-  /** Pools without a healthy host, which are reported as such. */
+  /** Pools without a healthy host, which are reported separately. */
   readonly empty: readonly string[];
   readonly nowMs: number;
 }
@@ -30,7 +33,7 @@ interface Sample {
 export class ErrorStreaks {
   #streaks: ReadonlyMap<string, Streak> = new Map();
 
-  /** Returns the names of the sites that fail. */
+  /** Records a sample and returns the names of the failing sites. */
   update(
     { sites, pools }: Pick<DesiredBalancer, 'sites' | 'pools'>,
     { pid, rows, empty, nowMs }: Sample,

@@ -1,4 +1,4 @@
-/** Figures of a running haproxy: how hosts pass its checks, and how many requests each site has had. */
+/** Reads statistics from a running haproxy: health check results per host and request counts per site. */
 import { balancerListMax } from '../../crdt/facts/balancer-fact.ts';
 import type { BalancerFact } from '../../crdt/facts/balancer-fact.ts';
 import type { DesiredPool, DesiredSite } from '../balancer-api.ts';
@@ -7,11 +7,11 @@ import { backendOf, checkerOf, serverOf } from './labels.ts';
 
 export interface SiteCount {
   readonly site: string;
-  /** At a TCP port: connections. */
+  /** The number of requests, or of connections for a TCP site. */
   readonly requests: number;
-  /** Answers from 500 on, of the service or of the balancer. */
+  /** The number of 5xx responses from the service or the load balancer. */
   readonly errors: number;
-  /** Under way now. */
+  /** The number of requests currently in progress. */
   readonly open: number;
 }
 
@@ -36,7 +36,7 @@ export async function checksOf(
   return { empty: empty.slice(0, balancerListMax), down: down.slice(0, balancerListMax) };
 }
 
-/** Before its first check a host is up too, on credit. */
+/** Whether a host has really passed a health check. haproxy also reports a host as up before its first check. */
 function hasPassed(row: StatRow | undefined): boolean {
   return (
     row?.['status']?.startsWith('UP') === true && row['check_status']?.includes('INI') !== true
@@ -45,7 +45,7 @@ function hasPassed(row: StatRow | undefined): boolean {
 
 function answerOf(row: StatRow): string {
   const status = row['check_status']?.replace('* ', '') ?? '';
-  // haproxy forgets the code while the next check runs.
+  // haproxy clears the status code while the next check is running.
   if (status === 'L7STS')
     return Number(row['check_code']) > 0 ? `status ${row['check_code']}` : 'a bad status';
   if (status === 'L4CON') return 'the connection is refused';
@@ -58,11 +58,11 @@ export function backendStats(control: Control): Promise<readonly StatRow[]> {
   return control.stats(['-1 2 -1']);
 }
 
-/** A reload begins to count anew, so what was counted before it is kept here. */
+/** Accumulates request counts across reloads, which reset haproxy's counters. */
 export class Counts {
   #before = new Map<string, SiteCount>();
 
-  /** Since haproxy was started; since its last reload, if that was before this daemon's start. */
+  /** Returns the counts since haproxy started, or since its last reload if that happened before this daemon started. */
   async of(control: Control, sites: readonly DesiredSite[]): Promise<readonly SiteCount[]> {
     const rows = new Map((await backendStats(control)).map((row) => [row['pxname'], row]));
     return sites.map(({ name: site }) => {
