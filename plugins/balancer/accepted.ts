@@ -67,8 +67,8 @@ export class Acceptance {
       adopted = isGood ? read.text : lastGood;
       if (adopted === null)
         throw fault(
-          `${balancer.adopted} cannot be carried: ${refusals.get(balancer.adopted)}`,
-          'correct it, or end that with `trellis lb adopt --off`',
+          `cannot use ${balancer.adopted}: ${refusals.get(balancer.adopted)}`,
+          'fix the file, or stop using it with `trellis lb adopt --off`',
         );
     }
     const input = { balancer: { ...balancer, sites }, ground, program, secure, adopted };
@@ -93,10 +93,10 @@ export class Acceptance {
       for (const message of refusal.split('\n')) this.#blame(message, draft, all, wish);
       if (this.#refused.size === known || round === roundsMax)
         throw fault(
-          `haproxy refuses the new configuration, and the one before stays: ${refusal.split('\n')[0]?.slice(0, 300)}`,
+          `haproxy rejected the new configuration and keeps the previous one: ${refusal.split('\n')[0]?.slice(0, 300)}`,
           wish.balancer.adopted === null
-            ? 'undo the last change of a site: `trellis history`'
-            : `check the files that ${wish.balancer.adopted} names, or undo the last change of a site: \`trellis history\``,
+            ? 'undo the last site change, which `trellis history` shows'
+            : `check the files that ${wish.balancer.adopted} refers to, or undo the last site change, which \`trellis history\` shows`,
         );
     }
   }

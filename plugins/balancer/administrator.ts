@@ -80,14 +80,14 @@ export async function readAdopted(
   try {
     const about = await stat(path);
     if (!about.isFile() || about.size > fileBytesMax)
-      return { refusal: `it is no file of at most ${fileBytesMax >> 20} MiB` };
+      return { refusal: `it is not a regular file of at most ${fileBytesMax >> 20} MiB` };
     const text = await readFile(path, 'utf8');
     // An empty file is not a valid configuration: editors truncate a file before writing it, and a full disk leaves it
     // empty.
-    return text.trim() === '' ? { refusal: 'it is empty' } : { text };
+    return text.trim() === '' ? { refusal: 'the file is empty' } : { text };
   } catch (error) {
     const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
-    return { refusal: isMissing ? 'there is no such file' : reasonOf(error) };
+    return { refusal: isMissing ? 'the file does not exist' : reasonOf(error) };
   }
 }
 

@@ -67,7 +67,7 @@ export function withOurRules(text: string, rules: readonly string[]): Adopted {
     if (own.length === 0) return section.lines;
     for (const port of own) ports.add(port);
     if (mode !== 'http') {
-      refusal ??= `${section.title} passes port ${own[0]} on as plain TCP, where no site can be told from another`;
+      refusal ??= `${section.title} forwards port ${own[0]} as plain TCP, so requests cannot be routed by site`;
       return section.lines;
     }
     const changed = section.lines.map(withOurCertificates);

@@ -104,7 +104,7 @@ export class Carrier {
       await this.#settle();
     }
     const sites = `${draft.balancer.sites.length} ${draft.balancer.sites.length === 1 ? 'site' : 'sites'}`;
-    const change = `balancer ${running === null ? 'started' : 'reloaded'} with ${sites}`;
+    const change = `load balancer ${running === null ? 'started' : 'reloaded'} with ${sites}`;
     return { draft, changes: [change], waitMs: null };
   }
 
@@ -129,8 +129,8 @@ export class Carrier {
     known.certificates = draft.secure.certificates;
     await this.#settle();
     const changes = [
-      ...(isNews ? ['certificates of the balancer replaced'] : []),
-      ...(damaged === null ? [] : [`${damaged} was changed or removed, and is written anew`]),
+      ...(isNews ? ['load balancer certificates replaced'] : []),
+      ...(damaged === null ? [] : [`restored ${damaged}, which was modified or removed`]),
     ];
     return { draft, changes, waitMs: null };
   }
@@ -161,7 +161,7 @@ export class Carrier {
     const { pid, description } = await this.#untilNew(before, signal);
     // A haproxy that was already starting on its own may have read the previous configuration generation.
     if (readMark(description).structure !== draft.mark.structure)
-      throw fault('haproxy has started with an older configuration', `look at ${process.logPlace}`);
+      throw fault('haproxy started with an outdated configuration', `check ${process.logPlace}`);
     this.#reloadedMs = context.clock.monotonicMs();
     this.counts.carryOver(counted);
     const { content } = readMark(description);
@@ -182,11 +182,8 @@ export class Carrier {
       if (looks % looksPerLog === 0 && (await process.lastAlert()).includes(cannotBind)) break;
       await pause(Math.min(250, lookMs * Math.ceil(looks / 20)), undefined, { signal });
     }
-    const what = before === null ? 'does not start' : 'goes on with its former configuration';
+    const what = before === null ? 'failed to start' : 'is still using its previous configuration';
     const alert = await process.lastAlert();
-    throw fault(
-      `haproxy ${what}${alert === '' ? '' : `: ${alert}`}`,
-      `look at ${process.logPlace}`,
-    );
+    throw fault(`haproxy ${what}${alert === '' ? '' : `: ${alert}`}`, `check ${process.logPlace}`);
   }
 }

@@ -100,11 +100,12 @@ function exchange(path: string, command: string): Promise<string> {
     const socket = connect(path).setEncoding('utf8');
     let text = '';
     socket.setTimeout(answerMsMax, () =>
-      socket.destroy(new Error(`haproxy did not answer within ${answerMsMax / 1_000} s`)),
+      socket.destroy(new Error(`haproxy did not respond within ${answerMsMax / 1_000} s`)),
     );
     socket.on('data', (part: string) => {
       text += part;
-      if (text.length > answerCharsMax) socket.destroy(new Error('haproxy answered too much'));
+      if (text.length > answerCharsMax)
+        socket.destroy(new Error('the response from haproxy is too large'));
     });
     socket.on('error', reject);
     socket.on('close', () => resolve(text));

@@ -47,11 +47,11 @@ function answerOf(row: StatRow): string {
   const status = row['check_status']?.replace('* ', '') ?? '';
   // haproxy clears the status code while the next check is running.
   if (status === 'L7STS')
-    return Number(row['check_code']) > 0 ? `status ${row['check_code']}` : 'a bad status';
-  if (status === 'L4CON') return 'the connection is refused';
-  return status.endsWith('TOUT')
-    ? 'no answer in time'
-    : (row['check_desc'] ?? status).toLowerCase();
+    return Number(row['check_code']) > 0
+      ? `status ${row['check_code']}`
+      : 'an unexpected HTTP status';
+  if (status === 'L4CON') return 'connection refused';
+  return status.endsWith('TOUT') ? 'timed out' : (row['check_desc'] ?? status).toLowerCase();
 }
 
 export function backendStats(control: Control): Promise<readonly StatRow[]> {
