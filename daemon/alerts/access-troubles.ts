@@ -1,8 +1,11 @@
-/** Troubles with the rights of operators, for alerts: signatures after the end of a login, and operators who removed each other. */
+/**
+ * Tracks access problems that raise alerts: signatures made after a login was revoked, and operators who removed each
+ * other.
+ */
 import type { AccessTrouble } from '../node-api.ts';
 import type { Roster } from '../replication/roster.ts';
 
-/** After the last signature of the kind. */
+/** How long a late signature keeps its alert active. */
 const rememberedMs = 24 * 3_600_000;
 const subjectsMax = 32;
 
@@ -14,7 +17,7 @@ export class AccessTroubles {
     this.#roster = roster;
   }
 
-  /** `text` as in the event. */
+  /** Records a signature that was made with a revoked login. `text` is the text of the corresponding event. */
   noteLate(text: string, details: Readonly<Record<string, unknown>>, nowMs: number): void {
     const { operator, from } = details as { operator: string; from: string };
     const subject = `${operator} from ${from}`;
@@ -31,7 +34,7 @@ export class AccessTroubles {
     if (this.#late.size > subjectsMax && oldest.done !== true) this.#late.delete(oldest.value);
   }
 
-  /** A host that is unknown cannot be removed, and of an operator who was removed the key has ended already. */
+  /** Returns the commands that lock out the key's user, leaving out a host or operator that was already removed. */
   #against(operator: string, from: string): string {
     const members = [...this.#roster.members().values()].map(({ record }) => record.name);
     const operators = this.#roster.operators().map(({ name }) => name);

@@ -1,28 +1,28 @@
 /**
- * Remembers since when each alert lasts, so that it is raised once, after it has lasted as long as its kind must, and cleared when it
- * is over.
+ * Tracks how long each alert condition has lasted, so that an alert is raised once, after a delay, and cleared when the
+ * condition ends.
  */
 import type { Alert, AlertKind, RaisedAlert } from './alert.ts';
 
-/** An alert that lasts for less is not raised: what heals by itself needs nobody. */
+/** How long a condition must last before its alert is raised. Shorter problems usually resolve without an operator. */
 const holdDownMs: Readonly<Record<AlertKind, number>> = {
   'no-quorum': 5_000,
   'unsafe-keep': 0,
   zombie: 10_000,
   flapping: 0,
   'daemon-down': 0,
-  // At its start a guard has not tried its gate yet.
+  // A guard process that has just started has not tested its cgroup gate yet.
   'gate-fault': 5_000,
   'voter-forgot': 0,
   'all-failed': 5_000,
   'stale-guard-version': 60_000,
-  // A daemon that has just started has not heard of the others yet.
+  // A daemon that has just started has not received the versions of the other hosts yet.
   'old-release': 10_000,
-  // Another host takes over what has lost its own.
+  // Leaves time for another host to take over the service after a host failure.
   'service-down': 20_000,
-  // Replacing one instance, or waiting for a host that restarts, takes less.
+  // Longer than it takes to replace one instance or to reboot a host.
   'slow-change': 600_000,
-  // An engine that is being started has yet to make its rules.
+  // A container engine that is still starting has not created its firewall rules yet.
   'host-fault': 15_000,
   // An initial copy takes a while. Replicas that lag or fail are reported sooner, see `storage.ts`.
   'no-copy': 180_000,
@@ -31,23 +31,23 @@ const holdDownMs: Readonly<Record<AlertKind, number>> = {
   'disputed-operators': 0,
 };
 
-/** An alert that was not found for less is not over. */
+/** How long a condition must be absent before its alert is cleared. */
 const staysMs: Readonly<Partial<Record<AlertKind, number>>> = {
-  // A host without a vote hears of a holder whose daemon is down every 6 s at least, and knows in between no more than that its time
-  // was over.
+  // A non-voting host learns about a lease holder whose daemon is down only every 6 s, and the lease appears expired in
+  // between.
   'daemon-down': 8_000,
-  // A service that cannot be started is tried again, and nothing is known against a try until it has failed.
+  // A service that fails to start is retried, and it looks healthy until the retry fails.
   'service-down': 30_000,
 };
 
-/** Since when each alert lasts. No timers and no I/O: fed with what `findAlerts` finds, as often as one likes. */
+/** Decides when alerts are raised and cleared, from repeated results of `findAlerts`. Uses no timers and no I/O. */
 export class AlertBook {
-  /** `holdSinceMs`: since when the alert has asked for this delay. */
+  /** When each condition was first seen. `holdSinceMs` is the time at which its current delay took effect. */
   readonly #first = new Map<string, { atMs: number; holdMs: number; holdSinceMs: number }>();
   readonly #lastMs = new Map<string, number>();
   #raised = new Map<string, RaisedAlert>();
 
-  /** Returns the alerts that this look has raised, and those that it has cleared. `nowMs` is monotonic. */
+  /** Updates the active alerts and returns those that were newly raised or cleared. `nowMs` is a monotonic time. */
   look(
     found: readonly Alert[],
     now: { readonly nowMs: number; readonly wallMs: number },
@@ -79,7 +79,10 @@ export class AlertBook {
     return { raised, cleared };
   }
 
-  /** A shorter delay starts when the alert first asks for it, but never outlasts the default of its kind. */
+  /**
+   * Whether the alert's delay has passed. A shortened delay counts from when it was requested, but never ends later
+   * than the default.
+   */
   #isDue({ id, kind, holdMs = holdDownMs[kind] }: Alert, nowMs: number): boolean {
     const before = this.#first.get(id);
     const atMs = before?.atMs ?? nowMs;

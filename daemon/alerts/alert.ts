@@ -1,4 +1,4 @@
-/** Alerts: one is a thing that is wrong and needs a person. */
+/** Types of alerts. An alert reports a problem that needs an operator's attention. */
 import type { HostId } from '../../crdt/ids.ts';
 
 export type AlertKind =
@@ -20,7 +20,10 @@ export type AlertKind =
   | 'late-signature'
   | 'disputed-operators';
 
-/** One thing that is wrong. `<kind>:<subject>` names it for as long as it lasts, and when it comes back. */
+/**
+ * A problem that needs attention. Its ID is `<kind>:<subject>` and stays the same if the problem recurs, so subjects
+ * must not be reworded.
+ */
 export interface Alert {
   readonly id: string;
   readonly kind: AlertKind;
@@ -28,13 +31,13 @@ export interface Alert {
   readonly subject: string;
   readonly text: string;
   readonly todo: string;
-  /** The host has work that it tries again and again and that fails as long as this lasts. Absent: nothing waits for it. */
+  /** Set when the problem blocks work on the host, which keeps retrying until the problem is fixed. */
   readonly holdsUp?: true;
-  /** Hosts that can see this trouble; absent: all can. Not published. */
+  /** The hosts that can observe this problem; all hosts if omitted. Not published to other hosts. */
   readonly seers?: readonly HostId[];
-  /** Raised only after it has lasted for so long; absent: as its kind. Not published. */
+  /** Overrides the default delay before an alert of this kind is raised. Not published to other hosts. */
   readonly holdMs?: number;
-  /** When the trouble began, where every host knows that alike. Absent: when it is raised. */
+  /** When the problem began, if all hosts can agree on that time. Defaults to the time the alert is raised. */
   readonly sinceWallMs?: number;
 }
 
@@ -42,5 +45,5 @@ export interface RaisedAlert extends Alert {
   readonly sinceWallMs: number;
 }
 
-/** Alerts of one host that are raised at the same time; of more, the first by name are kept. */
+/** The maximum number of active alerts per host. Beyond it, only the first alerts in ID order are kept. */
 export const alertsMax = 64;

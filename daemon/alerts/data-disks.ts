@@ -1,16 +1,22 @@
-/** Troubles of disks on which services write, in words for alerts and `doctor`. Pure. */
+/** Describes full and read-only data disks for alerts and `trellis doctor`. */
 import { listed } from '../../crdt/listed.ts';
 import { inMiB } from '../../crdt/mebibytes.ts';
 import type { DataDisk } from '../load/data-disks.ts';
 import type { HostFault } from './host-fault.ts';
 
-/** A disk with less is as good as full: of a small one a share, since it may never have had more. */
+/** A disk counts as full when less than 5% of it, and less than 256 MiB, is free. */
 const floorShare = 0.05;
 const floorBytesMax = 256 * 2 ** 20;
-/** A full disk does not empty itself, and every write fails meanwhile: it is told of sooner than other faults of a host. */
+/**
+ * Disk alerts are raised sooner than other host alerts, because writes are already failing and the disk will not
+ * recover without help.
+ */
 const holdMs = 5_000;
 
-/** Null: all is well. The room on the disk of the daemon's own state is told of with that: see `diskFaults`. */
+/**
+ * Returns the disk's problem, or null if it has none. `diskFaults` checks the free space on the daemon's own state
+ * disk.
+ */
 export function dataDiskFault(disk: DataDisk): HostFault | null {
   const { freeBytes, totalBytes, isReadOnly, isOutOfFiles } = disk;
   const place = pathsOf(disk);
@@ -37,7 +43,7 @@ export function dataDiskFault(disk: DataDisk): HostFault | null {
   };
 }
 
-/** '/srv/a, /srv/b and 2 more'. */
+/** Lists the disk's data directories, for example '/srv/a, /srv/b and 2 more'. */
 export function pathsOf({ paths }: DataDisk): string {
   return listed(paths);
 }

@@ -1,8 +1,9 @@
 /**
- * Finds what is wrong now and needs a person: in leases and voters, and in what is told beside them. Pure, from a snapshot.
+ * Finds the current alert conditions in a snapshot of the cluster: problems with leases, voters, services, storage and
+ * hosts.
  *
- * Every host judges what it sees itself. Nothing here moves or stops anything: a daemon that is down while its guard still
- * holds is an alert and no more, since its workload runs on.
+ * Each host evaluates its own view. Alerts never move or stop anything. For example, if a daemon is down while its
+ * guard process still holds a lease, the workload keeps running and only an alert is raised.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
@@ -18,9 +19,9 @@ import type { Alert, AlertKind } from './alert.ts';
 import type { AlertHost, AlertSnapshot, AlertWork } from './snapshot.ts';
 import { copyTroubles } from './storage.ts';
 
-/** A daemon is down when nothing was heard of it for so long. */
+/** A daemon counts as down when no message has arrived from it for this long. */
 const daemonDownMs = 5_000;
-/** Pure. Sorted by id. */
+/** Returns the alert conditions in the snapshot, sorted by ID. */
 export function findAlerts(seen: AlertSnapshot): readonly Alert[] {
   const holders = holdersOf(seen.hosts.map((host) => ({ host: host.host, fact: host })));
   const ofLeases = (seen.status?.leases ?? []).flatMap((lease) => leaseAlerts(seen, lease));
@@ -65,7 +66,10 @@ function quorumAlerts({ status, env }: AlertSnapshot): Alert[] {
   ];
 }
 
-/** Each host says it of itself. Where the others are a majority they see to it. */
+/**
+ * Raises an alert if this host's voter has lost state. If the other voters form a quorum, they repair this
+ * automatically.
+ */
 function voterAlerts(seen: AlertSnapshot): Alert[] {
   const { status, self } = seen;
   const voters = status?.chosen?.config.voters ?? [];
@@ -94,7 +98,7 @@ function leaseAlerts(seen: AlertSnapshot, lease: LeaseStatus): Alert[] {
     );
   }
   const moves = movesWithinHour(lease.history, seen.wallMs);
-  // The planner's goes wherever a daemon runs: at an upgrade each restart moves it, and nothing runs under it.
+  // The planner's lease is exempt: it moves at every daemon restart during an upgrade, and no service depends on it.
   if (moves > movesPerHourMax && !lease.name.startsWith('planner/')) {
     found.push(
       alert('flapping', lease.title, {
@@ -108,14 +112,14 @@ function leaseAlerts(seen: AlertSnapshot, lease: LeaseStatus): Alert[] {
   return [...found, ...failedAlerts(seen, lease)];
 }
 
-/** Nobody holds it, and every live candidate says that it would not. */
+/** Raises an alert when a lease has no holder and every live candidate reports that it cannot acquire it. */
 function failedAlerts(seen: AlertSnapshot, lease: LeaseStatus): Alert[] {
   if (hasHolder(seen, lease) || isStopped(seen, lease)) return [];
-  // Without a majority nobody could take it, whatever each says of itself: that is an alert of its own.
+  // Without a quorum no host can acquire the lease, and the no-quorum alert already covers that.
   if (seen.status?.hasQuorum === false) return [];
   if (seen.hosts.some((host) => isAlive(host) && host.held.some(({ name }) => name === lease.name)))
     return [];
-  // Where there is no candidate, those that lack but a copy of its storage say so, each of itself.
+  // If the lease has no candidates, for example because no replica is in sync, each host reports its own reason.
   const able = lease.candidates.length === 0 ? [seen.self] : lease.candidates;
   const live = seen.hosts.filter((host) => isAlive(host) && able.includes(host.host));
   const whys = live.flatMap((host) => {
@@ -133,14 +137,17 @@ function failedAlerts(seen: AlertSnapshot, lease: LeaseStatus): Alert[] {
   ];
 }
 
-/** All that runs under it was stopped by an operator, so that nobody shall take it. Storage is held without any. */
+/**
+ * Whether an operator has stopped every service under the lease, so that it needs no holder. Storage leases always need
+ * one.
+ */
 function isStopped({ work }: AlertSnapshot, { name }: LeaseStatus): boolean {
   const own = work.filter(({ lease }) => lease === name);
   const isOfService = name.startsWith('service/') && own.length > 0;
   return isOfService && own.every(({ isEnabled }) => isEnabled === false);
 }
 
-/** By the word of this host's guard. */
+/** Whether the lease has a holder, according to this host's guard process. */
 function hasHolder({ status, self, hosts }: AlertSnapshot, { holder }: LeaseStatus): boolean {
   const isDead = (id: HostId): boolean =>
     hosts.find(({ host }) => host === id)?.liveness === 'dead';
@@ -149,7 +156,7 @@ function hasHolder({ status, self, hosts }: AlertSnapshot, { holder }: LeaseStat
 
 function hostAlerts(seen: AlertSnapshot, host: AlertHost): Alert[] {
   const found: Alert[] = [];
-  // Each host says it of itself.
+  // Only the affected host raises this alert.
   if (host.gateFault !== null && host.isSelf) {
     found.push(
       alert('gate-fault', host.name, {
@@ -158,7 +165,7 @@ function hostAlerts(seen: AlertSnapshot, host: AlertHost): Alert[] {
       }),
     );
   }
-  // A daemon that has just started may not have reached the others yet.
+  // A daemon that has just started may not have connected to the other hosts yet.
   const isQuiet = !isHeard({ ...host, lastSeenMs: host.lastSeenMs ?? seen.upMs });
   const held = host.isSelf || host.liveness === 'left' || !isQuiet ? [] : heldBy(seen, host.host);
   if (held.length > 0) {
@@ -180,23 +187,29 @@ function hostAlerts(seen: AlertSnapshot, host: AlertHost): Alert[] {
 
 type Reached = Pick<AlertHost, 'name' | 'isSelf' | 'isConnected' | 'lastSeenMs'>;
 
-/** Does its daemon answer? */
+/** Whether the host's daemon is connected or has responded recently. */
 function isHeard({ isSelf, isConnected, lastSeenMs }: Omit<Reached, 'name'>): boolean {
   return isSelf || isConnected || (lastSeenMs !== null && lastSeenMs < daemonDownMs);
 }
 
-/** Ids of what is over for certain, and does not only go without being said for a moment. */
+/** Returns the IDs of daemon-down alerts that can be cleared immediately, because the daemon is responding again. */
 export function overIn({ hosts }: { readonly hosts: readonly Reached[] }): ReadonlySet<string> {
   return new Set(hosts.filter(isHeard).map(({ name }) => `daemon-down:${name}`));
 }
 
-/** The planner is for daemons alone. */
+/**
+ * Whether the lease moves when its holder's daemon is down. The planner's lease always does, because planning runs in
+ * the daemon.
+ */
 function movesWithoutDaemon({ work }: AlertSnapshot, name: string): boolean {
   if (name.startsWith('planner/')) return true;
   return work.some(({ lease, movesWithoutDaemon: moves }) => lease === name && moves);
 }
 
-/** By what its guard was heard to hold; parked is meant to be quiet. */
+/**
+ * Returns the active leases of a host, as reported by its guard process. Parked leases are left out, because their
+ * daemon was stopped on purpose.
+ */
 function heldBy({ status }: AlertSnapshot, host: HostId): LeaseStatus[] {
   return (status?.leases ?? []).filter(
     ({ holder }) =>
@@ -211,7 +224,7 @@ function titlesOf(leases: readonly LeaseStatus[]): string {
   return leases.map(({ title }) => title).join(', ');
 }
 
-/** Runs on a host that does not hold it, while another does. */
+/** Raises an alert for each host that runs an exclusive service while another host holds its lease. */
 function zombieAlerts(
   seen: AlertSnapshot,
   work: AlertWork,
@@ -230,7 +243,10 @@ function zombieAlerts(
     );
 }
 
-/** Exclusive work that no host takes is told of by its lease. */
+/**
+ * Raises alerts for failing services and slow rollouts. A service whose lease already has an all-failed alert is
+ * skipped.
+ */
 function serviceAlerts({ troubles = [], work, status }: AlertSnapshot, ofLeases: Alert[]): Alert[] {
   const titles = new Set(
     ofLeases.flatMap((one) => (one.kind === 'all-failed' ? [one.subject] : [])),
@@ -291,7 +307,7 @@ const noGuard: HostFault = {
   todo: startGuardAdvice,
 };
 
-/** Each host says it of itself. */
+/** Raises an alert for each local problem of this host. */
 function faultAlerts(seen: AlertSnapshot): Alert[] {
   const name = nameOf(seen, seen.self);
   const isGuardMissed = seen.status === null && seen.work.length > 0;

@@ -1,10 +1,10 @@
-/** A trouble around one host, in words for alerts, `status` and `doctor`. */
+/** A problem on one host, as shown by alerts, `trellis status` and `trellis doctor`. */
 export interface HostFault {
-  /** Short, and the same as long as it lasts. */
+  /** A short name for the problem. It is part of the alert ID, so it must stay the same while the problem lasts. */
   readonly subject: string;
   readonly text: string;
   readonly todo: string;
-  /** See `Alert`. */
+  /** Set when the problem blocks work on the host. */
   readonly holdsUp?: true;
   readonly holdMs?: number;
 }

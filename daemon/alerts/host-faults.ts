@@ -1,6 +1,6 @@
 /**
- * Troubles around a host that its daemon cannot put right by itself: alerts, `status` and `doctor` say the same of them. Those that
- * keep a service from working are told of that service (`operations/services/work-state.ts`) and left out here. Pure.
+ * Describes host problems that the daemon cannot fix, so that alerts, `status` and `doctor` report them in the same
+ * words. Problems that affect a single service are reported for that service instead.
  */
 import { inMiB } from '../../crdt/mebibytes.ts';
 import type { ItemFailure } from '../../plugins/api.ts';
@@ -11,13 +11,13 @@ import { dataDiskFault, pathsOf } from './data-disks.ts';
 import type { HostFault } from './host-fault.ts';
 
 export interface Surroundings {
-  /** Of the newest run of each plugin. */
+  /** Failures from each plugin's most recent run. */
   readonly failures: readonly (ItemFailure & { readonly plugin: string })[];
-  /** Plugins that have not started yet, with the reason. */
+  /** Plugins that have not started yet, each with the reason. */
   readonly disabled: ReadonlyMap<string, string>;
 }
 
-/** Without it nothing starts. */
+/** The plugin that runs containers. No instance can start while it is disabled. */
 export const enginePlugin = 'docker';
 const holdsUp = { holdsUp: true } as const;
 
@@ -30,7 +30,7 @@ export function hostFaults({ failures, disabled }: Surroundings): readonly HostF
   }));
   const isEngineAway = failures.some(({ code }) => code === 'ENGINE_UNREACHABLE');
   const found = failures
-    // An engine makes its rules when it starts.
+    // Missing firewall rules are expected while the container engine is down; it creates them at startup.
     .filter((one) => isOfHost(one) && !(isEngineAway && one.item === 'engine-rules'))
     .map((one) => ({
       subject: one.item,
@@ -40,14 +40,17 @@ export function hostFaults({ failures, disabled }: Surroundings): readonly HostF
   return [...off, ...found];
 }
 
-/** `freeBytes`: where state and images are. `data`: disks on which services write. */
+/**
+ * Returns the host's disk problems. `freeBytes` is the free space for state and images; `data` lists the disks that
+ * services write to.
+ */
 export function diskFaults(
   freeBytes: number,
   floorBytes: number,
   data: readonly DataDisk[] = [],
 ): readonly HostFault[] {
   const isShort = freeBytes < floorBytes;
-  // A full disk is one trouble, whatever lies on it.
+  // Report a full disk once, even if it contains both the daemon's state and service data.
   const others = data.filter(({ hasState, isReadOnly }) => !(isShort && hasState && !isReadOnly));
   const found = others.flatMap((disk) => dataDiskFault(disk) ?? []);
   if (!isShort) return found;
@@ -58,9 +61,10 @@ export function diskFaults(
 }
 
 function isOfHost({ plugin, item, code, isTransient }: Surroundings['failures'][number]): boolean {
-  // Instances have their reason with them; one that runs all the same, and not as it should, has none.
+  // Instance failures are reported with the instance. A conflict is the exception, because the instance keeps running
+  // and shows no error.
   if (plugin === enginePlugin) return item === 'engine' || code === 'CONFLICT';
-  // A daemon without the right to change the network was started so, and `doctor` says what it costs.
+  // A daemon that may not configure the network was started that way on purpose; `doctor` explains the consequences.
   const isLackOfRight = !isTransient && (code === 'COMMAND_FAILED' || code === 'TOOL_MISSING');
   return code !== 'PORT_TAKEN' && !(plugin === 'names' && isLackOfRight);
 }
@@ -70,7 +74,7 @@ function wordsOf({ code, message, details }: ItemFailure): Pick<HostFault, 'text
   if (typeof reason === 'string' && typeof todo === 'string') return { text: reason, todo };
   if (typeof tool === 'string' && typeof how === 'string')
     return { text: `${tool} is missing`, todo: `install it: ${how}` };
-  // As an engine says that it cannot add to chains which are gone.
+  // Docker reports this error when its iptables chains have been deleted.
   if (/iptables.*No chain\/target\/match/s.test(message))
     return {
       text: 'the container engine can make no network, because somebody removed its rules: new projects do not start',
@@ -78,7 +82,7 @@ function wordsOf({ code, message, details }: ItemFailure): Pick<HostFault, 'text
     };
   if (code === 'ENGINE_UNREACHABLE')
     return { text: message, todo: 'start the container engine: `systemctl start docker`' };
-  // The storage plugin names a missing directory together with what brings it back.
+  // The storage plugin reports a missing directory and the remedy in one message.
   const [, gone, way] = /^(path \S+ is gone): (.+)$/.exec(message) ?? [];
   if (gone !== undefined && way !== undefined) return { text: gone, todo: way };
   if (code === 'STORAGE_FAILED')

@@ -1,4 +1,6 @@
-/** An alert about a job is as old as its failure: another host raises the alert when the job's lease moves, and must not count anew. Pure. */
+/**
+ * Dates a job's alert from the failed run, so that the alert keeps its age when the job's lease moves to another host.
+ */
 import type { Service } from '../../crdt/objects.ts';
 import { failuresIn } from '../jobs/runs.ts';
 import type { KnownRuns } from '../jobs/runs.ts';

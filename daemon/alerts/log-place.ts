@@ -1,4 +1,4 @@
-/** Where people read what a daemon writes: systemd keeps it, and other hosts have a file. */
+/** Tells the user where to find the daemon log, with and without systemd. */
 export const logPlace =
   '`journalctl -u trellis` there, or /var/log/trellis.log where there is no systemd';
 

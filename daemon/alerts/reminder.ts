@@ -1,4 +1,4 @@
-/** Alerts that nobody has acknowledged are told again every hour, by one host for all. */
+/** Emits an hourly reminder of unacknowledged alerts. One host does this for the whole environment. */
 import type { Job } from '../exclusive/jobs.ts';
 import type { LeaseApi } from '../exclusive/api.ts';
 import type { NodeApi } from '../node-api.ts';

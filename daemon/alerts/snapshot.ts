@@ -1,4 +1,4 @@
-/** All that alerts are found from: how this host sees the others, their leases and their work at one moment. */
+/** Builds the input for finding alerts: this host's current view of all hosts, leases and exclusive services. */
 import type { HostId } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
 import type { HostView } from '../../crdt/model.ts';
@@ -17,61 +17,65 @@ export interface AlertHost {
   readonly name: string;
   readonly isSelf: boolean;
   readonly liveness: 'alive' | 'suspect' | 'dead' | 'left';
-  /** A frame of its daemon arrived so long ago; null: never in this run. */
+  /**
+   * Milliseconds since the last message from the host's daemon, or null if none has arrived since this daemon started.
+   */
   readonly lastSeenMs: number | null;
   readonly isConnected: boolean;
-  /** The daemon of this host hears its guard. */
+  /** Whether the host's daemon is connected to its guard process. */
   readonly hasGuard: boolean;
-  /** Null: no fact of its guard is known. */
+  /** Why the host's cgroup gate does not work, or null if no problem was reported. */
   readonly gateFault: string | null;
   readonly held: readonly {
     readonly name: string;
     readonly epoch: number;
     readonly state: string;
   }[];
-  /** Leases that it is a candidate for and would not take. */
+  /** Leases for which the host is a candidate but which it currently cannot acquire, with the reason. */
   readonly unfit: readonly { readonly name: string; readonly why: string }[];
-  /** Level of its release, see `crdt/levels.ts`. Absent: the host has not said. */
+  /** The feature level of the host's release (see `crdt/levels.ts`), if the host has reported it. */
   readonly level?: number;
 }
 
-/** An exclusive service and where it is seen to run. */
+/** An exclusive service and the hosts on which it is running. */
 export interface AlertWork {
   readonly lease: string;
   readonly service: string;
-  /** Hosts that are alive and whose engine says that it runs. */
+  /** The live hosts whose container engine reports the service as running. */
   readonly runsOn: readonly HostId[];
-  /** Absent: it is. False: an operator stopped it. */
+  /** False if an operator stopped the service. Defaults to true. */
   readonly isEnabled?: boolean;
-  /** The service moves to another host when the daemon of its holder stays away. */
+  /** Whether the service moves to another host when the daemon of its lease holder stays down. */
   readonly movesWithoutDaemon: boolean;
 }
 
 export interface AlertSnapshot {
   readonly env: string;
   readonly self: HostId;
-  /** Of the daemon; the guard is expected to have the same. */
+  /** The daemon's version. The guard process is expected to have the same version. */
   readonly version: string;
-  /** Null: the guard does not answer. */
+  /** The status of the local guard process, or null if it is not responding. */
   readonly status: GuardStatus | null;
   readonly hosts: readonly AlertHost[];
   readonly work: readonly AlertWork[];
-  /** Of storage that is copied. Absent: there is none. */
+  /** The state of the replicas of each replicated storage. */
   readonly copies?: readonly AlertCopies[];
-  /** Level of the environment. Absent: the first. */
+  /** The feature level that the environment requires. Defaults to the first level. */
   readonly needs?: number;
-  /** This host cannot read the newest plan, or may not commit one after it: see `NodeApi.isBehind`. */
+  /**
+   * Whether this host's release is too old to read the latest plan or to commit the next one. See `NodeApi.isBehind`.
+   */
   readonly isBehind?: boolean;
-  /** Services that this host is to tell of. Absent: none. */
+  /** Problems of the services that this host is responsible for reporting. */
   readonly troubles?: readonly ServiceTrouble[];
-  /** Troubles around this host. Absent: none. */
+  /** Problems of this host. */
   readonly faults?: readonly HostFault[];
-  /** Names of removed hosts that are on. Absent: none. */
+  /** Names of hosts that were removed from the cluster but are still online. */
   readonly returned?: readonly string[];
-  /** Operators who sign although they may not. Absent: none. */
+  /** Problems with revoked logins and removed operators. */
   readonly access?: readonly AccessTrouble[];
   readonly wallMs: number;
-  /** For so long this daemon has looked. */
+  /** How long this daemon has been checking for alerts. */
   readonly upMs: number;
 }
 
@@ -146,7 +150,7 @@ function whereItRuns(node: NodeApi, service: string): HostId[] {
     .map(({ id }) => id);
 }
 
-/** A host that is dead or has left runs nothing that counts. */
+/** Whether the host is dead or has left the cluster, so that its reports should be ignored. */
 export function isGone({ liveness }: Pick<HostView, 'liveness'>): boolean {
   return liveness === 'dead' || liveness === 'left';
 }

@@ -1,6 +1,6 @@
 /**
- * Copies that are not made. Nothing fails meanwhile, so that nobody would look; when the host of the original dies, nobody may take
- * over, or only with what is old.
+ * Alerts for storage without an in-sync replica. Services keep working in that state, so the problem would otherwise go
+ * unnoticed until the primary fails and no host can take over with current data.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import { isPinnedAway } from '../../crdt/kinds/placement.ts';
@@ -13,25 +13,29 @@ import { leaseNameOf, leaseSubjects } from '../plan/leases.ts';
 type Row = StorageFact['storage'][number];
 
 /**
- * Why a standby cannot take over. `behind`: it lags or is offline. `stuck`: its copy has failed, or is of an earlier primary.
- * `initial`: its initial copy has not reported progress yet. `copying`: its initial copy makes progress.
+ * Why a replica cannot take over. `behind`: it lags or is offline. `stuck`: replication failed, or its data came from a
+ * previous primary. `initial`: its initial copy has not reported progress yet. `copying`: its initial copy is in
+ * progress.
  */
 type Obstacle = 'behind' | 'stuck' | 'initial' | 'copying';
 
-/** A replica that counts as behind has lagged for 10 s already. The other obstacles wait for the alert's default delay. */
+/**
+ * Alert delays by obstacle. A replica that is `behind` has already lagged for 10 s. Other obstacles use the default
+ * delay.
+ */
 const holdsMs: Readonly<Partial<Record<Obstacle, number>>> = { behind: 2_000, stuck: 10_000 };
 
-/** One copied storage that is active somewhere, and who of its other hosts could take over. */
+/** A replicated storage that has a primary, with the state of its replicas. */
 export interface AlertCopies {
   readonly storage: string;
   readonly active: string;
-  /** The directory of the original is gone. */
+  /** Whether the data directory on the primary is missing. */
   readonly isLost?: boolean;
-  /** Of a long copy on the primary, such as a conversion. */
+  /** The progress of a long copy on the primary, such as a conversion to btrfs. */
   readonly progress?: string | undefined;
-  /** All that have, or should have, something of it. */
+  /** All hosts that store, or should store, this storage. */
   readonly hosts: readonly HostId[];
-  /** Of the others; why: its copy is not in sync, '' when it is. At least one. */
+  /** The replicas (at least one). `why` explains why a replica is not in sync, and is empty if it is. */
   readonly others: readonly {
     readonly name: string;
     readonly why: string;
@@ -47,7 +51,7 @@ export interface CopyTrouble {
   readonly holdMs?: number;
 }
 
-/** Of storage without any copy that may take over. */
+/** Returns a problem for each storage that has no replica able to take over. */
 export function copyTroubles(copies: readonly AlertCopies[]): readonly CopyTrouble[] {
   return copies
     .filter(({ others }) => others.every(({ why }) => why !== ''))
@@ -69,7 +73,10 @@ function holdOf(others: AlertCopies['others']): Pick<CopyTrouble, 'holdMs'> {
   return holds.length === 0 ? {} : { holdMs: Math.min(...holds) };
 }
 
-/** Conversions, and storage that waits for its first replica. `summary` does not change while the copy runs. */
+/**
+ * Lists running conversions and storage that is waiting for its first replica. `summary` does not change while the copy
+ * runs.
+ */
 export function storageProgress(
   node: NodeApi,
 ): readonly { readonly name: string; readonly summary: string; readonly details: string }[] {
@@ -85,7 +92,10 @@ export function storageProgress(
   });
 }
 
-/** Storage that nobody has active now needs a holder before it needs copies: other alerts say so. */
+/**
+ * Collects the replica state of each replicated storage. Storage without a primary is skipped, because other alerts
+ * cover it.
+ */
 export function alertCopies(node: NodeApi): readonly AlertCopies[] {
   const hosts = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
   const copied = [...node.envView().storage.values()].filter(({ driver }) => driver === 'sync');
@@ -93,7 +103,7 @@ export function alertCopies(node: NodeApi): readonly AlertCopies[] {
   const planned = node.committedPlan()?.inputs;
   const subjects = planned === undefined ? null : leaseSubjects(planned);
   return copied.flatMap(({ id, name, role, placement: own }) => {
-    // The services under a lease may say where it is to be.
+    // Services that share the storage's lease can restrict its placement.
     const lease = leaseNameOf(node.env, { kind: 'storage', id });
     const placement = subjects?.get(lease)?.placement ?? own;
     const rows = hosts
@@ -130,7 +140,7 @@ function obstacleOf(row: Row | undefined): Obstacle {
   if (row === undefined || row.state === 'absent')
     return row?.progress === undefined ? 'initial' : 'copying';
   if (row.state !== 'active' && typeof row.lagMs === 'number') return 'behind';
-  // A failure is reported until the next attempt has succeeded.
+  // A failure stays in the status until the next attempt succeeds.
   return row.progress === undefined ? 'stuck' : 'initial';
 }
 

@@ -1,6 +1,6 @@
 /**
- * Looks every second for what needs a person, tells it in the events once, and publishes what is raised here as a fact, so
- * that any host can list the alerts of all. Only looks: see `alerts/find-alerts.ts`.
+ * Checks for alert conditions every second, emits an event when an alert is raised or cleared, and publishes this
+ * host's active alerts so that any host can list them all.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
@@ -23,7 +23,7 @@ import type { Clock, Timer } from '../ports.ts';
 export const alertsTopic = 'alerts';
 const lookIntervalMs = 1_000;
 
-/** The fact's value. */
+/** The active alerts of one host, as published to the other hosts. */
 export interface AlertsFact {
   readonly v: 1;
   readonly alerts: readonly RaisedAlert[];
@@ -33,9 +33,9 @@ export interface AlertWatchOptions {
   readonly node: NodeApi;
   readonly leases: LeaseApi;
   readonly clock: Clock;
-  /** Of this daemon. */
+  /** The version of this daemon. */
   readonly version: string;
-  /** Troubles around this host now. */
+  /** Returns the current problems of this host. */
   faults(): readonly HostFault[];
 }
 
@@ -74,7 +74,7 @@ export class AlertWatch {
     this.#timer = null;
   }
 
-  /** One look; the timer does it every second. */
+  /** Checks for alerts once. The timer calls this every second. */
   look(): void {
     const { node, leases, clock, version } = this.#options;
     const wallMs = clock.wallMs();
@@ -95,7 +95,10 @@ export class AlertWatch {
     for (const one of cleared) this.#tell(snapshot, one, 'cleared');
   }
 
-  /** Where nothing has changed, only what is in trouble may be over: time alone heals it. */
+  /**
+   * Returns the service problems that this host reports. Skips the check if nothing has changed and no service had a
+   * problem.
+   */
   #lookAtServices(): readonly ServiceTrouble[] {
     if (!this.#hasChanged && this.#troubles.length === 0) return this.#troubles;
     this.#hasChanged = false;
@@ -107,7 +110,10 @@ export class AlertWatch {
     return this.#troubles;
   }
 
-  /** Ids of alerts about services that run, or are to run no more: all but those that are being tried again. */
+  /**
+   * Returns the IDs of service alerts that may be cleared immediately. Services that are in the middle of a retry are
+   * excluded.
+   */
   #servicesOver(): readonly string[] {
     const tried = new Set(
       this.#troubles.flatMap(({ service, isTrying }) => (isTrying === true ? [service] : [])),
@@ -125,7 +131,7 @@ export class AlertWatch {
     });
     const fact: AlertsFact = { v: 1, alerts };
     const text = JSON.stringify(fact);
-    // A host that never had an alert says nothing.
+    // Publish only changes, and nothing at all until the first alert.
     if (text === this.#published || (this.#published === '' && fact.alerts.length === 0)) return;
     this.#published = text;
     this.#options.node.publishFact(alertsTopic, fact);
@@ -142,7 +148,10 @@ export class AlertWatch {
   }
 }
 
-/** One live host for each service: the first that the plan gives it to, else the first of all. */
+/**
+ * Chooses the host that reports each service's problems: the first live host it is placed on, or else the first live
+ * host.
+ */
 function tellersOf(node: NodeApi): (service: string) => HostId | undefined {
   const live = node
     .hosts()
@@ -166,7 +175,10 @@ const ownKinds: readonly AlertKind[] = [
   'stale-guard-version',
 ];
 
-/** A host tells of its own troubles itself; of any other trouble the first host tells that can see it. */
+/**
+ * Whether this host should emit the alert's event. A host reports its own problems; for others, the observing host with
+ * the lowest ID does.
+ */
 function isTeller(snapshot: AlertSnapshot, { kind, seers }: RaisedAlert): boolean {
   if (ownKinds.includes(kind)) return true;
   const { self } = snapshot;
@@ -177,12 +189,12 @@ function isTeller(snapshot: AlertSnapshot, { kind, seers }: RaisedAlert): boolea
       host.liveness === 'alive' &&
       (host.host < self || (host.host !== self && !isSeer(self))) &&
       isSeer(host.host) &&
-      // Where work runs is seen without a guard.
+      // Detecting a duplicate instance does not require a guard process.
       (host.hasGuard || kind === 'zombie'),
   );
 }
 
-/** Of all hosts of the environment that are there, by their facts; what is not understood is passed over. */
+/** Returns the alerts published by all live hosts of the environment, skipping malformed entries. */
 export function alertsOfAll(
   node: NodeApi,
 ): readonly { readonly host: HostView; readonly alert: RaisedAlert }[] {

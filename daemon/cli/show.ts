@@ -1,4 +1,4 @@
-/** Progress and answer of a command, for people and for programs. */
+/** Prints a command's progress and result, as text or as JSON. */
 import { changeIsMade, nothingIsChanged, warningMark } from '../operations/wire.ts';
 import type { PlanRows } from '../operations/wire.ts';
 import { camelCase } from './args.ts';
@@ -6,7 +6,7 @@ import { planTable } from './layout.ts';
 import { plainData, plainText } from './plain-text.ts';
 import type { Run } from './spec.ts';
 
-/** The plan that a command has printed ahead of its progress. Its answer does not repeat it. */
+/** The plan that a command has already printed with its progress, so that the result does not repeat it. */
 const printedPlans = new WeakMap<Run['options'], string>();
 
 export function progressHooks(run: Run): { onProgress(text: string, plan?: PlanRows): void } {
@@ -29,7 +29,7 @@ export function progressHooks(run: Run): { onProgress(text: string, plan?: PlanR
   };
 }
 
-/** The one JSON value, or the command's view. */
+/** Prints the result as a single JSON value, or formats it with the command's view. */
 export async function show(run: Run, data: unknown): Promise<void> {
   const { terminal, options, command } = run;
   if (options.isJson) {

@@ -1,4 +1,4 @@
-/** Findings made of alerts and alarms that nothing else tells of. */
+/** Creates findings for alerts and alarm events that no other finding covers. */
 import { listed } from '../../crdt/listed.ts';
 import type { EventRow, AlertRow } from '../operations/overview/overview-answers.ts';
 import { silentAlertKind } from '../operations/hosts/silence.ts';
@@ -20,10 +20,10 @@ const urgencies: Readonly<Partial<Record<string, Urgency>>> = {
   'gate-fault': { rank: ranks.hosts, severity: 'warn' },
   'voter-forgot': { rank: ranks.hosts, severity: 'warn' },
 };
-/** For kinds of alerts that this release does not know. */
+/** The default urgency, which also applies to alert kinds from newer releases. */
 const otherwise: Urgency = { rank: ranks.warnings, severity: 'warn' };
 
-/** `told`: keys of everything that other findings name. */
+/** Creates a finding for each alert that is not in `told`, the keys of all objects that other findings refer to. */
 export function alertFindings(seen: Situation, told: ReadonlySet<string>): Draft[] {
   return seen.alerts
     .filter(({ id }) => !told.has(keyOf({ kind: 'alert', name: id })))
@@ -36,7 +36,7 @@ export function alertFindings(seen: Situation, told: ReadonlySet<string>): Draft
         ...(urgencies[kind] ?? otherwise),
         subject,
         objects: [...objects, ...alertThings([alert])],
-        // The page shows the subject before the text: it must not stand there twice.
+        // The web UI shows the subject before the text, so remove it from the text.
         text: text.startsWith(`${subject}: `) ? text.slice(subject.length + 2) : text,
         todo,
         since: sinceOf(seen, [alert]),
@@ -55,7 +55,10 @@ const ofHosts: ReadonlySet<string> = new Set([
   'removed-host',
 ]);
 
-/** An alert names its subject as 'h4', 'engine on h4', 'db on h4', 'service db on h4', 'storage shop' or 'shop'. */
+/**
+ * Finds the objects that an alert refers to. Subjects are part of alert IDs and have fixed forms: 'h4', 'engine on h4',
+ * 'db on h4', 'service db on h4', 'storage shop' or 'shop'.
+ */
 function aboutOf(
   { extra }: Situation,
   { kind, subject }: AlertRow,
@@ -80,8 +83,8 @@ function aboutOf(
 }
 
 /**
- * Adds the alarms of the last minute. One trouble may alarm many hosts, so alarms of one kind are one finding; those about a lease
- * belong to the finding of its service.
+ * Adds findings for the alarm events of the last minute. Events of one kind share a finding, because one problem can
+ * trigger them on many hosts. Events about a lease are attached to the finding of its service.
  */
 export function withEvents(seen: Situation, drafts: readonly Draft[]): Draft[] {
   const owned = new Map<Draft, EventRow[]>();
@@ -108,7 +111,7 @@ function ownerOf(
   { titles, exclusive }: Situation,
   drafts: readonly Draft[],
 ): Draft | undefined {
-  // A host raises these when it has lost others: the finding about their silence names the cause.
+  // These events follow the loss of other hosts, so attach them to the finding about the unreachable host.
   if (kind === 'failover.brake' || kind === 'failover.isolated')
     return drafts.find(({ id }) => id.startsWith(`${silentAlertKind}:`));
   const lease = details?.['lease'];

@@ -1,4 +1,7 @@
-/** Work that runs, and that no other host could go on with: only its own has a directory or a device that it uses. */
+/**
+ * Findings for running services that cannot fail over, because only their current host has a directory or device that
+ * they use.
+ */
 import { isOfOneHost } from '../../crdt/compose/host-paths.ts';
 import { onlyThere, partsOf } from '../operations/desired/part-warnings.ts';
 import type { Situation } from '../operations/overview/situation.ts';
@@ -45,7 +48,7 @@ export function boundFindings(seen: Situation): Draft[] {
   });
 }
 
-/** Parts that a host still lacks to run these services; [] where it gets ready to take over. */
+/** Returns the directories and devices that a host is missing to run these services. */
 function lackedOn(
   { everywhere }: Situation,
   host: string,

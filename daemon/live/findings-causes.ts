@@ -1,4 +1,6 @@
-/** Services that are not as desired, by what they lack: people are told of causes, so each service has one. */
+/**
+ * Groups unhealthy services by root cause, so that users see one finding per cause. Each service has exactly one cause.
+ */
 import { isWaitingAsMeant } from '../operations/services/service-standing.ts';
 import type { AlertRow } from '../operations/overview/overview-answers.ts';
 import type { ExclusiveRow } from '../operations/leases/lease-answers.ts';
@@ -9,18 +11,26 @@ import { isServiceRight } from '../operations/services/work-state.ts';
 
 export interface Troubled extends ServiceStanding {
   readonly name: string;
-  /** Null: the service may run twice, and needs no lease. */
+  /** The service's lease, or null if the service is not exclusive. */
   readonly exclusive: ExclusiveRow | null;
-  /** Null: no alert was raised yet, and the trouble may pass by itself. */
+  /** The service's alert, or null if none has been raised yet and the problem may be temporary. */
   readonly alert: AlertRow | null;
-  /** Places in which an instance stays up. One that ends again and again does not count, even while it happens to run. */
+  /**
+   * The number of slots with a stable instance. An instance in a crash loop does not count, even while it is running.
+   */
   readonly lasting: number;
 }
 
 /**
- * The thing that a service lacks. `storage`: its original is gone. `host`, `engine`: a host, or the engine there, does not answer.
- * `lease`: no host holds it; named by its title. `voters`: there is no majority. `plan`: the service is in none yet. `service`: another
- * one must run first. `time`: nothing but time. `itself`: the fault is in the service.
+ * The root cause of a service's problem.
+ * - `storage`: its primary data is missing.
+ * - `host`, `engine`: a host or its container engine is unreachable.
+ * - `lease`: no host holds its lease.
+ * - `voters`: there is no quorum.
+ * - `plan`: the service has not been planned yet.
+ * - `service`: a dependency is not running.
+ * - `time`: it only needs more time.
+ * - `itself`: the service itself is failing.
  */
 export interface Cause {
   readonly kind:
@@ -33,7 +43,7 @@ export interface Cause {
     | 'service'
     | 'time'
     | 'itself';
-  /** Empty for kinds of which there is only one, such as `voters`. */
+  /** The name of the object that causes the problem. Empty for kinds without an object, such as `voters`. */
   readonly name: string;
 }
 
@@ -71,7 +81,7 @@ export class Causes {
     }
   }
 
-  /** By name of the cause. */
+  /** Returns the services with this kind of cause, grouped by the name of the object that causes the problem. */
   all(kind: Cause['kind']): ReadonlyMap<string, readonly Troubled[]> {
     const own = [...this.#groups.values()].filter((group) => group.kind === kind);
     return new Map(own.map(({ name, services }) => [name, services]));
@@ -82,14 +92,14 @@ export class Causes {
   }
 }
 
-/** Services that this one waits for, directly or through others. */
+/** Returns the direct and indirect dependencies of a service. */
 function awaited(name: string, waitsFor: (name: string) => readonly string[]): readonly string[] {
   const all = new Set([name]);
   for (const one of all) for (const next of waitsFor(one)) all.add(next);
   return [...all].slice(1);
 }
 
-/** By service, the slots in which an instance stays up. */
+/** Returns the slots that have a stable instance, by service. */
 function lastingIn({ instances }: Situation): ReadonlyMap<string, ReadonlySet<string>> {
   const slots = new Map<string, Set<string>>();
   for (const { service, slot, state, condition } of instances) {
@@ -116,16 +126,16 @@ function causeOf(
   const host = judged.awaits ?? (isUnheld ? seen.lost.get(name) : undefined);
   if (host !== undefined && dead.has(host)) return { kind: 'host', name: host };
   if (isUnheld) return { kind: 'lease', name: exclusive.lease };
-  // When its engine does not answer, a host reports all of its work as unknown.
+  // A host reports all of its instances as unknown when its container engine is not responding.
   if (row.condition === 'unknown' && judged.host !== null)
     return { kind: 'engine', name: judged.host };
   if (isWaitingAsMeant({ row, change })) return { kind: 'time', name: '' };
-  // A service with an alert that is just being tried again is not mended yet.
+  // A service that has an alert and is restarting has not recovered yet.
   const isPassing = passing.has(row.condition) && (row.condition !== 'starting' || alert === null);
   return { kind: isPassing ? 'time' : 'itself', name: '' };
 }
 
-/** Conditions that pass by themselves, or are as desired. */
+/** Service conditions that are healthy or temporary. */
 const passing: ReadonlySet<string> = new Set([
   'running',
   'done',

@@ -1,15 +1,15 @@
-/** Drafts of findings, before it is known who has seen them. */
+/** Helpers for draft findings, which do not include their acknowledgement yet. */
 import { listed } from '../../crdt/listed.ts';
 import type { InstanceRow } from '../operations/services/service-answers.ts';
 import type { AlertRow } from '../operations/overview/overview-answers.ts';
 import type { Thing } from '../operations/overview/status.ts';
 import type { Finding } from './topics.ts';
 
-/** Most urgent first. */
+/** The sort order of findings, most urgent first. */
 export const ranks = Object.freeze({
-  /** Data that is gone where it was used. */
+  /** The primary data of a storage is missing. */
   lost: 0,
-  /** Exclusive work that nobody does, or two do. */
+  /** An exclusive service runs on no host, or on two. */
   undone: 1,
   down: 2,
   short: 3,
@@ -17,18 +17,18 @@ export const ranks = Object.freeze({
   conflicts: 5,
   plans: 6,
   warnings: 7,
-  /** Work that goes on by itself: no person is needed, and it is no warning either. */
+  /** An operation in progress, which is informational and needs no action. */
   underWay: 8,
 });
 
 export interface Draft extends Omit<Finding, 'acknowledged'> {
-  /** Alerts about the same trouble: their acknowledgement counts for this finding, unless it `isMore`. */
+  /** Alerts about the same problem. Acknowledging them also acknowledges this finding, unless `isMore` is set. */
   readonly alerts: readonly AlertRow[];
-  /** True when the finding says more than its alerts do. */
+  /** Whether the finding contains information beyond its alerts. */
   readonly isMore: boolean;
 }
 
-/** For findings without alerts, which need an acknowledgement of their own. */
+/** Defaults for findings without alerts, which must be acknowledged directly. */
 export const plain = { alerts: [], isMore: true, since: null } as const;
 
 export function keyOf({ kind, name }: Thing): string {
@@ -39,7 +39,7 @@ export function instanceName({ instance, host }: Pick<InstanceRow, 'instance' | 
   return `${instance} on ${host}`;
 }
 
-/** Words for services whose host cannot be asked. */
+/** Describes services whose status is unknown because their host is unreachable. */
 export function whetherRuns(names: readonly string[]): string {
   return `nobody can say whether ${listed(names)} ${names.length === 1 ? 'runs' : 'run'}`;
 }
@@ -55,7 +55,7 @@ export function alertThings(alerts: readonly AlertRow[]): readonly Thing[] {
   );
 }
 
-/** Joins the parts that are there; null and empty ones are left out. */
+/** Joins the parts of a finding's text, skipping null and empty ones. */
 export function line(...parts: readonly (string | null)[]): string {
   return parts.filter((part) => part !== null && part !== '').join(' · ');
 }

@@ -1,4 +1,4 @@
-/** Findings about hosts: one for each that does not answer, with all that it holds up, and one for each engine that does not. */
+/** Findings for unreachable hosts and container engines. Each finding lists everything that the outage affects. */
 import { listed } from '../../crdt/listed.ts';
 import type { RoleRow } from '../operations/hosts/host-answers.ts';
 import type { AlertRow } from '../operations/overview/overview-answers.ts';
@@ -13,7 +13,7 @@ import { leaseAlertKind, sinceOf } from './findings-services.ts';
 export function hostFindings(seen: Situation, causes: Causes): Draft[] {
   const alerts = new Map(seen.alerts.map((row) => [row.id, row]));
   const dead = seen.hosts.flatMap(({ name, state }) => (state === 'dead' ? [name] : []));
-  // An alert comes before its host counts as dead: the same trouble has one name.
+  // The alert can be raised before the host is declared dead. Both cases use the same finding ID.
   const silent = seen.hosts.filter(
     ({ name, state }) => state === 'dead' || alerts.has(`${silentAlertKind}:${name}`),
   );
@@ -29,10 +29,10 @@ export function hostFindings(seen: Situation, causes: Causes): Draft[] {
 
 interface Silent {
   readonly name: string;
-  /** All dead hosts, this one perhaps among them. */
+  /** The names of all dead hosts, which may include this one. */
   readonly dead: readonly string[];
   readonly alerts: ReadonlyMap<string, AlertRow>;
-  /** Services that are not as desired for the sole reason that this host is silent. */
+  /** Services that are unhealthy only because this host is unreachable. */
   readonly services: readonly Troubled[];
 }
 
@@ -40,7 +40,7 @@ function silentFinding(seen: Situation, host: Silent): Draft {
   const { name, services } = host;
   const id = `${silentAlertKind}:${name}`;
   const own = host.alerts.get(id);
-  // No alert is raised for work that another host takes over in time.
+  // A service that another host takes over in time has no alert.
   const isTold = ({ alert, exclusive, name: service }: Troubled): boolean =>
     alert !== null ||
     seen.bound.has(service) ||
@@ -87,7 +87,7 @@ function silentFinding(seen: Situation, host: Silent): Draft {
   };
 }
 
-/** Alerts of the leases of these services; one lease may serve several of them. */
+/** Returns the alerts for the leases of these services. Several services can share a lease. */
 function leaseAlerts(
   services: readonly Troubled[],
   alerts: ReadonlyMap<string, AlertRow>,
@@ -111,7 +111,8 @@ function costOf(
   const isUnknown = ({ row }: Troubled): boolean => row.condition === 'unknown';
   const idle = still.filter((one) => !isUnknown(one));
   const unknown = still.filter(isUnknown).map((one) => one.name);
-  // With such an alert only the daemon is silent: its guard still holds leases, and the work runs on there.
+  // This alert means that only the daemon is down: the guard process still holds its leases, and the services keep
+  // running.
   const isKept = alerts.has(`${silentAlertKind}:${name}`);
   if (services.length === 0)
     return seen.homes.has(name) && !isKept && isReplaced(seen, name)
@@ -129,14 +130,14 @@ function costOf(
   ];
 }
 
-/** True when other hosts run everything that this one ran. A service that lacks several hosts is told of with one of them. */
+/** Whether all of the host's instances have been replaced on other hosts. */
 function isReplaced({ services }: Situation, host: string): boolean {
   return services.every(({ slots }) =>
     slots.every((slot) => slot.host?.name !== host || slot.instances.length > 0),
   );
 }
 
-/** Roles that would have enough hosts if this one and the other dead ones were back. */
+/** Returns the host's roles that are below their minimum only because of dead hosts. */
 function rolesShortBy({ name, dead }: Silent, roles: readonly RoleRow[]): readonly string[] {
   return roles
     .filter((role) => role.hosts.includes(name) && isShortByDeath(role, dead))

@@ -1,4 +1,4 @@
-/** Findings about copied storage whose original is gone: one for each, with all that it holds up. */
+/** Findings for replicated storage whose primary data is missing. Each finding lists the affected services. */
 import type { LostOriginal } from '../operations/storage/lost-original.ts';
 import { ageWords } from '../operations/storage/lost-original.ts';
 import type { Situation } from '../operations/overview/situation.ts';

@@ -1,4 +1,4 @@
-/** Findings about what services and hosts have in common: voters, roles, conflicts, the plan, and what documents say. */
+/** Findings that concern the whole environment: voters, roles, conflicts, the plan and invalid configuration. */
 import { hash32 } from '../../crdt/hash32.ts';
 import { listed } from '../../crdt/listed.ts';
 import type { ConflictRow } from '../operations/history/history-answers.ts';
@@ -55,7 +55,10 @@ export function voterFindings(seen: Situation, causes: Causes): Draft[] {
   ];
 }
 
-/** Warns that this host may be the one that is cut off: all others look dead from there. Null: it hears most of them. */
+/**
+ * Warns that this host may be the disconnected one, since all others then appear dead. Returns null if it reaches a
+ * majority.
+ */
 function aloneWords({ self, hosts }: Situation): string | null {
   const heard = hosts.filter(({ state }) => state !== 'dead').length;
   return heard * 2 > hosts.length
@@ -91,7 +94,7 @@ export function conflictFindings({ conflicts }: Situation): Draft[] {
     objects: things('conflict', [row.id]),
     text: `${fieldInFile(row.pointer.slice(1))} is in conflict: ${authorsOf(row)} set ${row.values.length} values at the same time`,
     todo: `see them with \`trellis conflicts ls\`, and end it: \`trellis conflicts pick ${row.id} N\``,
-    // The conflict began with the second value.
+    // A conflict starts when the second value is written.
     since: row.values.map(({ at }) => at).toSorted()[1] ?? null,
   }));
 }
@@ -134,7 +137,10 @@ export function problemFindings({ problems }: Situation): Draft[] {
   }));
 }
 
-/** Data that was set aside, or left behind by a failover, is no alarm: nothing fails, and there is time to decide. */
+/**
+ * Findings for quarantined data and for writes lost in a failover. They are only warnings, because nothing is failing
+ * and the operator has time to decide.
+ */
 export function asideFindings({ world }: Situation): Draft[] {
   const lost = [...allLostWrites(world.node)].map(([name, { text, todo, at }]) => ({
     kind: 'lost-writes',
@@ -157,7 +163,10 @@ export function asideFindings({ world }: Situation): Draft[] {
   }));
 }
 
-/** Services for which the plan has no place and that no other finding names, because they are stopped or no longer desired. */
+/**
+ * Findings for services that cannot be placed and that no other finding covers, because they are stopped or being
+ * removed.
+ */
 export function placeFindings({ unplaceable }: Situation, told: ReadonlySet<string>): Draft[] {
   const services = new Set(unplaceable.map(({ service }) => service));
   return [...services]

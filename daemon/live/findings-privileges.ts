@@ -1,4 +1,4 @@
-/** A finding for each privilege on hosts that was not set by an admin. */
+/** Creates a finding for each host privilege that was granted by an operator who is not an admin. */
 import { hash32 } from '../../crdt/hash32.ts';
 import { listed } from '../../crdt/listed.ts';
 import type { Situation } from '../operations/overview/situation.ts';

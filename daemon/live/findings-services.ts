@@ -1,4 +1,4 @@
-/** Findings about services: those that lack something of their own, and leases that nobody holds. */
+/** Findings for failing services and for leases without a holder. */
 import { listed } from '../../crdt/listed.ts';
 import type { ServiceRow } from '../operations/services/service-answers.ts';
 import type { AlertRow } from '../operations/overview/overview-answers.ts';
@@ -12,7 +12,7 @@ import type { Draft } from './findings-draft.ts';
 export function serviceFindings(seen: Situation, causes: Causes): Draft[] {
   const alerts = new Map(seen.alerts.map((row) => [row.id, row]));
   const leases = new Map(causes.all('lease'));
-  // Without a majority of voters no host could take a lease, which is a finding of its own.
+  // Without a quorum no host can acquire a lease, and a separate finding reports that.
   const { mode, hasQuorum } = seen.quorum;
   const lost = new Set(seen.lostOriginals.map(({ storage }) => storage));
   for (const name of hasQuorum || mode === 'none' ? seen.unheldStorage : [])
@@ -29,7 +29,10 @@ export function serviceFindings(seen: Situation, causes: Causes): Draft[] {
   ];
 }
 
-/** Warnings that raise no alert: nothing listens on a published port of a service, or a job runs so long that it skips runs. */
+/**
+ * Warnings that have no alert: nothing listens on a service's published port, or a job runs so long that it skips
+ * scheduled runs.
+ */
 export function idleFindings(seen: Situation): Draft[] {
   return seen.services
     .filter(({ row }) => isRemarkable(row))
@@ -46,7 +49,7 @@ export function idleFindings(seen: Situation): Draft[] {
         objects: things('service', [name]),
         text: cause ?? '',
         todo: todo ?? '',
-        // The problem dates from the start of the first of these instances.
+        // Date the problem from the start of the oldest running instance.
         since: own.flatMap(({ since }) => since ?? []).toSorted()[0] ?? null,
       };
     });
@@ -54,7 +57,7 @@ export function idleFindings(seen: Situation): Draft[] {
 
 export const leaseAlertKind = 'all-failed';
 
-/** `waiting`: services that start once this one runs. */
+/** Creates the finding for a failing service. `waiting` lists the services that depend on it. */
 function serviceFinding(seen: Situation, service: Troubled, waiting: readonly string[]): Draft {
   const { name, row, alert } = service;
   const running = Math.min(row.running, service.lasting);
@@ -69,7 +72,7 @@ function serviceFinding(seen: Situation, service: Troubled, waiting: readonly st
       ? ranks.short
       : ranks.warnings;
   const alerts = alert === null ? [] : [alert];
-  // Between two tries the alert says why the last one failed; the row only says that it starts.
+  // During a retry the service only shows as starting, so take the last failure from the alert.
   const said = row.condition === 'starting' && alert !== null ? alert : null;
   return {
     id: `${serviceAlertKind}:${name}`,
@@ -92,17 +95,18 @@ function serviceFinding(seen: Situation, service: Troubled, waiting: readonly st
   };
 }
 
-/** Empty when as many run well as are wanted. */
+/** Formats the instance counts, or returns an empty string if all desired instances are healthy. */
 function countsOf(
   { running, healthy, desired }: Pick<ServiceRow, 'running' | 'healthy' | 'desired'>,
   isTrying: boolean,
 ): string {
-  // A program that ends again and again runs in between: the words must not change each time.
+  // An instance in a crash loop runs briefly between crashes. Counting stable instances keeps the text from changing
+  // each time.
   if (running !== desired) return `${running} of ${desired} ${isTrying ? 'stay up' : 'run'}`;
   return healthy === running ? '' : `${healthy} of ${running} are healthy`;
 }
 
-/** Time of the earliest alert that a host has raised; null while none has. */
+/** Returns the time of the earliest raised alert, or null if none has been raised yet. */
 export function sinceOf(
   { unraised }: Pick<Situation, 'unraised'>,
   alerts: readonly AlertRow[],
@@ -111,7 +115,10 @@ export function sinceOf(
   return raised.toSorted()[0] ?? null;
 }
 
-/** Services under one lease start together or not at all, so they are one finding. It names the one that fails. */
+/**
+ * Creates one finding for all services that share a lease, since they start together. The failing service is its
+ * subject.
+ */
 function leaseFinding(
   seen: Situation,
   lease: {
