@@ -22,8 +22,8 @@ export class AccessTroubles {
     const { operator, from } = details as { operator: string; from: string };
     const subject = `${operator} from ${from}`;
     const todo = [
-      `if ${operator} worked on ${from} while it was cut off, make the change again under a login that goes on`,
-      `if nobody did, somebody has the keys of the login: ${this.#against(operator, from)}`,
+      `if ${operator} was working on ${from} while it was disconnected, log in again and repeat the change`,
+      `otherwise the login's keys were stolen: ${this.#against(operator, from)}`,
     ].join('; ');
     this.#late.delete(subject);
     this.#late.set(subject, {
@@ -44,7 +44,7 @@ export class AccessTroubles {
         ? [`\`trellis operator passwd --new-key\` as ${operator}`]
         : []),
     ];
-    return steps.join(', then ') || 'both the host and the operator are out already';
+    return steps.join(', then ') || 'the host and the operator have already been removed';
   }
 
   current(nowMs: number): readonly AccessTrouble[] {
@@ -65,8 +65,8 @@ export class AccessTroubles {
       {
         kind: 'disputed-operators',
         subject,
-        text: `${subject} have removed each other: both are out, and nothing is planned by itself`,
-        todo: `decide with the recovery key: \`trellis operator recover --without NAME\``,
+        text: `${subject} removed each other: both are locked out, and automatic planning is paused`,
+        todo: 'resolve this with the recovery key: `trellis operator recover --without NAME`',
       },
     ];
   }

@@ -25,21 +25,21 @@ export function dataDiskFault(disk: DataDisk): HostFault | null {
   if (isReadOnly)
     return {
       ...fault,
-      text: `the disk of ${place} is read-only: ${writers} cannot write there`,
-      todo: 'look at `dmesg` there for what is wrong with the disk, then mount it for writing again',
+      text: `the disk containing ${place} is read-only: ${writers} cannot write to it`,
+      todo: 'check `dmesg` on that host for disk errors, then remount the disk read-write',
     };
   if (isOutOfFiles)
     return {
       ...fault,
-      text: `the disk of ${place} takes no more files: ${writers} can make none there`,
-      todo: 'delete files there, or move them to a disk that takes more',
+      text: `the disk containing ${place} is out of inodes: ${writers} cannot create files on it`,
+      todo: 'delete files from it, or move them to a disk with more inodes',
     };
   if (freeBytes >= Math.min(floorBytesMax, totalBytes * floorShare)) return null;
-  const room = `${inMiB(freeBytes)} of ${inMiB(totalBytes)} are free`;
+  const room = `${inMiB(freeBytes)} of ${inMiB(totalBytes)} free`;
   return {
     ...fault,
-    text: `the disk of ${place} is full: ${room}, and ${writers} cannot go on writing there`,
-    todo: 'make room there, or move its files to a larger disk',
+    text: `the disk containing ${place} is full (${room}): ${writers} cannot write to it`,
+    todo: 'free up space on it, or move its files to a larger disk',
   };
 }
 

@@ -60,8 +60,8 @@ function quorumAlerts({ status, env }: AlertSnapshot): Alert[] {
   const silent = status.voters.filter((voter) => !voter.isReachable || voter.isSilent).length;
   return [
     alert('no-quorum', env, {
-      text: `${silent} of ${status.voters.length} voters of ${env} do not answer: nothing exclusive changes hands`,
-      todo: 'bring hosts back; when a majority is lost for good: `trellis help env force-voters`',
+      text: `no quorum in ${env}: ${silent} of ${status.voters.length} voters are unreachable, so exclusive services cannot fail over`,
+      todo: 'bring the hosts back online; if most voters are permanently lost, see `trellis help env force-voters`',
     }),
   ];
 }
@@ -78,10 +78,10 @@ function voterAlerts(seen: AlertSnapshot): Alert[] {
   const isSeenTo = voters.length - 1 >= majorityOf(voters.length);
   return [
     alert('voter-forgot', name, {
-      text: `the vote of ${name} is silent: its lease log has lost something that it had promised to keep`,
+      text: `${name} has stopped voting because its lease log lost data`,
       todo: isSeenTo
-        ? `look after the disk of ${name}; the other voters remove its vote and let it in anew, if not: \`trellis env set voters\` without it, then with it`
-        : 'look after its disk; then name every voter that is there: `trellis help env force-voters`',
+        ? `check the disk of ${name}; the other voters should remove it and add it again; if they do not, run \`trellis env set voters\` without it, then with it`
+        : 'check its disk, then reset the voters to those that are available; see `trellis help env force-voters`',
     }),
   ];
 }
@@ -92,8 +92,8 @@ function leaseAlerts(seen: AlertSnapshot, lease: LeaseStatus): Alert[] {
     const name = nameOf(seen, seen.self);
     found.push(
       alert('unsafe-keep', `${lease.title} on ${name}`, {
-        text: `${lease.title} goes on on ${name} without its lease, as onLoss: keep asks; it may run twice`,
-        todo: 'bring the voters back, or stop it by hand',
+        text: `${lease.title} is still running on ${name} without its lease because onLoss is keep; it may be running on two hosts`,
+        todo: 'bring the voters back online, or stop the service manually',
       }),
     );
   }
@@ -102,8 +102,8 @@ function leaseAlerts(seen: AlertSnapshot, lease: LeaseStatus): Alert[] {
   if (moves > movesPerHourMax && !lease.name.startsWith('planner/')) {
     found.push(
       alert('flapping', lease.title, {
-        text: `${lease.title} has changed its host ${moves} times within an hour`,
-        todo: 'look at `trellis lease show`, and `trellis lease freeze` it meanwhile',
+        text: `${lease.title} moved between hosts ${moves} times in the last hour`,
+        todo: 'run `trellis lease show` to find the cause, and `trellis lease freeze` to stop the moves',
         seers: lease.candidates,
       }),
     );
@@ -130,8 +130,8 @@ function failedAlerts(seen: AlertSnapshot, lease: LeaseStatus): Alert[] {
   if (live.length === 0 || whys.length < live.length) return [];
   return [
     alert('all-failed', lease.title, {
-      text: `no host takes ${lease.title} (${whys.join('; ')})`,
-      todo: 'correct what fails; what was changed is tried again at once, the rest by itself after a while',
+      text: `no host can acquire ${lease.title} (${whys.join('; ')})`,
+      todo: 'fix the reported errors; Trellis retries immediately after a configuration change, and periodically otherwise',
       seers: able,
     }),
   ];
@@ -160,7 +160,7 @@ function hostAlerts(seen: AlertSnapshot, host: AlertHost): Alert[] {
   if (host.gateFault !== null && host.isSelf) {
     found.push(
       alert('gate-fault', host.name, {
-        text: `exclusive work cannot be fenced on ${host.name}: ${host.gateFault}`,
+        text: `exclusive services cannot be fenced on ${host.name}: ${host.gateFault}`,
         todo: `run \`trellis doctor --host ${host.name}\``,
       }),
     );
@@ -170,11 +170,12 @@ function hostAlerts(seen: AlertSnapshot, host: AlertHost): Alert[] {
   const held = host.isSelf || host.liveness === 'left' || !isQuiet ? [] : heldBy(seen, host.host);
   if (held.length > 0) {
     const moving = held.filter(({ name }) => movesWithoutDaemon(seen, name));
-    const outlook = moving.length === 0 ? 'nothing moves' : `${titlesOf(moving)} will move soon`;
+    const outlook =
+      moving.length === 0 ? 'no service will move' : `${titlesOf(moving)} will move soon`;
     found.push(
       alert('daemon-down', host.name, {
-        text: `the daemon of ${host.name} does not answer, its guard still holds ${titlesOf(held)}; ${outlook}`,
-        todo: `start the daemon of ${host.name} again (with systemd: \`systemctl start trellis\`)`,
+        text: `the daemon on ${host.name} is not responding, but its guard process still holds ${titlesOf(held)}; ${outlook}`,
+        todo: `start the daemon on ${host.name} (with systemd: \`systemctl start trellis\`)`,
         seers: [
           ...(seen.status?.chosen?.config.voters ?? []),
           ...held.flatMap(({ candidates }) => candidates),
@@ -237,8 +238,8 @@ function zombieAlerts(
     .map((host) => nameOf(seen, host))
     .map((name) =>
       alert('zombie', `${work.service} on ${name}`, {
-        text: `${work.service} runs on ${name}, although ${nameOf(seen, holder.host)} holds its lease`,
-        todo: `stop it on ${name}, and look at \`trellis doctor --host ${name}\``,
+        text: `${work.service} is running on ${name}, but ${nameOf(seen, holder.host)} holds its lease`,
+        todo: `stop it on ${name}, then run \`trellis doctor --host ${name}\``,
       }),
     );
 }
@@ -261,7 +262,7 @@ function serviceAlerts({ troubles = [], work, status }: AlertSnapshot, ofLeases:
           alert('slow-change', awaits, {
             severity: 'warn',
             text,
-            todo: 'look at `trellis service progress`; `trellis service rollback` takes the change back',
+            todo: 'check `trellis service progress`, or roll back with `trellis service rollback`',
           }),
         ],
   );
@@ -280,8 +281,8 @@ function versionAlerts({ status, version, hosts }: AlertSnapshot): Alert[] {
   return [
     alert('stale-guard-version', name, {
       severity: 'warn',
-      text: `the guard of ${name} is version ${status.version}, its daemon ${version}`,
-      todo: 'it is replaced at the next restart of the guard',
+      text: `the guard process on ${name} is version ${status.version}, but the daemon is version ${version}`,
+      todo: 'the guard is upgraded the next time it restarts',
     }),
   ];
 }
@@ -295,15 +296,15 @@ function releaseAlerts({ env, needs = firstLevel, isBehind, hosts }: AlertSnapsh
     .map(({ name }) =>
       alert('old-release', name, {
         severity: 'warn',
-        text: `${name} runs an earlier release than environment ${env} needs: it changes nothing there, and gets no work that it does not know`,
-        todo: `install the newer release on ${name}`,
+        text: `${name} runs an older release than environment ${env} requires: it cannot change the configuration or run services that use newer features`,
+        todo: `upgrade Trellis on ${name}`,
       }),
     );
 }
 
 const noGuard: HostFault = {
   subject: 'guard',
-  text: 'the guard of leases does not answer: nothing exclusive runs there',
+  text: 'the guard process is not responding, so exclusive services cannot run on this host',
   todo: startGuardAdvice,
 };
 
@@ -324,8 +325,8 @@ function returnAlerts({ returned = [] }: AlertSnapshot): Alert[] {
   return returned.map((name) =>
     alert('removed-host', name, {
       severity: 'warn',
-      text: `${name} was removed from the cluster and is switched on; it is told to stop its services`,
-      todo: `switch ${name} off, or run \`trellis leave\` on it and invite it again`,
+      text: `${name} was removed from the cluster but is still online; it is being told to stop its services`,
+      todo: `shut down ${name}, or run \`trellis leave\` on it and invite it again`,
     }),
   );
 }

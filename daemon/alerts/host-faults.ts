@@ -24,8 +24,8 @@ const holdsUp = { holdsUp: true } as const;
 export function hostFaults({ failures, disabled }: Surroundings): readonly HostFault[] {
   const off = [...disabled].map(([plugin, reason]) => ({
     subject: `plugin ${plugin}`,
-    text: `plugin ${plugin} is off: ${reason}`,
-    todo: `it is tried again by itself, every ${retryMsMax / 60_000} minutes at the latest; if it stays off, look at the log of the daemon: ${logPlace}`,
+    text: `plugin ${plugin} is disabled: ${reason}`,
+    todo: `Trellis retries at least every ${retryMsMax / 60_000} minutes; if the plugin stays disabled, check the daemon log: ${logPlace}`,
     ...(plugin === enginePlugin ? holdsUp : {}),
   }));
   const isEngineAway = failures.some(({ code }) => code === 'ENGINE_UNREACHABLE');
@@ -56,8 +56,8 @@ export function diskFaults(
   if (!isShort) return found;
   const besides = data.find(({ hasState }) => hasState);
   const also = besides === undefined ? 'state and images' : `state, images and ${pathsOf(besides)}`;
-  const text = `only ${inMiB(freeBytes)} are free for ${also}: no image is taken any more, and soon no edit`;
-  return [{ subject: 'disk', text, todo: 'make room' }, ...found];
+  const text = `low disk space: only ${inMiB(freeBytes)} free for ${also}; new images are rejected, and configuration changes will soon fail`;
+  return [{ subject: 'disk', text, todo: 'free up disk space' }, ...found];
 }
 
 function isOfHost({ plugin, item, code, isTransient }: Surroundings['failures'][number]): boolean {
@@ -73,12 +73,12 @@ function wordsOf({ code, message, details }: ItemFailure): Pick<HostFault, 'text
   const { reason, todo, tool, how } = details ?? {};
   if (typeof reason === 'string' && typeof todo === 'string') return { text: reason, todo };
   if (typeof tool === 'string' && typeof how === 'string')
-    return { text: `${tool} is missing`, todo: `install it: ${how}` };
+    return { text: `${tool} is not installed`, todo: `install it: ${how}` };
   // Docker reports this error when its iptables chains have been deleted.
   if (/iptables.*No chain\/target\/match/s.test(message))
     return {
-      text: 'the container engine can make no network, because somebody removed its rules: new projects do not start',
-      todo: 'restart it: `systemctl restart docker`',
+      text: 'the container engine cannot create networks because its firewall rules were removed, so new projects cannot start',
+      todo: 'restart the engine: `systemctl restart docker`',
     };
   if (code === 'ENGINE_UNREACHABLE')
     return { text: message, todo: 'start the container engine: `systemctl start docker`' };
@@ -86,6 +86,6 @@ function wordsOf({ code, message, details }: ItemFailure): Pick<HostFault, 'text
   const [, gone, way] = /^(path \S+ is gone): (.+)$/.exec(message) ?? [];
   if (gone !== undefined && way !== undefined) return { text: gone, todo: way };
   if (code === 'STORAGE_FAILED')
-    return { text: message, todo: 'look at its directory and disk; `trellis storage ls`' };
-  return { text: message, todo: `look at the log of the daemon: ${logPlace}` };
+    return { text: message, todo: 'check its directory and disk, and run `trellis storage ls`' };
+  return { text: message, todo: `check the daemon log: ${logPlace}` };
 }

@@ -22,7 +22,7 @@ export function alertReminder(node: NodeApi, leases: LeaseApi, wallMs: () => num
         node.emit({
           kind: 'alert.reminder',
           severity: 'warn',
-          text: `nobody has acknowledged for an hour: ${named.join(', ')}${more}; see \`trellis alert ls\``,
+          text: `alerts unacknowledged for over an hour: ${named.join(', ')}${more}; see \`trellis alert ls\``,
           details: { count: standing.length },
         });
       }

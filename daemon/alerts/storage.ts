@@ -58,11 +58,11 @@ export function copyTroubles(copies: readonly AlertCopies[]): readonly CopyTroub
     .filter(({ others }) => others.some(({ obstacle }) => obstacle !== 'copying'))
     .map(({ storage, active, isLost, progress, hosts, others }) => ({
       subject: storage,
-      text: `${isLost === true ? `the original of ${storage} on ${active} is gone, and no copy is in sync` : `no host could take ${storage} over from ${active}`}: ${others.map(({ name, why }) => `${name} ${why}`).join('; ')}`,
+      text: `${isLost === true ? `the primary data of ${storage} on ${active} is missing, and no replica is in sync` : `no host could take over ${storage} from ${active}`}: ${others.map(({ name, why }) => `${name} ${why}`).join('; ')}`,
       todo:
         isLost === true
-          ? `go on with the newest copy: \`trellis lease switch ${storage}\``
-          : 'see to what is said there; `trellis storage ls` shows how far each copy is',
+          ? `continue from the most recent replica: \`trellis lease switch ${storage}\``
+          : 'fix the reported problem; `trellis storage ls` shows the state of each replica',
       seers: hosts,
       ...(progress === undefined && holdOf(others)),
     }));
@@ -126,7 +126,7 @@ export function alertCopies(node: NodeApi): readonly AlertCopies[] {
         hosts: rows.map(({ host }) => host.id),
         others: others.map(({ host, row }) => {
           if (host.liveness === 'dead')
-            return { name: host.name, why: 'does not answer', obstacle: 'behind' };
+            return { name: host.name, why: 'is unreachable', obstacle: 'behind' };
           if (row?.isInSync === true && row.epoch >= (active.row?.epoch ?? 0))
             return { name: host.name, why: '' };
           return { name: host.name, why: whyNot(row), obstacle: obstacleOf(row) };
@@ -145,9 +145,9 @@ function obstacleOf(row: Row | undefined): Obstacle {
 }
 
 function whyNot(row: Row | undefined): string {
-  if (row === undefined) return 'has said nothing of it';
+  if (row === undefined) return 'has not reported its replica';
   const progress = row.progress === undefined ? '' : `, ${row.progress}`;
-  if (row.reason !== null) return `has no copy that is in sync: ${row.reason}${progress}`;
-  if (row.lagMs === null) return `has no copy yet${progress}`;
+  if (row.reason !== null) return `has no in-sync replica: ${row.reason}${progress}`;
+  if (row.lagMs === null) return `has no replica yet${progress}`;
   return `is ${Math.round(row.lagMs / 1_000)} s behind${progress}`;
 }

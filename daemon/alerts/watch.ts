@@ -142,7 +142,7 @@ export class AlertWatch {
     this.#options.node.emit({
       kind: `alert.${one.kind}`,
       severity: what === 'raised' ? one.severity : 'info',
-      text: what === 'raised' ? one.text : `over: ${one.text}`,
+      text: what === 'raised' ? one.text : `resolved: ${one.text}`,
       details: { id: one.id, state: what },
     });
   }

@@ -19,9 +19,11 @@ export function progressHooks(run: Run): { onProgress(text: string, plan?: PlanR
         printedPlans.set(options, lines);
       }
       if (text === changeIsMade)
-        terminal.sayOnInterrupt('the change is made and goes on; look with `trellis status`');
+        terminal.sayOnInterrupt(
+          'the change was saved and continues in the background; check it with `trellis status`',
+        );
       if (text === nothingIsChanged)
-        terminal.sayOnInterrupt('nothing had to change; look with `trellis status`');
+        terminal.sayOnInterrupt('nothing was changed; check the cluster with `trellis status`');
       const { style } = terminal;
       const words = plainText(text);
       terminal.note(text.startsWith(warningMark) ? style.warn(words) : style.dim(words));

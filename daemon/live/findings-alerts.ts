@@ -132,7 +132,7 @@ function eventFinding(kind: string, events: readonly EventRow[]): Draft {
     subject: listed([...new Set(events.map(({ host }) => host))]),
     objects: things('event', events.map(eventName)),
     text: events.at(-1)?.text ?? '',
-    todo: 'look at `trellis events`',
+    todo: 'run `trellis events` for details',
     since: events[0]?.at ?? null,
   };
 }

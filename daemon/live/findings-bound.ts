@@ -30,7 +30,7 @@ export function boundFindings(seen: Situation): Draft[] {
     if (others.length === 0 || missing.length === 0 || !isBound) return [];
     const [, subject = title] = title.split(' ');
     const text = isPinned
-      ? `stays on ${holder}, whose ${missing.join(' and ')} it uses: nothing takes over when that host is gone`
+      ? `is pinned to ${holder} and uses its ${missing.join(' and ')}: it cannot fail over if that host goes down`
       : onlyThere('it', holder, missing);
     return [
       {
@@ -42,7 +42,7 @@ export function boundFindings(seen: Situation): Draft[] {
         subject,
         objects: things('service', names),
         text,
-        todo: `give another host the same, or say that it is to be so: \`trellis alert ack 'bound:${title}'\``,
+        todo: `provide the same on another host, or accept this with \`trellis alert ack 'bound:${title}'\``,
       },
     ];
   });

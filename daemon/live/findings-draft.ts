@@ -41,7 +41,7 @@ export function instanceName({ instance, host }: Pick<InstanceRow, 'instance' | 
 
 /** Describes services whose status is unknown because their host is unreachable. */
 export function whetherRuns(names: readonly string[]): string {
-  return `nobody can say whether ${listed(names)} ${names.length === 1 ? 'runs' : 'run'}`;
+  return `the status of ${listed(names)} is unknown`;
 }
 
 export function things(kind: string, names: Iterable<string>): readonly Thing[] {

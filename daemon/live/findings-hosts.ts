@@ -58,7 +58,7 @@ function silentFinding(seen: Situation, host: Silent): Draft {
     still.length === 1 && first?.row.todo != null
       ? first.row.todo
       : (own?.todo ??
-        `look after its power and network; what it ran comes back with it. If it is gone for good: ${removalOf(seen.world, name)}`);
+        `check its power and network; its services recover when it is back. If it is permanently lost: ${removalOf(seen.world, name)}`);
   const isExclusive = still.some(({ exclusive }) => exclusive !== null);
   return {
     id,
@@ -76,7 +76,7 @@ function silentFinding(seen: Situation, host: Silent): Draft {
       ...things('storage', storage),
       ...alertThings(alerts),
     ],
-    text: line(own?.text ?? 'does not answer', ...costOf(seen, host, still, isTold)),
+    text: line(own?.text ?? 'is unreachable', ...costOf(seen, host, still, isTold)),
     todo:
       own === undefined
         ? `${todo}. If its address has changed: \`trellis host reconnect ${name} ADDRESS\``
@@ -116,17 +116,13 @@ function costOf(
   const isKept = alerts.has(`${silentAlertKind}:${name}`);
   if (services.length === 0)
     return seen.homes.has(name) && !isKept && isReplaced(seen, name)
-      ? ['its work runs elsewhere']
+      ? ['its services are running on other hosts']
       : [];
   return [
-    ...said(idle, 'stands still', 'stand still'),
+    ...said(idle, 'is down', 'are down'),
     ...(unknown.length === 0 ? [] : [whetherRuns(unknown)]),
-    ...said(moving, 'is being taken over', 'are being taken over'),
-    ...said(
-      short,
-      'has fewer instances that are heard of',
-      'have fewer instances that are heard of',
-    ),
+    ...said(moving, 'is failing over', 'are failing over'),
+    ...said(short, 'has unreachable instances', 'have unreachable instances'),
   ];
 }
 
@@ -170,8 +166,8 @@ function engineFinding(
     rank: ranks.hosts,
     subject: name,
     objects: [...things('host', [name]), ...things('service', names), ...alertThings(alerts)],
-    text: line('its container engine does not answer', `${whetherRuns(names)} there`),
-    todo: alert?.todo ?? `look at \`trellis doctor --host ${name}\``,
+    text: line('its container engine is not responding', `${whetherRuns(names)} on that host`),
+    todo: alert?.todo ?? `run \`trellis doctor --host ${name}\``,
     since: sinceOf(seen, alerts),
     alerts: own,
     isMore: false,

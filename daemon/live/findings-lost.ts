@@ -32,8 +32,8 @@ export function lostFindings(seen: Situation, causes: Causes): Draft[] {
         ),
         ...alertThings(alerts),
       ],
-      text: line(`its directory ${path} on ${host.name} is gone`, copyWords(lost)),
-      todo: `${copies.length === 0 ? '' : `go on with the newest copy: \`trellis lease switch ${storage}\`; or `}put the directory back; or begin with nothing: \`mkdir ${path}\` on ${host.name}`,
+      text: line(`its directory ${path} on ${host.name} is missing`, copyWords(lost)),
+      todo: `${copies.length === 0 ? '' : `continue from the most recent replica: \`trellis lease switch ${storage}\`; or `}restore the directory; or start with empty storage: \`mkdir ${path}\` on ${host.name}`,
       since: sinceOf(seen, alerts),
       alerts,
       isMore: true,
@@ -42,6 +42,6 @@ export function lostFindings(seen: Situation, causes: Causes): Draft[] {
 }
 
 function copyWords({ copies }: LostOriginal): string {
-  if (copies.length === 0) return 'no other host that answers has a copy';
-  return copies.map((copy) => `the copy on ${copy.name} ${ageWords(copy)}`).join(', ');
+  if (copies.length === 0) return 'no reachable host has a replica';
+  return copies.map((copy) => `the replica on ${copy.name} ${ageWords(copy)}`).join(', ');
 }

@@ -41,13 +41,13 @@ export function voterFindings(seen: Situation, causes: Causes): Draft[] {
       text: line(
         isMissed ? quorum.ifOneMoreGoes : (alert?.text ?? null),
         isMissed ? aloneWords(seen) : null,
-        idle.length === 0 ? null : `nobody runs ${listed(idle)}`,
+        idle.length === 0 ? null : `not running: ${listed(idle)}`,
         unknown.length === 0 ? null : whetherRuns(unknown),
       ),
       todo:
         remedyOf(seen.world) ??
         alert?.todo ??
-        'bring hosts back; when a majority is lost for good: `trellis help env force-voters`',
+        'bring the hosts back online; if most voters are permanently lost, see `trellis help env force-voters`',
       since: sinceOf(seen, alerts),
       alerts,
       isMore: false,
@@ -63,7 +63,7 @@ function aloneWords({ self, hosts }: Situation): string | null {
   const heard = hosts.filter(({ state }) => state !== 'dead').length;
   return heard * 2 > hosts.length
     ? null
-    : `${self} hears ${heard} of ${hosts.length} hosts, and may be the one that is cut off`;
+    : `${self} can reach only ${heard} of ${hosts.length} hosts and may itself be disconnected`;
 }
 
 export function roleFindings({ roles, hosts }: Situation): Draft[] {
@@ -78,8 +78,8 @@ export function roleFindings({ roles, hosts }: Situation): Draft[] {
       rank: ranks.warnings,
       subject: name,
       objects: things('role', [name]),
-      text: `${live} of at least ${minHosts} hosts have this role and answer`,
-      todo: `give it to another host: \`trellis role add ${name} --host HOST\``,
+      text: `hosts online with this role: ${live} (minimum ${minHosts})`,
+      todo: `add the role to another host: \`trellis role add ${name} --host HOST\``,
     }));
 }
 
@@ -92,8 +92,8 @@ export function conflictFindings({ conflicts }: Situation): Draft[] {
     rank: ranks.conflicts,
     subject: row.subject.replace(/^(?:service|host|role|storage) /, ''),
     objects: things('conflict', [row.id]),
-    text: `${fieldInFile(row.pointer.slice(1))} is in conflict: ${authorsOf(row)} set ${row.values.length} values at the same time`,
-    todo: `see them with \`trellis conflicts ls\`, and end it: \`trellis conflicts pick ${row.id} N\``,
+    text: `${fieldInFile(row.pointer.slice(1))} has a conflict: ${authorsOf(row)} set ${row.values.length} different values concurrently`,
+    todo: `list the values with \`trellis conflicts ls\`, then choose one with \`trellis conflicts pick ${row.id} N\``,
     // A conflict starts when the second value is written.
     since: row.values.map(({ at }) => at).toSorted()[1] ?? null,
   }));
@@ -107,7 +107,7 @@ export function planFindings(seen: Situation, causes: Causes): Draft[] {
   const { planIsStale, stepsWaiting: steps, env } = seen;
   if (!planIsStale) return [];
   const services = causes.of('plan').map(({ name }) => name);
-  const waiting = `${steps} ${steps === 1 ? 'step waits' : 'steps wait'} to be applied`;
+  const waiting = `${steps} ${steps === 1 ? 'step is waiting' : 'steps are waiting'} to be applied`;
   return [
     {
       ...plain,
@@ -117,8 +117,8 @@ export function planFindings(seen: Situation, causes: Causes): Draft[] {
       rank: ranks.plans,
       subject: 'plan',
       objects: [...things('plan', [env]), ...things('service', services)],
-      text: steps === 0 ? 'what is desired fits nowhere yet' : waiting,
-      todo: 'look at `trellis plan`, which says how to apply it',
+      text: steps === 0 ? 'the new configuration cannot be placed on any host yet' : waiting,
+      todo: 'run `trellis plan` to see the steps and how to apply them',
     },
   ];
 }
@@ -133,7 +133,7 @@ export function problemFindings({ problems }: Situation): Draft[] {
     subject: 'desired state',
     objects: things('problem', [problem]),
     text: problem,
-    todo: 'correct it in its file and apply that again; until then the rest goes on',
+    todo: 'correct the file and apply it again; other objects are not affected',
   }));
 }
 
@@ -179,7 +179,7 @@ export function placeFindings({ unplaceable }: Situation, told: ReadonlySet<stri
       rank: ranks.warnings,
       subject: name,
       objects: things('service', [name]),
-      text: 'fits on no host',
-      todo: 'look at `trellis plan`',
+      text: 'cannot be placed on any host',
+      todo: 'run `trellis plan` to see why',
     }));
 }

@@ -16,7 +16,7 @@ export function privilegeFindings({ world }: Situation): Draft[] {
       rank: ranks.warnings,
       subject: 'privileges',
       objects: [],
-      text: `${text}; set by ${listed(operators)} without the admin right`,
+      text: `${text}; set by ${listed(operators)} without admin permission`,
       todo: `as an admin, remove it, or review it and run \`trellis alert ack ${id}\``,
     };
   });

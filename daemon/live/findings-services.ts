@@ -86,9 +86,9 @@ function serviceFinding(seen: Situation, service: Troubled, waiting: readonly st
       said?.text ?? row.cause,
       waiting.length === 0
         ? null
-        : `${listed(waiting)} ${waiting.length === 1 ? 'waits' : 'wait'} for it`,
+        : `${listed(waiting)} ${waiting.length === 1 ? 'is' : 'are'} waiting for it`,
     ),
-    todo: said?.todo ?? row.todo ?? `look at \`trellis service show ${name}\``,
+    todo: said?.todo ?? row.todo ?? `run \`trellis service show ${name}\``,
     since: sinceOf(seen, alerts),
     alerts,
     isMore: false,
@@ -102,8 +102,8 @@ function countsOf(
 ): string {
   // An instance in a crash loop runs briefly between crashes. Counting stable instances keeps the text from changing
   // each time.
-  if (running !== desired) return `${running} of ${desired} ${isTrying ? 'stay up' : 'run'}`;
-  return healthy === running ? '' : `${healthy} of ${running} are healthy`;
+  if (running !== desired) return `${running} of ${desired} ${isTrying ? 'stable' : 'running'}`;
+  return healthy === running ? '' : `${healthy} of ${running} healthy`;
 }
 
 /** Returns the time of the earliest raised alert, or null if none has been raised yet. */
@@ -153,13 +153,13 @@ function leaseFinding(
       ...alertThings(alerts),
     ],
     text: isFrozen
-      ? 'nobody holds its lease, and nobody takes it while it is frozen'
-      : line('nobody runs it', lead?.row.cause ?? alert?.text ?? null),
+      ? 'its lease is frozen and has no holder'
+      : line('is down', lead?.row.cause ?? alert?.text ?? null),
     todo: isFrozen
-      ? `let hosts take it again: \`trellis lease unfreeze ${name}\`, or \`trellis env set frozen off\``
+      ? `unfreeze it with \`trellis lease unfreeze ${name}\` or \`trellis env set frozen off\``
       : (lead?.row.todo ??
         alert?.todo ??
-        `another host takes it in a moment; \`trellis lease show ${name}\` says which may`),
+        `another host should take over shortly; \`trellis lease show ${name}\` lists the candidates`),
     since: sinceOf(seen, alerts),
     alerts,
     isMore: false,
