@@ -1,8 +1,8 @@
 /**
- * The rules by which a request finds its site. Pure.
+ * Generates the haproxy rules that route a request to its site. No side effects.
  *
- * No rule names a site: they look into maps, so that a thousand sites cost a request no more than one, and so that a map can be changed
- * while haproxy runs. The same rules stand in our own frontend and in those of an administrator.
+ * The rules look sites up in map files instead of naming them, so a thousand sites cost no more per request than one,
+ * and maps can be updated while haproxy runs. The same rules are used in the Trellis frontend and in adopted frontends.
  */
 import { placeOfSite, isWildcard } from '../../crdt/sites/site-name.ts';
 import type { DesiredBalancer, DesiredSite } from '../balancer-api.ts';
@@ -12,10 +12,13 @@ import { relayRules } from './relay.ts';
 import { aclLines, client, host, isOurs, site } from './rules.ts';
 
 const scheme = 'txn.trellis_scheme';
-/** Trusted proxies in a row in front of the balancer. */
+/** The maximum length of a chain of trusted proxies in front of the load balancer. */
 const proxiesMax = 5;
 
-/** `isShared`: the frontend has rules of its own, and requests for other domains are none of our business. */
+/**
+ * Generates a frontend's request rules. Set `isShared` for an adopted frontend, where requests for other domains must
+ * be left unchanged.
+ */
 export function requestRules(
   { sites, trust }: Pick<DesiredBalancer, 'sites' | 'trust'>,
   isShared: boolean,
@@ -47,7 +50,10 @@ export function requestRules(
   ];
 }
 
-/** The answer is the token and the thumbprint of the account, so every balancer has it, also with its daemon dead. */
+/**
+ * Answers ACME HTTP challenges. The response is just the token and the account thumbprint, so any load balancer can
+ * produce it, even while its daemon is down.
+ */
 function challengeRule(): string {
   const thumbprint = `var(${host}),map_str(${files.challenges})`;
   const isChallenge =
@@ -71,14 +77,17 @@ function visitorRules(trust: readonly string[]): readonly string[] {
   ];
 }
 
-/** Each trusted proxy vouches for the entry before its own. An entry that is not an address ends the chain. */
+/**
+ * Steps back one entry in X-Forwarded-For, since each trusted proxy vouches for the entry before its own. An entry that
+ * is not an address ends the chain.
+ */
 function forwardedForRule(skipped: number): string {
   const entry = (number: number): string => `req.hdr_ip(x-forwarded-for,-${number})`;
   const valid = Array.from({ length: skipped }, (_, at) => ` { ${entry(at + 1)} -m found }`);
   return `http-request set-var(${client}) ${entry(skipped + 1)} if trellis_proxy${valid.join('')}`;
 }
 
-/** A service believes these headers, so only we and the proxies that are trusted may write them. */
+/** Services rely on the forwarding headers, so only the load balancer and trusted proxies may set them. */
 function headerRules(hasTrust: boolean, when: (condition?: string) => string): readonly string[] {
   const stranger = when(hasTrust ? '!trellis_trusted' : '');
   return [
@@ -91,7 +100,7 @@ function headerRules(hasTrust: boolean, when: (condition?: string) => string): r
   ];
 }
 
-/** The maps that change only together with the configuration, by file. */
+/** Returns the contents of the routing map files, by file name. They change only together with the configuration. */
 export function routeMaps(sites: readonly DesiredSite[]): Readonly<Record<string, string>> {
   const lines = { sites: [] as string[], wildcards: [] as string[], aliases: [] as string[] };
   for (const { name, aliases } of sites) {
@@ -109,7 +118,9 @@ export function routeMaps(sites: readonly DesiredSite[]): Readonly<Record<string
   };
 }
 
-/** Older releases of haproxy take the first line that fits, and not the longest. */
+/**
+ * Sorts map lines by descending key length, because older haproxy releases use the first match instead of the longest.
+ */
 function longestFirst(lines: readonly string[]): string {
   return lines.toSorted((a, b) => b.indexOf(' ') - a.indexOf(' ')).join('');
 }

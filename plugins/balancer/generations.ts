@@ -1,6 +1,7 @@
 /**
- * Configurations on disk. Each that haproxy has accepted is a directory with all that it needs, certificates included, and is never
- * changed afterwards; `current` leads to the newest. The start script falls back on the ones before, see `process.ts`.
+ * Stores haproxy configurations on disk. Each accepted configuration is an immutable directory (a generation) with all
+ * the files it needs, including certificates. The `current` link points to the newest one, and the start script falls
+ * back to older ones (see `process.ts`).
  */
 import { hash } from 'node:crypto';
 import { mkdir, open, readFile, readdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
@@ -8,10 +9,13 @@ import { join } from 'node:path';
 import { runTool } from '../shared/tools.ts';
 import { files } from './labels.ts';
 
-/** Texts by their paths in the directory. */
+/** File contents by path, relative to the generation's directory. */
 export type Files = Readonly<Record<string, string>>;
 
-/** As `sha256sum -c` reads it. After a power cut a map may be empty, which haproxy would accept. */
+/**
+ * A checksum file in `sha256sum -c` format. It catches map files left empty by a power failure, which haproxy would
+ * accept.
+ */
 export const sumsFile = 'sums';
 const keptMax = 3;
 const numberDigits = 10;
@@ -25,7 +29,7 @@ export class Generations {
     this.current = join(stateDir, 'current');
   }
 
-  /** Makes these files the current generation. Returns the words in which haproxy refuses them; null: it is done. */
+  /** Makes these files the current generation. Returns haproxy's validation errors, or null on success. */
   async put(all: Files): Promise<string | null> {
     const draft = join(this.#dir, '.draft');
     const refusal = await tryFiles(draft, all);
@@ -40,7 +44,10 @@ export class Generations {
     return null;
   }
 
-  /** Older generations go only when the current one has reached the disk, which no visitor has to wait for. */
+  /**
+   * Flushes the current generation to disk and then removes old generations. This is a separate step so that clients do
+   * not wait for the flush.
+   */
   async settle(all: Files): Promise<void> {
     const paths = [...Object.keys(all), sumsFile, 'certificates', '.'].map((one) =>
       join(this.current, one),
@@ -53,12 +60,12 @@ export class Generations {
       await rm(join(this.#dir, name), { recursive: true, force: true });
   }
 
-  /** Null: there is no such file. */
+  /** Reads a file of the current generation, or returns null if it does not exist. */
   read(file: string): Promise<string | null> {
     return readFile(join(this.current, file), 'utf8').catch(() => null);
   }
 
-  /** Of the current generation, by file. */
+  /** Returns the certificates of the current generation, by file name. */
   async certificates(): Promise<ReadonlyMap<string, string>> {
     const found = new Map<string, string>();
     for (const name of await readdir(join(this.current, 'certificates')).catch(() => [])) {
@@ -68,7 +75,7 @@ export class Generations {
     return found;
   }
 
-  /** The first file that is no longer as it was written; null: all are. */
+  /** Returns the first file that has changed since it was written, or null if all are intact. */
   async damaged(all: Files): Promise<string | null> {
     for (const [file, text] of Object.entries(all))
       if ((await this.read(file)) !== text) return join(this.current, file);
@@ -86,7 +93,7 @@ function sumsOf(all: Files): string {
     .join('');
 }
 
-/** Writes the files into `dir`, and asks haproxy. Returns its refusal; null: it takes them. */
+/** Writes the files to `dir` and validates them with haproxy. Returns the errors, or null if they are valid. */
 export async function tryFiles(dir: string, all: Files): Promise<string | null> {
   await rm(dir, { recursive: true, force: true });
   await mkdir(join(dir, 'certificates'), { recursive: true, mode: 0o700 });
@@ -94,13 +101,13 @@ export async function tryFiles(dir: string, all: Files): Promise<string | null> 
     await writeFile(join(dir, file), text, { mode: 0o600 });
   const { code, stdout, stderr } = await runTool('haproxy', ['-c', '-C', dir, '-f', files.config]);
   if (code === 0) return null;
-  // A check that did not come to its end says nothing of the files.
+  // Any other exit code means that the check did not finish, so it says nothing about the files.
   if (code !== 1)
     throw new Error(`haproxy -c: ${stderr.trim().slice(0, 300) || `exit code ${code}`}`);
   return alertsIn(`${stdout}\n${stderr}`).join('\n') || 'haproxy refuses it without a reason';
 }
 
-/** Without the lines that only say that there were errors. */
+/** Extracts the alerts from haproxy's output, without the summary lines that only state that errors occurred. */
 export function alertsIn(output: string): readonly string[] {
   return [...output.matchAll(/^\[ALERT\][^:]*: (?:config : )?(.*)$/gm)]
     .map(([, words = '']) => words.trim())

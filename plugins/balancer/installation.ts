@@ -1,8 +1,8 @@
-/** One installation of haproxy at a time, beside the reconciles: it may take minutes. */
+/** Installs haproxy in the background, because it can take minutes. Only one installation runs at a time. */
 import type { PluginContext } from '../api.ts';
 import { installProgram } from './program.ts';
 
-/** After a failure the package manager is left alone for so long. */
+/** How long to wait after a failed installation before running the package manager again. */
 const againMs = 300_000;
 
 export class Installation {
@@ -14,7 +14,10 @@ export class Installation {
     this.#context = context;
   }
 
-  /** Throws why the last one has failed, until it is time for the next. */
+  /**
+   * Starts an installation unless one is running. After a failure, rethrows that error until the retry delay has
+   * passed.
+   */
   begin(): void {
     const { clock, log } = this.#context;
     if (this.#isUnderWay) return;

@@ -1,8 +1,14 @@
-/** Names in haproxy's configuration. Each is made of characters that mean nothing there, whatever it is made from. Pure. */
+/**
+ * Builds the names used in the haproxy configuration. Whatever the input, the names contain no characters that are
+ * special to haproxy.
+ */
 import { createHash } from 'node:crypto';
 import type { Candidate } from '../balancer-api.ts';
 
-/** Of a host's three entries in a backend: the second stands in for the first, see `entries.ts`, and the last is the reserve. */
+/**
+ * Selects a host's main ('a') or spare ('b') server entry in a backend (see `entries.ts`). The host's third entry is
+ * the backup.
+ */
 export type Side = 'a' | 'b';
 
 export const files = {
@@ -24,7 +30,7 @@ export function backendOf(site: string): string {
   return `${backendPrefix}${word}${word === plain ? '' : `::${digest(site)}`}`;
 }
 
-/** The backend that checks the hosts of a pool once, for all sites that lead to it. */
+/** Returns the name of the backend that health-checks a pool's hosts on behalf of all sites that use the pool. */
 export function checkerOf(pool: string): string {
   return `trellis-check:${pool.replace('/', ':').replaceAll(/[^\w.:-]/g, '-')}`;
 }
@@ -41,7 +47,10 @@ export function certificateFile(id: string): string {
   return `certificates/${id.replaceAll(/[^\w.-]/g, '_').slice(0, 100)}.${digest(id)}.pem`;
 }
 
-/** As haproxy is told of it: a relative path would get the `crt-base` of an adopted configuration put before it. */
+/**
+ * Returns an absolute certificate path, because haproxy would prefix a relative path with the `crt-base` of an adopted
+ * configuration.
+ */
 export function certificatePath(file: string): string {
   return `/proc/self/cwd/${file}`;
 }

@@ -1,17 +1,20 @@
-/** Other programs on the ports of sites. A second haproxy would not be refused, and connections would go to either by chance. */
+/**
+ * Detects other processes that listen on the ports of sites. A second haproxy could bind the same port without an
+ * error, and connections would then be split between the two at random.
+ */
 import { listenerOn } from '../shared/port-owner.ts';
 import { isStartedWith } from './administrator.ts';
 
 export interface Ours {
-  /** On which our haproxy says that it listens. */
+  /** The ports on which the Trellis haproxy reports that it listens. */
   readonly ports: readonly number[];
-  /** In its command line. */
+  /** The run directory, which identifies the Trellis haproxy by its command line. */
   readonly runDir: string;
-  /** A haproxy that was started with this file makes way. */
+  /** The adopted configuration file. A haproxy started with it is about to be stopped, so it is not a conflict. */
   readonly adopted: string | null;
 }
 
-/** By port, the program as people know it. */
+/** Returns the name of the process that occupies each conflicting port. */
 export async function takenPorts(
   wanted: readonly number[],
   { ports, runDir, adopted }: Ours,

@@ -1,9 +1,15 @@
-/** Gives a running haproxy the certificates and maps of a new generation. A reload would do too, and end its websockets an hour later. */
+/**
+ * Updates the certificates and maps of a running haproxy. A reload would also work, but would close its WebSocket
+ * connections an hour later.
+ */
 import type { Control } from './control.ts';
 import { certificatePath, files } from './labels.ts';
 import type { SecureParts } from './secure-parts.ts';
 
-/** `known`: what the process has for certain, by file. Rejects when it does not take something: then a reload is the way. */
+/**
+ * Sends the certificates that differ from `known`, the files that haproxy definitely has, and then the maps. Rejects if
+ * haproxy refuses an update, in which case the caller must reload.
+ */
 export async function giveSecureParts(
   control: Control,
   { certificates, list, maps }: SecureParts,
@@ -13,7 +19,8 @@ export async function giveSecureParts(
     const listed = new Set(
       (await control.ask(`show ssl crt-list ${files.certificates}`)).split('\n'),
     );
-    // The first line for a domain wins, and a key that nobody wants any more must not stay in memory.
+    // Stale lines require a reload: the first line for a domain wins, and an unused private key must not stay in
+    // memory.
     const wanted = new Set(list);
     const stale = [...listed].find((line) => /^[^#\s]/.test(line) && !wanted.has(line));
     if (stale !== undefined) throw new Error(`${stale} is still listed`);
@@ -22,13 +29,13 @@ export async function giveSecureParts(
     for (const line of list.filter((one) => !listed.has(one)))
       await must(control, `add ssl crt-list ${files.certificates} <<\n${line}\n`, /Success/);
   }
-  // Last: a site redirects to HTTPS only once that works.
+  // Update the maps last, so that a site redirects to HTTPS only once its certificate is loaded.
   for (const [file, entries] of maps) await giveMap(control, file, entries);
 }
 
 async function giveCertificate(control: Control, file: string, pem: string): Promise<void> {
   await control.send([`new ssl cert ${file}`]);
-  // An empty line would end the text.
+  // An empty line would terminate the command's payload.
   const lines = pem.split('\n').filter((line) => line.trim() !== '');
   await must(control, `set ssl cert ${file} <<\n${lines.join('\n')}\n`, /Transaction/);
   await must(control, `commit ssl cert ${file}`, /Success/);

@@ -1,9 +1,9 @@
 /**
- * The rules that find a request's site by its domain and path. Pure.
+ * Generates the haproxy rules that select a request's site by domain and path. No side effects.
  *
- * Programs disagree about what a path means: '/;%2fx/admin' is '/admin' to Tomcat, and so are '//x/admin' to a WHATWG URL parser and
- * '/ADMIN' to Express. On a domain where a site restricts access, a request is refused if any such reading belongs to a restricted site
- * other than the one that was chosen.
+ * Applications interpret paths differently: Tomcat reads '/;%2fx/admin' as '/admin', and so does a WHATWG URL parser
+ * with '//x/admin' and Express with '/ADMIN'. If a site on the domain restricts access, a request is rejected when any
+ * such interpretation belongs to a restricted site other than the selected one.
  */
 import { domainKey } from '../../crdt/sites/resolve.ts';
 import { isWildcard } from '../../crdt/sites/site-name.ts';
@@ -31,7 +31,7 @@ export function siteRules(sites: readonly DesiredSite[]): readonly string[] {
       ...wildcards,
     ];
   return [
-    // Programs take '//admin', '/admin;x' and '/%61dmin' for '/admin', so that is the site which they belong to.
+    // Applications treat '//admin', '/admin;x' and '/%61dmin' as '/admin', so route them to that site.
     `http-request set-var(${path}) path,url_dec,${withoutParameters},${withSingleSlashes}`,
     `http-request set-var(${site}) var(${host}),concat(,${path},/),map_beg(${files.sites})`,
     `http-request set-var(${site}) var(${host}),concat(/),map_beg(${files.sites}) unless ${isOurs}`,
@@ -54,9 +54,10 @@ function ambiguityRules(domains: readonly string[]): readonly string[] {
   return [
     ...aclLines(`trellis_guarded var(${host}) -m str`, domains),
     refuse(`!{ var(${path}) -m found }`),
-    // The end of such a parameter depends on whether the program decodes the path first.
+    // Reject path parameters whose end depends on whether the application decodes the path first.
     refuse(String.raw`{ path -m reg -i '%00|;[^/]*(%(25)?(2f|5c)|[\\])' }`),
-    // Decoded twice where that is possible, with backslashes as slashes, and without white space.
+    // Build the loosest interpretation of the path: decoded twice if possible, with backslashes as slashes and without
+    // whitespace.
     set(loose, 'path,url_dec'),
     set(loose, 'path,url_dec,url_dec'),
     set(loose, String.raw`'var(${loose}),regsub([\\\\],/,g),regsub([[:space:][:cntrl:]],,g)'`),
@@ -74,7 +75,10 @@ function ambiguityRules(domains: readonly string[]): readonly string[] {
   ];
 }
 
-/** Domains that are divided by path among sites of which one restricts access. A covering wildcard is listed under the domain's name. */
+/**
+ * Finds the domains that are split by path among several sites, at least one of which restricts access. A wildcard site
+ * that covers the domain is listed under the domain's name.
+ */
 function guardedDomains(
   sites: readonly DesiredSite[],
 ): ReadonlyMap<string, ReadonlyMap<string, DesiredSite>> {
@@ -94,7 +98,10 @@ function isRestricted({ allow, basicAuth }: DesiredSite): boolean {
   return allow !== null || basicAuth !== undefined;
 }
 
-/** Lines of the map of guarded domains, in lower case. Of names that differ only in case, the restricted one counts. */
+/**
+ * Generates the lowercase map lines for domains with restricted sites. If two names differ only in case, the restricted
+ * site wins.
+ */
 export function guardedLines(sites: readonly DesiredSite[]): readonly string[] {
   const entries = new Map<string, string>();
   for (const [name, one] of [...guardedDomains(sites).values()].flatMap((all) => [...all])) {

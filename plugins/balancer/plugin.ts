@@ -1,7 +1,7 @@
 /**
- * Carries the sites of this host in haproxy, which needs neither the daemon nor the engine to go on. See ADR 23.
+ * Serves this host's sites with haproxy, which keeps running without the daemon or the container engine. See ADR 23.
  *
- * A host that carries no site has no haproxy of ours, and says nothing.
+ * On a host without sites, the plugin runs no haproxy and publishes no status fact.
  */
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, readdir, rm } from 'node:fs/promises';
@@ -43,11 +43,11 @@ import { tryOut } from './trials.ts';
 import type { Trial, TrialOutcome } from './trials.ts';
 
 export interface RunningBalancer extends RunningPlugin {
-  /** Empty: no haproxy of ours runs. */
+  /** Returns request counts per site, or an empty list if the Trellis haproxy is not running. */
   counts(): Promise<readonly SiteCount[]>;
-  /** Path and text of the configuration that was written last; null: there is none. */
+  /** Returns the path and text of the most recently written configuration, or null if there is none. */
   configuration(): Promise<{ readonly path: string; readonly text: string } | null>;
-  /** Whether haproxy is installed, and who else listens on these ports. */
+  /** Reports whether haproxy is installed and which other processes listen on these ports. */
   readiness(ports: readonly number[]): Promise<{
     readonly isInstalled: boolean;
     readonly taken: BalancerFact['taken'];
@@ -70,7 +70,10 @@ export function balancerPlugin(ports: BalancerPorts): Plugin {
 }
 
 const watchMs = 2_000;
-/** Checks need a moment after a change, and somebody may be waiting for their outcome. */
+/**
+ * A shorter poll interval for right after a change, when health checks are still settling and a user may be waiting for
+ * the result.
+ */
 const eagerMs = 150;
 const eagerLooksMax = 20;
 
@@ -102,10 +105,13 @@ class Balancer implements RunningBalancer {
   readonly #streaks = new ErrorStreaks();
   #wanted: DesiredBalancer | null = null;
   #fact = off;
-  /** As they were at the last reconcile. */
+  /** The file fingerprint and haproxy process ID at the last reconcile. */
   #stamp = '';
   #pid: number | undefined;
-  /** Certificates in force, by file: one that the daemon has lost goes on being served. Null: not read yet. */
+  /**
+   * The active certificates by file name, or null until they are read. They continue to be served even if the daemon
+   * loses them.
+   */
   #inForce: ReadonlyMap<string, string> | null = null;
   #eagerLooks = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -143,7 +149,10 @@ class Balancer implements RunningBalancer {
     }
   }
 
-  /** A fault that has words of its own needs a person, and must not keep the host busy for everybody who waits for it. */
+  /**
+   * Reports a reconcile error. Known problems need an administrator, so they are marked as permanent and do not make
+   * the host look busy to commands that wait for it.
+   */
   async #failed(error: unknown): Promise<ItemFailure> {
     const running = await this.#control.running();
     this.#pid = running?.pid;
@@ -158,13 +167,16 @@ class Balancer implements RunningBalancer {
     return failure('balancer', words, !isKnown);
   }
 
-  /** Changes with the program, with the administrator's file, and with the files that it names. */
+  /** Returns a fingerprint of the haproxy binary, the adopted configuration and the files that it refers to. */
   async #stampOf({ adopted }: DesiredBalancer): Promise<string> {
     if (adopted === null) return `${programStamp()}`;
     return `${programStamp()} ${await fileStamp(adopted)} ${await this.#administrator.filesStamp(adopted)}`;
   }
 
-  /** A daemon that has just started knows of no instance elsewhere. After a boot without a service manager it starts what ran before. */
+  /**
+   * Starts haproxy with its last configuration, which is needed after a boot without systemd. A freshly started daemon
+   * cannot write a new one, because it does not yet know about instances on other hosts.
+   */
   async #resume(): Promise<ReconcileOutcome> {
     if (!this.#process.isSetUp) return { changes: [], failures: [] };
     await this.#process.start();
@@ -299,7 +311,10 @@ class Balancer implements RunningBalancer {
     }, delayMs).unref();
   }
 
-  /** Notices what changes without a change of the view: another process, an edit of the administrator, a port that is free, a check. */
+  /**
+   * Polls for changes outside the desired state: a new haproxy process, an edit by the administrator, a port becoming
+   * free, or new health check results.
+   */
   async #watch(): Promise<void> {
     const [wanted, fact] = [this.#wanted, this.#fact];
     if (wanted === null || fact.state === 'installing') return;

@@ -1,11 +1,11 @@
-/** Things that the balancer needs of the daemon besides its view. */
+/** What the load balancer plugin needs from the daemon in addition to the desired state. */
 export interface BalancerPorts {
-  /** For sockets: short, and gone after a boot. */
+  /** The directory for sockets. Its path must be short, and it is cleared on reboot. */
   readonly runDir: string;
-  /** Key and chain of a certificate that this host holds, by `certificateId`; null: it holds none. */
+  /** Returns the key and chain of the certificate with this `certificateId`, or null if this host does not have it. */
   certificate(id: string): string | null;
-  /** Names all that this host holds now. */
+  /** Returns a fingerprint of all the certificates that this host currently has. */
   stamp(): string;
-  /** Of the key of the cluster's account with the authority; null: there is none yet. */
+  /** Returns the key thumbprint of the cluster's ACME account, or null if there is no account yet. */
   thumbprint(): string | null;
 }

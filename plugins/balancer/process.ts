@@ -1,6 +1,6 @@
 /**
- * The process of haproxy: started by a unit of our own where systemd runs, else by a few lines of shell in a session of their own. Either
- * starts it again when it ends, and neither needs the daemon.
+ * Manages the haproxy process. It runs under a Trellis systemd unit where systemd is available, and otherwise under a
+ * small shell loop in its own session. Both restart haproxy when it exits, and neither depends on the daemon.
  */
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -11,23 +11,29 @@ import { mustRunTool, runTool } from '../shared/tools.ts';
 import { alertsIn, sumsFile } from './generations.ts';
 import { allowInSelinux, runDirType, selinuxSwitch } from './selinux.ts';
 
-/** In haproxy's words: no later try of the same configuration mends that. */
+/** Part of haproxy's error for a port that is in use. Retrying the same configuration does not help. */
 export const cannotBind = 'cannot bind';
 export const unitName = 'trellis-lb.service';
 const unitFile = `/etc/systemd/system/${unitName}`;
 const logDropIn = `${unitFile}.d/trellis-log.conf`;
 const unitRunDir = '/run/trellis/lb';
-/** Ubuntu would restart the unit after every update of a library, which ends all connections. */
+/**
+ * Excludes the unit from needrestart. Ubuntu would otherwise restart it after every library update, which closes all
+ * connections.
+ */
 const needrestartFile = '/etc/needrestart/conf.d/trellis-lb.conf';
 const logBytesMax = 1 << 20;
-/** haproxy sizes its tables by the files that it may open, and some systems allow a billion. */
+/** Caps the open file limit, because haproxy sizes its tables by that limit and some systems set it to a billion. */
 const filesMax = 200_000;
 
 export function hasSystemd(): boolean {
   return existsSync('/run/systemd/system');
 }
 
-/** Starts with the newest generation that is whole and that haproxy accepts. `$1`: the directory for sockets. */
+/**
+ * A script that starts haproxy with the newest configuration generation that is intact and valid. `$1` is the socket
+ * directory.
+ */
 const startScript = `#!/bin/sh
 # Written by Trellis: starts the balancer with the newest configuration that haproxy accepts.
 run=$1
@@ -48,7 +54,10 @@ echo '[ALERT] : haproxy accepts none of the configurations here' >&2
 exit 1
 `;
 
-/** Goes on for as long as the script is there. A program that ends at once is started less often. */
+/**
+ * A shell loop that restarts haproxy for as long as the start script exists. It adds a delay if haproxy exits
+ * immediately.
+ */
 const keeperScript = `echo $$ >"$2/keeper.pid"
 while [ -e "$1" ]; do
   began=$(date +%s)
@@ -80,7 +89,7 @@ WantedBy=multi-user.target
 `;
 }
 
-/** Debian's and Ubuntu's haproxy.service have the same mount. */
+/** Generates a drop-in that mounts /dev/log into the chroot, as haproxy.service does on Debian and Ubuntu. */
 function logDropInText(socket: string): string {
   return `[Service]\nBindReadOnlyPaths=-/dev/log:${socket}\n`;
 }
@@ -100,17 +109,20 @@ export class BalancerProcess {
     this.#isUnit = runDir === unitRunDir && hasSystemd();
   }
 
-  /** False: this host has never been a balancer, or is none any more. */
+  /** Whether this host is currently set up as a load balancer. */
   get isSetUp(): boolean {
     return existsSync(this.#script);
   }
 
-  /** For people. */
+  /** Tells users where to find haproxy's log. */
   get logPlace(): string {
     return this.#isUnit ? `\`journalctl -u ${unitName}\`` : this.#log;
   }
 
-  /** Must come before the first check of a configuration. `logSocket`: where an adopted one expects /dev/log inside its chroot. */
+  /**
+   * Prepares SELinux and logging, and must run before the first configuration check. `logSocket` is where an adopted
+   * configuration expects /dev/log inside its chroot.
+   */
   async prepare(logSocket: string | null): Promise<void> {
     if (!this.#isSelinuxDone && existsSync(selinuxSwitch))
       await allowInSelinux({ stateDir: dirname(this.#script), runDir: this.#runDir });
@@ -121,14 +133,17 @@ export class BalancerProcess {
     await mustRunTool('systemctl', ['daemon-reload']);
   }
 
-  /** A unit gets a new mount only when it starts, and a restart ends connections, so that is left to an administrator. */
+  /**
+   * Whether the log socket is missing from haproxy's chroot. The mount only appears when the unit restarts, which
+   * closes connections, so the restart is left to an administrator.
+   */
   async lacksLogSocket(pid: number): Promise<boolean> {
     if (!this.#isUnit || !existsSync(logDropIn) || !existsSync('/dev/log')) return false;
     const socket = await stat(`/proc/${pid}/root/dev/log`).catch(() => null);
     return socket?.isSocket() !== true;
   }
 
-  /** Does nothing when somebody keeps it running already. */
+  /** Starts haproxy, unless systemd or the shell loop is already supervising it. */
   async start(): Promise<void> {
     await mkdir(this.#runDir, { recursive: true, mode: 0o700 });
     await keepFile(this.#script, startScript, 0o644);
@@ -158,7 +173,7 @@ export class BalancerProcess {
     await mustRunTool('systemctl', ['enable', '--quiet', '--now', '--no-block', unitName]);
   }
 
-  /** The ports are free at once; requests under way may end. */
+  /** Stops haproxy and removes its setup. The ports are released immediately, and requests in progress may finish. */
   async remove(): Promise<void> {
     if (this.#isUnit && existsSync(unitFile)) {
       await mustRunTool('systemctl', ['disable', '--quiet', '--now', unitName]);
@@ -168,7 +183,8 @@ export class BalancerProcess {
       await runTool('systemctl', ['daemon-reload']);
     }
     const [keeper, master] = [await this.#pidOf('keeper.pid'), await this.#pidOf('haproxy.pid')];
-    // The keeper's whole group: a haproxy that is starting, or that executes itself anew, is not found by its file.
+    // Signal the supervisor's whole process group, because the PID file misses a haproxy that is starting or
+    // re-executing itself.
     if (keeper !== null) signal(-keeper, 'SIGUSR1');
     if (master !== null) signal(master, 'SIGUSR1');
     await rm(this.#script, { force: true });
@@ -180,7 +196,7 @@ export class BalancerProcess {
     this.#marked = { bytes: await this.#logBytes(), seconds: Math.floor(Date.now() / 1_000) };
   }
 
-  /** The last thing that haproxy has complained of since the mark; '': nothing. */
+  /** Returns haproxy's last alert since `markLog` was called, or '' if there is none. */
   async lastAlert(): Promise<string> {
     const text = this.#isUnit
       ? (
@@ -210,7 +226,7 @@ export class BalancerProcess {
     return (await stat(this.#log).catch(() => null))?.size ?? 0;
   }
 
-  /** Numbers are used again: a process is ours only while it names our directory. */
+  /** Reads a PID file. PIDs are reused, so the process only counts if its command line contains our run directory. */
   async #pidOf(file: string): Promise<number | null> {
     const pid = Number(await readFile(join(this.#runDir, file), 'utf8').catch(() => ''));
     if (!Number.isInteger(pid) || pid <= 1) return null;
@@ -223,7 +239,7 @@ export function signal(pid: number, name: 'SIGUSR1'): void {
   try {
     process.kill(pid, name);
   } catch (error) {
-    // The process has ended by itself meanwhile.
+    // ESRCH means that the process has already exited.
     if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
   }
 }

@@ -1,4 +1,4 @@
-/** The program haproxy on this host: which release it is, and how it gets here from the distribution. */
+/** Detects the haproxy binary and its version, and installs it from the distribution's packages. */
 import { existsSync, statSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
@@ -10,7 +10,7 @@ import type { Ground } from './config.ts';
 import { hasSystemd } from './process.ts';
 
 export interface Program extends Pick<Ground, 'release' | 'user'> {
-  /** Changes when the file is replaced. */
+  /** A fingerprint that changes when the binary is replaced. */
   readonly stamp: string;
 }
 
@@ -29,14 +29,14 @@ const installs: Readonly<Record<string, readonly string[]>> = {
 
 let known: Program | null = null;
 
-/** Null: it is not installed. */
+/** Returns a fingerprint of the haproxy binary, or null if it is not installed. */
 export function programStamp(): string | null {
   const dirs = (process.env['PATH'] ?? '').split(delimiter).filter((dir) => dir !== '');
   const file = dirs.map((dir) => join(dir, 'haproxy')).find((one) => existsSync(one));
   return file === undefined ? null : `${file} ${statSync(file).ino} ${statSync(file).mtimeMs}`;
 }
 
-/** Null: it is not installed. Rejects for one that is too old. */
+/** Returns details of the installed haproxy, or null if it is not installed. Rejects if its version is too old. */
 export async function findProgram(): Promise<Program | null> {
   const stamp = programStamp();
   if (stamp === null) return null;
@@ -57,7 +57,10 @@ async function userOf(): Promise<Program['user']> {
   return uid === undefined ? nobody : { uid: Number(uid), gid: Number(gid) };
 }
 
-/** Never broken off, which would leave the package manager half-way. The distribution's own unit is switched off: nobody has asked for it. */
+/**
+ * Installs haproxy and disables the distribution's own unit, which is not wanted. It cannot be aborted, because that
+ * would leave the package manager in an inconsistent state.
+ */
 export async function installProgram(): Promise<void> {
   const manager = packageManager() ?? '';
   const command = process.getuid?.() === 0 ? installs[manager] : undefined;
@@ -66,7 +69,7 @@ export async function installProgram(): Promise<void> {
   const run = ([program = '', ...args]: readonly string[]) =>
     launch(program, args, { timeoutMs: installMsMax, charsMax: 1 << 20 });
   let ended = await run(command);
-  // A machine that is new, or was left alone for long, has no list of packages that is still true.
+  // The package lists may be missing or outdated on a new or long-idle host, so update them and retry.
   if (ended.code !== 0 && manager === 'apt-get') {
     await run([...apt, 'update', '-qq']);
     ended = await run(command);
@@ -78,7 +81,7 @@ export async function installProgram(): Promise<void> {
   if (hasSystemd()) await runTool('systemctl', ['disable', '--quiet', '--now', 'haproxy.service']);
 }
 
-/** A trouble of this host in the words that people are told. */
+/** Creates an error for a host problem, with the reason and next step that users see. */
 export function fault(reason: string, todo: string): PluginError {
   return new PluginError('CONFLICT', { reason, todo }, reason);
 }

@@ -1,10 +1,11 @@
 /**
- * Keeps clients from repeating a request that an instance has received. Pure.
+ * Prevents clients from resending a request that an instance has already received. No side effects.
  *
- * When a server closes without a response, haproxy sends 502 only for the first request of an HTTP/1 connection. For any other request
- * it closes the client's connection, or resets the HTTP/2 stream with REFUSED_STREAM, and browsers, curl and gRPC clients then send the
- * request again (`abort_keep_alive` in haproxy's `http_ana.c`). No option turns that off. So those requests, except GET and HEAD, pass
- * through haproxy a second time on a local connection of their own, where each is a first request.
+ * When a server closes without a response, haproxy sends 502 only for the first request of an HTTP/1 connection. For
+ * any other request it closes the client's connection, or resets the HTTP/2 stream with REFUSED_STREAM, and browsers,
+ * curl and gRPC clients then send the request again (`abort_keep_alive` in haproxy's `http_ana.c`). No option turns
+ * that off. So those requests, except GET and HEAD, pass through haproxy a second time on their own local connection,
+ * where each is a first request.
  */
 import type { DesiredSite } from '../balancer-api.ts';
 import { backendOf, backendPrefix, digest } from './labels.ts';
@@ -13,13 +14,19 @@ import { aclLines, client, isOurs, site } from './rules.ts';
 const relay = 'trellis-relay';
 const header = 'X-Trellis-Relay';
 const isTls = 'txn.trellis_tls';
-/** Sample fetches whose values the second pass does not have. The PROXY protocol carries the addresses. */
+/**
+ * Matches haproxy sample fetches whose values are lost in the second pass. Addresses are not affected, because the
+ * PROXY protocol carries them.
+ */
 const firstPassOnly = /(?<![\w-])(ssl_fc_|ssl_c_|fc_|fe_|so_|var\()/;
-/** The site's own timeout must expire first. */
+/** Added to the relay's timeouts so that the site's own timeout expires first. */
 const marginMs = 30_000;
 const timeoutMsMax = 7 * 86_400_000;
 
-/** False for a site whose `include` would behave differently in the second pass. */
+/**
+ * Whether a site's requests can take the second pass through haproxy. False if its `include` lines would behave
+ * differently there.
+ */
 function isRelayed({ include }: Pick<DesiredSite, 'include'>): boolean {
   return !include.some((line) => firstPassOnly.test(line));
 }
@@ -29,7 +36,7 @@ export function withClientTls(line: string): string {
   return line.replaceAll(/(?<=\{\s+!?|%\[|^acl\s+\S+\s+)ssl_fc(?![\w-])/g, `var(${isTls}),bool`);
 }
 
-/** For a frontend, ahead of the rule that chooses the site's backend. */
+/** Generates the frontend rules for the relay. They must come before the rule that selects the site's backend. */
 export function relayRules(sites: readonly DesiredSite[]): readonly string[] {
   const acl = (name: string, isMember: (one: DesiredSite) => boolean): readonly string[] =>
     aclLines(
@@ -44,7 +51,8 @@ export function relayRules(sites: readonly DesiredSite[]): readonly string[] {
     ...direct,
     ...withPassword,
     ...(direct.length === 0 ? [] : [`${toSite} trellis_direct`]),
-    // The second pass would close right after its 401, which a first pass that is still uploading may not read.
+    // Do not relay requests without credentials. The second pass would close right after its 401, which the first pass
+    // may miss while it is still uploading.
     ...(withPassword.length === 0
       ? []
       : [`${toSite} trellis_password !{ req.hdr(authorization) -m found }`]),
@@ -52,7 +60,10 @@ export function relayRules(sites: readonly DesiredSite[]): readonly string[] {
   ];
 }
 
-/** The socket is abstract so that a process in a chroot reaches it. `controlSocket` makes its name unique on the host. */
+/**
+ * Generates the relay's backend and frontend. They use an abstract socket so that it is reachable from a chroot, and
+ * `controlSocket` makes its name unique on the host.
+ */
 export function relaySections(sites: readonly DesiredSite[], controlSocket: string): string[][] {
   const address = `abns@${relay}-${digest(controlSocket)}`;
   const timeouts = sites.map(({ include, timeoutMs }) =>
@@ -73,7 +84,8 @@ export function relaySections(sites: readonly DesiredSite[], controlSocket: stri
       `frontend ${relay}-in from trellis`,
       `bind ${address} accept-proxy`,
       `timeout client ${timeout}`,
-      // A first request never reuses a connection to an instance, so these would pile up.
+      // A first request never reuses a connection to an instance, so idle connections would pile up without this
+      // option.
       'option http-server-close',
       `http-request set-var(${site}) ${field(1)}`,
       `http-request set-var(${client}) ${field(2)}`,

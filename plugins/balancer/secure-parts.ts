@@ -1,28 +1,34 @@
-/** The files of a configuration that follow the certificates which this host holds. They can change while haproxy runs. Pure. */
+/**
+ * Generates the haproxy files that depend on this host's certificates. They can be updated while haproxy runs. No side
+ * effects.
+ */
 import { certificateId } from '../../crdt/sites/certificate-id.ts';
 import { isAddressName, placeOfSite } from '../../crdt/sites/site-name.ts';
 import type { DesiredSite } from '../balancer-api.ts';
 import { backendOf, certificateFile, certificatePath, files } from './labels.ts';
 
 export interface SecureParts {
-  /** Key and chain, by file. */
+  /** The key and chain of each certificate, by file name. */
   readonly certificates: ReadonlyMap<string, string>;
-  /** Lines of the list: a file, and the one domain that it is for. */
+  /** The lines of the crt-list, each with a certificate file and one domain. */
   readonly list: readonly string[];
-  /** By file, their entries. */
+  /** The entries of each map file, by file name. */
   readonly maps: ReadonlyMap<string, ReadonlyMap<string, string>>;
-  /** The file for visitors who name no domain; null: there is none. */
+  /** The default certificate file for clients that send no SNI name, or null if there is none. */
   readonly first: string | null;
 }
 
 export interface Held {
-  /** By file, and by id; null: this host has none. */
+  /** Returns the certificate with this file name and ID, or null if this host does not have it. */
   pem(file: string, id: string): string | null;
   readonly thumbprint: string | null;
   isHere(address: string): boolean;
 }
 
-/** Until a domain has its certificate, port 80 serves it; from then on it redirects. */
+/**
+ * Builds the TLS files for the sites. A domain is served on port 80 until it has a certificate, and is then redirected
+ * to HTTPS.
+ */
 export function secureParts(sites: readonly DesiredSite[], held: Held): SecureParts {
   const certificates = new Map<string, string>();
   const byDomain = new Map<string, string>();
@@ -54,7 +60,7 @@ export function secureParts(sites: readonly DesiredSite[], held: Held): SecurePa
   return { certificates, list, maps, first: byDomain.get(address ?? '') ?? null };
 }
 
-/** Texts of the secure parts, by file. */
+/** Returns the contents of the TLS files, by file name. */
 export function secureFiles({ certificates, list, maps }: SecureParts): Record<string, string> {
   const text = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
   return {

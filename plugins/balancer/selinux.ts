@@ -1,6 +1,6 @@
 /**
- * Prepares a host with SELinux for the balancer. The policy of Fedora and RHEL (`rhcs.te`) confines haproxy to files of its own types,
- * and to a few well-known ports unless `haproxy_connect_any` is on.
+ * Prepares an SELinux host for the load balancer. The Fedora and RHEL policy (`rhcs.te`) confines haproxy to files of
+ * its own types, and to a few well-known ports unless `haproxy_connect_any` is on.
  */
 import { mkdir } from 'node:fs/promises';
 import { runTool } from '../shared/tools.ts';
@@ -9,7 +9,10 @@ export const selinuxSwitch = '/sys/fs/selinux/enforce';
 export const runDirType = 'haproxy_var_run_t';
 const anyPort = 'haproxy_connect_any';
 
-/** New files inherit the type of their directory. Does nothing under a policy that does not confine haproxy. */
+/**
+ * Labels haproxy's directories, whose type new files inherit, and allows it to use any port. Does nothing if the policy
+ * does not confine haproxy.
+ */
 export async function allowInSelinux(
   { stateDir, runDir }: { readonly stateDir: string; readonly runDir: string },
   run: typeof runTool = runTool,

@@ -1,4 +1,6 @@
-/** Asks haproxy about something before it is wanted. Nothing that runs is touched. */
+/**
+ * Validates a proposed configuration with haproxy before it is applied, without affecting the running load balancer.
+ */
 import { mkdtempDisposable } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { DesiredSite } from '../balancer-api.ts';
@@ -16,14 +18,14 @@ import { secureParts } from './secure-parts.ts';
 export interface Trial {
   readonly sites: readonly DesiredSite[];
   readonly trust: readonly string[];
-  /** Path of an administrator's configuration. */
+  /** The path of the administrator's haproxy configuration to merge with, if any. */
   readonly adopted: string | null;
 }
 
 export interface TrialOutcome {
-  /** False: there is no haproxy here to ask. */
+  /** False if haproxy is not installed here, so the configuration could not be validated. */
   readonly isTried: boolean;
-  /** `site` null: it is about the administrator's file. */
+  /** The validation errors. `site` is null for errors in the administrator's file. */
   readonly refusals: readonly { readonly site: string | null; readonly reason: string }[];
   readonly insertions: Adopted['insertions'];
   readonly withoutIpv6: Adopted['withoutIpv6'];

@@ -1,13 +1,14 @@
 /**
- * Instances that come to this host while another one still serves for them. Without a health check a container counts as serving as soon as
- * it runs, and the other host would end its own too early: each is starting until it really serves.
+ * Tracks instances that are moving to this host while another host still handles their traffic. A container without a
+ * health check normally counts as ready as soon as it runs, so the other host would stop its copy too early. These
+ * instances are reported as starting until they are really ready.
  */
 import type { DesiredInstance, PluginContext } from '../api.ts';
 import { type Engine, pause } from './engine.ts';
 import { lookAt } from './serving.ts';
 
 const lookMs = 200;
-/** A program that has not opened its ports by then may never do so. */
+/** How long to wait for readiness. A process that has not opened its ports by then may never do so. */
 const patienceMs = 120_000;
 
 interface Parts {
@@ -18,19 +19,19 @@ interface Parts {
 
 export class Arrivals {
   readonly #parts: Parts;
-  /** By instance. */
+  /** The readiness watches in progress, by instance name. */
   readonly #starting = new Map<string, AbortController>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
   }
 
-  /** Has a new container not served yet, while that of another host does? */
+  /** Whether the instance's new container is not ready yet while another host still handles its traffic. */
   isStarting(instance: string): boolean {
     return this.#starting.has(instance);
   }
 
-  /** Call before a new container is made. */
+  /** Starts watching an incoming instance. Call this before its container is created. */
   expect(instance: DesiredInstance, address: string | null): void {
     if (instance.isComing !== true || this.#starting.has(instance.instance)) return;
     const arrival = new AbortController();
@@ -42,7 +43,7 @@ export class Arrivals {
     });
   }
 
-  /** Forgets those that are wanted no more, or for which nobody else serves. */
+  /** Stops watching instances that are no longer desired or no longer covered by another host. */
   follow(instances: readonly DesiredInstance[]): void {
     const coming = new Set(
       instances.flatMap(({ instance, isComing }) => (isComing === true ? [instance] : [])),
@@ -54,14 +55,14 @@ export class Arrivals {
     for (const arrival of this.#starting.values()) arrival.abort();
   }
 
-  /** Never rejects. */
+  /** Polls until the instance is ready or the wait times out. Never rejects. */
   async #watch(instance: DesiredInstance, address: string, signal: AbortSignal): Promise<void> {
     const { engine, context } = this.#parts;
     const container = instance.containerName;
     const expected = { address, ports: [] };
     const untilMs = context.clock.monotonicMs() + patienceMs;
     while (!signal.aborted && context.clock.monotonicMs() < untilMs) {
-      // An engine that does not answer, or has not made it yet, is asked again.
+      // Keep polling if the engine does not respond or has not created the container yet.
       const look = await lookAt(engine, instance, { container, expected }).catch(() => null);
       if (look?.fault === null) return;
       await pause(lookMs, signal);

@@ -1,8 +1,8 @@
 /**
- * Runs the command that a change has before its first new instance, such as a migration: in a container of its own, once for each change
- * in the whole cluster. A daemon that is started anew goes on waiting for the container.
+ * Runs a service's pre-rollout command, such as a database migration, before the first new instance starts. The command
+ * runs in a separate container, once per rollout in the whole cluster. A restarted daemon resumes waiting for it.
  *
- * The container has no label of an instance, so that nobody takes it for one.
+ * The container has no instance label, so it is never mistaken for an instance.
  */
 import { join } from 'node:path';
 import type { ContainerCreateOptions } from 'dockerode';
@@ -19,7 +19,7 @@ import type { Situations } from './situations.ts';
 import type { Tries } from './tries.ts';
 
 const lookMs = 250;
-/** Changes that are remembered as begun here. */
+/** How many rollouts with a command started on this host are remembered. */
 const knownMax = 200;
 
 type Outcome = boolean | string;
@@ -37,7 +37,7 @@ export function beforeNameOf(containerName: string): string {
   return `${containerName}.before`;
 }
 
-/** Is it the container of such a command, on this host? */
+/** Whether these labels belong to a pre-rollout command's container on this host. */
 export function isCommandOf(labels: Readonly<Record<string, string>>, self: Self): boolean {
   return (
     labels[label.before] !== undefined &&
@@ -49,7 +49,10 @@ export function isCommandOf(labels: Readonly<Record<string, string>>, self: Self
 export class Before {
   readonly #parts: Parts;
   readonly #path: string;
-  /** Changes whose command this host has begun; true: it has ended well, a text: why it has not. */
+  /**
+   * The rollouts whose command this host started. The value is false while it runs, true after success, or the reason
+   * for its failure.
+   */
   readonly #known: Map<string, Outcome>;
   #stopping = new AbortController();
 
@@ -60,15 +63,15 @@ export class Before {
     this.#known = new Map(Object.entries(changes ?? {}));
   }
 
-  /** Commands go on, and are waited for by the next daemon. */
+  /** Stops waiting for commands. They keep running, and the next daemon waits for them. */
   stop(): void {
     this.#stopping.abort();
     this.#stopping = new AbortController();
   }
 
   /**
-   * Resolves when the instance may be made. Rejects PROGRAM_FAULT where the change is not to be tried further, and CONFLICT while another
-   * host is at it. `describe`: how its container would be made.
+   * Resolves when the instance may be created. Rejects with PROGRAM_FAULT if the rollout must not continue, or with
+   * CONFLICT while another host runs the command. `describe` returns the instance's container options.
    */
   async run(
     instance: DesiredInstance,
@@ -102,7 +105,8 @@ export class Before {
     const isOurs = (await this.#parts.context.once?.(before.lease, before.number)) ?? true;
     if (isOurs) return await this.#remember(before, false);
     const what = `\`${before.command.join(' ')}\` was begun on another host`;
-    // Only one host at a time replaces an instance before the new version serves: the one before it has died.
+    // Only one host at a time replaces an instance until the new version is ready, so the host that started the command
+    // must have died.
     if (isReplaced) throw fault(`${what}, and nobody knows how it ended`);
     const todo = 'this instance starts once another one serves';
     throw new PluginError('CONFLICT', { reason: what, todo }, what);
@@ -131,7 +135,8 @@ export class Before {
       else if (!info.State.Running && info.State.Status !== 'created')
         outcome = info.State.ExitCode === 0 || `${what} failed: ${await endText(engine, info)}`;
       if (outcome !== false) {
-        // The outcome is kept before its container goes: a daemon that dies between the two does not run the command again.
+        // Save the result before removing the container, so that a daemon crash in between does not run the command
+        // again.
         await this.#remember(before, outcome);
         await this.#remove(name);
         if (outcome !== true) throw fault(outcome);
@@ -173,7 +178,7 @@ function fault(reason: string): PluginError {
   return new PluginError('PROGRAM_FAULT', { item: 'before', reason }, reason);
 }
 
-/** The same surroundings as the instance, and nothing that would lead to it. */
+/** Returns a copy of the instance for running the command: the same environment, but no ports or health check. */
 function commandInstance(instance: DesiredInstance, containerName: string): DesiredInstance {
   const { replacement: _replacement, health: _health, ...rest } = instance;
   return { ...rest, containerName, ports: [] };

@@ -1,7 +1,7 @@
 /**
- * Single files that travel with a service and that containers may write. Such a file lies in the storage. It is replaced when the service
- * brings another content than last time; until then it is the containers' own. What was brought last is kept beside it, so that
- * whoever goes on with a copy of the storage knows it too.
+ * Manages single files that are deployed with a service and that its containers may write to. Such a file is kept in
+ * storage, and is only replaced when the service provides different content. The last deployed version is saved next to
+ * it, so that a host that takes over from a replica can compare it too.
  */
 import { randomBytes } from 'node:crypto';
 import { chmod, chown, lstat, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -19,7 +19,7 @@ interface Found extends Rights {
   readonly size: number;
 }
 
-/** Right before a container starts with it. After a crash in between, the same again has the same result. */
+/** Installs or updates the file right before a container starts. Safe to repeat after a crash. */
 export async function bringFile({
   from,
   to,
@@ -46,14 +46,15 @@ export async function bringFile({
     try {
       await chown(path, uid, gid);
     } catch (error) {
-      // A disk may know no owners.
+      // Some file systems do not support ownership.
       log.warn('docker.owner-not-set', { directory: path, reason: reasonOf(error) });
     }
     await chmod(path, mode);
   };
   const isOld = last !== null && (await isSame(from, brought));
   const isGiven = last !== null && isSameRights(next, last);
-  // One that nobody has brought was put there by hand, to go on with.
+  // Keep the existing file if nothing new was deployed. A file with no deployment record was put there manually and is
+  // kept too.
   if (own !== null && (isOld || last === null || (await isSame(from, to)))) {
     if (last !== null && !isGiven) await give(to, next);
     if (!isOld || !isGiven) await place(brought);
@@ -68,12 +69,15 @@ export async function bringFile({
   await place(brought);
 }
 
-/** No part of a storage may have such a name. */
+/**
+ * Returns the path of a bookkeeping file next to `path`. Its name prefix is reserved, so it cannot collide with storage
+ * contents.
+ */
 function besideOf(path: string, purpose: string): string {
   return join(dirname(path), `.trellis-${purpose}-${basename(path)}`);
 }
 
-/** Null: it is missing. */
+/** Returns a file's owner, mode and size, or null if it does not exist. */
 async function look(path: string): Promise<Found | null> {
   try {
     const found = await lstat(path);
@@ -86,7 +90,10 @@ async function look(path: string): Promise<Found | null> {
   }
 }
 
-/** By content. One of them has travelled and so is small; the other may be a database that has grown since. */
+/**
+ * Whether two files have the same content. Sizes are compared first, because the deployed file is small but the other
+ * may be a database that has grown.
+ */
 async function isSame(a: string, b: string): Promise<boolean> {
   const [first, second] = [await look(a), await look(b)];
   if (first === null || first.size !== second?.size) return false;

@@ -1,6 +1,7 @@
 /**
- * Files that travel with services: blobs with one packed file or directory each, called `content`, unpacked once per host below
- * the plugin's own directory. What is unpacked is never changed, so that every container of it sees the same.
+ * Manages files that are deployed with services. Each is a blob with one archived file or directory named `content`,
+ * unpacked once per host in the plugin's state directory. Unpacked files are never modified, so all containers see the
+ * same content.
  */
 import { execFile } from 'node:child_process';
 import { lstat, mkdir, mkdtemp, readFile, readdir, rename, rm, stat } from 'node:fs/promises';
@@ -14,8 +15,9 @@ const unpackTimeoutMs = 60_000;
 const run = promisify(execFile);
 
 /**
- * Makes `directory/content` of a blob, with modes and owners. It carries no times, so all of it is as old as this: a web server
- * tells browsers by the time whether a file has changed. Rejects when the blob is not to be had. */
+ * Unpacks a blob to `directory/content`, preserving modes and owners. The archive has no timestamps, so files get the
+ * current time, which web servers use to tell browsers about changes. Rejects if the blob is unavailable.
+ */
 export async function unpack(
   context: PluginContext,
   { blob, directory }: { blob: string; directory: string },
@@ -36,7 +38,7 @@ export class CarriedFiles {
     this.#dir = join(context.stateDir, 'carried');
   }
 
-  /** Where the files of an instance are on this host, unpacked if they were not yet. */
+  /** Returns the mounts for an instance's deployed files, unpacking them if necessary. */
   async mounts({ settings }: DesiredInstance): Promise<DesiredMount[]> {
     const carried = Object.entries(settings?.carries ?? {});
     return await Promise.all(
@@ -48,20 +50,25 @@ export class CarriedFiles {
     );
   }
 
-  /** Path of what was packed. */
+  /** Returns the path of a blob's unpacked content. */
   async contentOf(hash: string): Promise<string> {
     await this.#ensure(hash);
     return join(this.#dir, hash, 'content');
   }
 
-  /** Content of a packed text. Rejects anything but a regular file: a link could lead to a file of the host. */
+  /**
+   * Reads a deployed text file. Rejects anything but a regular file, because a link could point to a file on the host.
+   */
   async textOf(hash: string): Promise<string> {
     const path = await this.contentOf(hash);
     if (!(await lstat(path)).isFile()) throw new Error(`packed file ${hash} is not a regular file`);
     return await readFile(path, 'utf8');
   }
 
-  /** Removes what no instance carries any more, and no container. `paths`: of this host that containers see. */
+  /**
+   * Removes unpacked files that no instance or container uses. `paths` lists the host paths that containers have
+   * mounted.
+   */
   async keepOnly(instances: readonly DesiredInstance[], paths: readonly string[]): Promise<void> {
     const wanted = new Set(
       instances.flatMap(({ settings }) => [
@@ -100,7 +107,7 @@ export class CarriedFiles {
       () => false,
     );
     if (isThere) return;
-    // Seen inside by users that the image chooses.
+    // The directory must be traversable by whichever user the image runs as.
     await mkdir(this.#dir, { recursive: true, mode: 0o711 });
     const made = await mkdtemp(join(this.#dir, 'new-'));
     try {

@@ -1,24 +1,30 @@
-/** Settings of the docker plugin. Everything has a default; durations are milliseconds. */
+/** Settings of the docker plugin. All have defaults, and durations are in milliseconds. */
 
 export interface DockerConfig {
-  /** As in DOCKER_HOST, e.g. 'unix:///run/docker.sock'. Null: DOCKER_HOST, else /var/run/docker.sock. */
+  /**
+   * The engine endpoint in DOCKER_HOST format, such as 'unix:///run/docker.sock'. If null, uses DOCKER_HOST or
+   * /var/run/docker.sock.
+   */
   readonly endpoint: string | null;
-  /** Candidates for the bridge network, in order of preference, each a /22. Empty: our own list. */
+  /** Candidate /22 subnets for the bridge network, in order of preference. If empty, a built-in list is used. */
   readonly subnets: readonly string[];
-  /** Limit of one ordinary engine call (list, inspect, create). */
+  /** The timeout for an ordinary engine call, such as list, inspect or create. */
   readonly callTimeoutMs: number;
-  /** Limit of starting one container. */
+  /** The timeout for starting a container. */
   readonly startTimeoutMs: number;
-  /** A pull that has moved no byte for this long is given up. */
+  /** An image pull is aborted after this long without progress. */
   readonly pullIdleTimeoutMs: number;
-  /** Whole look at the engine, besides its events. */
+  /** The interval between full scans of the engine, which supplement its event stream. */
   readonly lookIntervalMs: number;
-  /** Engine is asked whether it lives. */
+  /** The interval between pings that check whether the engine is responding. */
   readonly pingIntervalMs: number;
   readonly pingTimeoutMs: number;
-  /** `reconcile` returns after this at the latest; slow pulls and stops go on and ask for another reconcile. */
+  /**
+   * The longest time that `reconcile` blocks. Slow pulls and stops continue in the background and then request another
+   * reconcile.
+   */
   readonly reconcileWaitMs: number;
-  /** An own image that nothing uses is kept this long. */
+  /** How long an unused image managed by Trellis is kept. */
   readonly imageGraceMs: number;
 }
 
@@ -35,7 +41,7 @@ export const defaultDockerConfig: DockerConfig = {
   imageGraceMs: 600_000,
 };
 
-/** Pure. Throws an Error that names the field. */
+/** Validates the settings and fills in defaults. Throws an Error that names the invalid field. */
 export function parseDockerConfig(raw: unknown): DockerConfig {
   if (raw === undefined || raw === null) return defaultDockerConfig;
   if (typeof raw !== 'object' || Array.isArray(raw))
