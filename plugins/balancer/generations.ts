@@ -104,7 +104,10 @@ export async function tryFiles(dir: string, all: Files): Promise<string | null> 
   // Any other exit code means that the check did not finish, so it says nothing about the files.
   if (code !== 1)
     throw new Error(`haproxy -c: ${stderr.trim().slice(0, 300) || `exit code ${code}`}`);
-  return alertsIn(`${stdout}\n${stderr}`).join('\n') || 'haproxy refuses it without a reason';
+  return (
+    alertsIn(`${stdout}\n${stderr}`).join('\n') ||
+    'haproxy rejected the configuration without giving a reason'
+  );
 }
 
 /** Extracts the alerts from haproxy's output, without the summary lines that only state that errors occurred. */

@@ -29,7 +29,7 @@ export class Installation {
       .catch((error: unknown) => (this.#failed = { error, atMs: clock.monotonicMs() }))
       .finally(() => {
         this.#isUnderWay = false;
-        this.#context.requestReconcile('the installation of haproxy has ended');
+        this.#context.requestReconcile('haproxy installation finished');
       });
   }
 }

@@ -33,9 +33,12 @@ export function takenWords(
   by: string,
   host: string,
 ): { readonly reason: string; readonly todo: string } {
-  const reason = `port ${port} is in use by ${by}, so no site is served there`;
+  const reason = `port ${port} is in use by ${by}, so sites cannot be served on it`;
   if (by.startsWith('haproxy'))
-    return { reason, todo: `let one haproxy carry both: \`trellis lb adopt --host ${host}\`` };
-  const role = 'or give role lb to other hosts: `trellis role add lb --host HOST`';
-  return { reason, todo: `stop that program, ${role}` };
+    return {
+      reason,
+      todo: `serve both configurations from one haproxy with \`trellis lb adopt --host ${host}\``,
+    };
+  const role = 'or run the load balancer on another host with `trellis role add lb --host HOST`';
+  return { reason, todo: `stop that process, ${role}` };
 }

@@ -141,7 +141,7 @@ class Balancer implements RunningBalancer {
         return await this.#carry({ ...view, balancer: view.balancer }, program, signal);
       this.#installation.begin();
       this.#say({ ...off, state: 'installing' });
-      return { changes: [], failures: [], pending: ['haproxy is being installed'] };
+      return { changes: [], failures: [], pending: ['installing haproxy'] };
     } catch (error) {
       return { changes: [], failures: [await this.#failed(error)] };
     } finally {
@@ -160,8 +160,8 @@ class Balancer implements RunningBalancer {
     const words = isKnown
       ? { reason: error.message, todo: String(error.details['todo']) }
       : {
-          reason: `the balancer fails: ${reasonOf(error)}`,
-          todo: `look at ${this.#process.logPlace}`,
+          reason: `load balancer error: ${reasonOf(error)}`,
+          todo: `check ${this.#process.logPlace}`,
         };
     this.#say({ ...this.#fact, state: running === null ? 'failed' : 'running', ...words });
     return failure('balancer', words, !isKnown);
@@ -180,7 +180,7 @@ class Balancer implements RunningBalancer {
   async #resume(): Promise<ReconcileOutcome> {
     if (!this.#process.isSetUp) return { changes: [], failures: [] };
     await this.#process.start();
-    return { changes: [], failures: [], pending: ['waiting for what others run'] };
+    return { changes: [], failures: [], pending: ['waiting for the status of other hosts'] };
   }
 
   async #carry(
@@ -206,8 +206,11 @@ class Balancer implements RunningBalancer {
     ];
     if (waitMs !== null) {
       clearTimeout(this.#again);
-      this.#again = setTimeout(() => this.#context.requestReconcile('a reload is due'), waitMs);
-      return { changes, failures, pending: ['a reload is due'] };
+      this.#again = setTimeout(
+        () => this.#context.requestReconcile('haproxy reload pending'),
+        waitMs,
+      );
+      return { changes, failures, pending: ['haproxy reload pending'] };
     }
     this.#inForce = draft.secure.certificates;
     await this.#administrator.keepGood(draft.adopted);
@@ -232,7 +235,7 @@ class Balancer implements RunningBalancer {
         .slice(0, balancerListMax),
       ...(await this.#health(balancer, now)),
     });
-    const ended = hasMadeWay ? [`the haproxy that ran ${adopted} has made way`] : [];
+    const ended = hasMadeWay ? [`stopped the haproxy that was running ${adopted}`] : [];
     return { changes: [...changes, ...ended], failures };
   }
 
@@ -288,7 +291,10 @@ class Balancer implements RunningBalancer {
       await rm(join(stateDir, name), { recursive: true, force: true });
     this.#inForce = null;
     this.#say(off);
-    return ['balancer stopped', ...(isBack ? ["the distribution's haproxy runs again"] : [])];
+    return [
+      'load balancer stopped',
+      ...(isBack ? ["re-enabled the distribution's haproxy service"] : []),
+    ];
   }
 
   #say(fact: BalancerFact): void {
@@ -325,7 +331,8 @@ class Balancer implements RunningBalancer {
       running?.pid !== this.#pid ||
       (await this.#stampOf(wanted)) !== this.#stamp ||
       (await this.#taken(held, running, wanted.adopted)).size < held.length;
-    if (isOther) return this.#context.requestReconcile('something around the balancer has changed');
+    if (isOther)
+      return this.#context.requestReconcile("the load balancer's process, files or ports changed");
     await this.#process.limitLog();
     if (running === null || fact.plan !== wanted.plan) return;
     const checks = await this.#health(wanted, running);
@@ -378,17 +385,17 @@ function refusalFailures({ refusals }: Draft, adopted: string | null): readonly 
   return [...refusals].map(([name, reason]) => {
     if (name === adopted)
       return failure(name, {
-        reason: `${name} is refused, and its last good version stays in force: ${reason}`,
-        todo: 'correct it',
+        reason: `${name} was rejected, and its last valid version remains active: ${reason}`,
+        todo: 'fix the file',
       });
     if (name.startsWith('certificates/') && name.endsWith('.pem'))
       return failure(name, {
-        reason: `haproxy refuses a certificate, which is left out: ${reason}`,
-        todo: 'upload another one with `trellis cert put`',
+        reason: `skipped a certificate that haproxy rejected: ${reason}`,
+        todo: 'upload a different certificate with `trellis cert put`',
       });
     return failure(`site ${name}`, {
-      reason: `site ${name} is left out, because haproxy refuses its include: ${reason}`,
-      todo: 'correct it, or go back with `trellis history undo`',
+      reason: `site ${name} is disabled because haproxy rejected its include lines: ${reason}`,
+      todo: 'fix the lines, or revert the change with `trellis history undo`',
     });
   });
 }

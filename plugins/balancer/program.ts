@@ -45,7 +45,7 @@ export async function findProgram(): Promise<Program | null> {
     /(\d+)\.(\d+)/.exec(await mustRunTool('haproxy', ['-v'])) ?? [];
   const release = Number(major) * 100 + Number(minor);
   if (!(release >= releaseMin))
-    throw fault(`haproxy ${version} is too old for sites`, 'install release 2.4 or a later one');
+    throw fault(`haproxy ${version} is too old to serve sites`, 'install haproxy 2.4 or later');
   known = { stamp, release, user: await userOf() };
   return known;
 }
@@ -64,8 +64,9 @@ async function userOf(): Promise<Program['user']> {
 export async function installProgram(): Promise<void> {
   const manager = packageManager() ?? '';
   const command = process.getuid?.() === 0 ? installs[manager] : undefined;
-  const how = `install it: ${installCommand(['haproxy'])}`;
-  if (command === undefined) throw fault('haproxy is missing, which carries the sites', how);
+  const how = `install it with: ${installCommand(['haproxy'])}`;
+  if (command === undefined)
+    throw fault('haproxy is needed to serve sites but is not installed', how);
   const run = ([program = '', ...args]: readonly string[]) =>
     launch(program, args, { timeoutMs: installMsMax, charsMax: 1 << 20 });
   let ended = await run(command);
@@ -76,7 +77,7 @@ export async function installProgram(): Promise<void> {
   }
   if (ended.code !== 0 || programStamp() === null) {
     const said = ended.stderr.trim().split('\n').at(-1)?.slice(0, 200) ?? '';
-    throw fault(`haproxy, which carries the sites, could not be installed: ${said}`, how);
+    throw fault(`failed to install haproxy, which is needed to serve sites: ${said}`, how);
   }
   if (hasSystemd()) await runTool('systemctl', ['disable', '--quiet', '--now', 'haproxy.service']);
 }

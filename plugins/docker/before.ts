@@ -86,7 +86,7 @@ export class Before {
     const before = instance.replacement?.before;
     if (before === undefined || this.#known.get(keyOf(before)) === true) return;
     const { situations, tries } = this.#parts;
-    const reason = `runs \`${before.command.join(' ')}\` first`;
+    const reason = `is waiting for \`${before.command.join(' ')}\` to finish`;
     try {
       await this.#claim(before, isReplaced);
       situations.settle(instance.instance, { state: 'waiting', reason });
@@ -104,11 +104,11 @@ export class Before {
     if (known !== undefined) return;
     const isOurs = (await this.#parts.context.once?.(before.lease, before.number)) ?? true;
     if (isOurs) return await this.#remember(before, false);
-    const what = `\`${before.command.join(' ')}\` was begun on another host`;
+    const what = `\`${before.command.join(' ')}\` was started on another host`;
     // Only one host at a time replaces an instance until the new version is ready, so the host that started the command
     // must have died.
-    if (isReplaced) throw fault(`${what}, and nobody knows how it ended`);
-    const todo = 'this instance starts once another one serves';
+    if (isReplaced) throw fault(`${what}, and its result is unknown`);
+    const todo = 'this instance will start once another instance is ready';
     throw new PluginError('CONFLICT', { reason: what, todo }, what);
   }
 
@@ -131,7 +131,7 @@ export class Before {
       const info = await inspected(this.#parts.engine, name);
       const what = `\`${before.command.join(' ')}\``;
       let outcome: Outcome = false;
-      if (info === null) outcome = `${what} was ended by somebody`;
+      if (info === null) outcome = `${what} was interrupted because its container was removed`;
       else if (!info.State.Running && info.State.Status !== 'created')
         outcome = info.State.ExitCode === 0 || `${what} failed: ${await endText(engine, info)}`;
       if (outcome !== false) {

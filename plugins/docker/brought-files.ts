@@ -81,7 +81,7 @@ function besideOf(path: string, purpose: string): string {
 async function look(path: string): Promise<Found | null> {
   try {
     const found = await lstat(path);
-    if (!found.isFile()) throw new Error(`${path} is in the way: it is no file`);
+    if (!found.isFile()) throw new Error(`${path} exists but is not a regular file`);
     const { uid, gid, mode, size } = found;
     return { uid, gid, mode: mode & 0o7777, size };
   } catch (error) {

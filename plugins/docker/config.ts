@@ -66,8 +66,8 @@ function checked(field: string, value: unknown): unknown {
       value.every((item) => typeof item === 'string' && /^\d+\.\d+\.\d+\.\d+\/22$/.test(item))
     )
       return value;
-    throw new Error('subnets: must be a list of IPv4 networks of length /22');
+    throw new Error('subnets: must be a list of /22 IPv4 networks');
   }
   if (typeof value === 'number' && Number.isInteger(value) && value > 0) return value;
-  throw new Error(`${field}: must be a whole number of milliseconds above 0`);
+  throw new Error(`${field}: must be a positive integer number of milliseconds`);
 }
