@@ -1,4 +1,6 @@
-/** Every operation of this release, for the bus. A test compares it with the command table of the client. */
+/**
+ * Lists every operation of this release for the operation bus. A test compares this list with the CLI's command table.
+ */
 import { alertOperations } from './overview/alert.ts';
 import { applyOperations } from './desired/apply.ts';
 import { adviceOperations } from './planning/advice.ts';

@@ -1,6 +1,7 @@
 /**
- * The answers of all operations. The compiler compares each with what its operation returns (`define` in `define.ts`); the schemas of
- * `/openapi.json` and the types of the page's client are made from it by `node bootstrap/describe-api.ts`.
+ * The response types of all operations. The compiler checks each one against what its operation returns (`define` in
+ * `define.ts`). `node bootstrap/describe-api.ts` generates the `/openapi.json` schemas and the web UI's client types
+ * from this table.
  */
 import type { ProjectSalt } from '../compose/salt.ts';
 import type { SeenHead } from './audit/audit-line.ts';
@@ -112,7 +113,7 @@ import type {
   OutputText,
 } from './wire.ts';
 
-/** By group and command. */
+/** Response types, keyed by 'group/command'. */
 export interface Answers extends FilesAnswers, FirewallAnswers, SiteAnswers {
   'alert/ack': AlertAckAnswer;
   'alert/ls': readonly AlertRow[];
@@ -243,7 +244,10 @@ export interface Answers extends FilesAnswers, FirewallAnswers, SiteAnswers {
   'volume/rm': VolumesRemovedAnswer;
 }
 
-/** Messages that streams send before their answer, as `data` of a line; null: there are none. */
+/**
+ * Messages that a streaming operation sends before its final response, each as the `data` of one line. Null if the
+ * operation sends none.
+ */
 export interface Messages {
   'cluster/live': LiveMessage;
   'events/ls': EventRow;
@@ -254,22 +258,28 @@ export interface Messages {
   'service/logs': OutputOf | OutputChunk | OutputText | OutputEnd | OutputGap;
 }
 
-/** Messages that streams take while they run, over an upgraded connection (`wire.ts`). Absent: it takes none. */
+/**
+ * Messages that a streaming operation accepts over an upgraded connection while it runs (see `wire.ts`). Operations
+ * that accept none are not listed.
+ */
 export interface Inputs {
   'file/put': ClientLine;
   'instance/exec': ClientLine;
   'service/exec': ClientLine;
 }
 
-/** Answers of routes beside the operations, where they are made of types of ours. */
+/** Response types of the API routes that are not operations, for those that return Trellis types. */
 export interface RouteAnswers {
   'GET /api/v1/events': FollowedEvent;
-  /** The first of its lines. */
+  /** The first line of the response. */
   'POST /api/v1/calls': CallLine;
   'POST /api/v1/join/introduce': IntroduceAnswer;
 }
 
-/** In place of what the tables lack stands a sentence, so that the compiler says what to do. */
+/**
+ * The response type of an operation. A missing table entry resolves to a sentence, so that the compiler error explains
+ * the fix.
+ */
 export type AnswerOf<Name extends string, IsStream = false> = Name extends keyof Answers
   ? [IsStream, Name] extends [true, Exclude<Name, keyof Messages>]
     ? `'${Name}' is missing from Messages ${Todo}`

@@ -1,11 +1,11 @@
-/** One question to several hosts, for answers that go without those that are silent and say which. */
+/** Sends one request to several hosts, collects the responses, and lists the hosts that did not respond. */
 import type { HostView } from '../../crdt/model.ts';
 import { asClusterError, ClusterError } from '../errors.ts';
 import type { ErrorCode } from '../errors.ts';
 import type { UnheardHost } from './unheard-host.ts';
 import type { OperationContext } from './operation.ts';
 
-/** `waitMs`: a host that takes longer is silent. Absent: it is waited for. */
+/** A host that takes longer than `waitMs` counts as unreachable. Without `waitMs`, this function sets no timeout. */
 export async function askHosts(
   context: OperationContext,
   hosts: readonly Pick<HostView, 'id' | 'name' | 'liveness'>[],
@@ -31,7 +31,7 @@ export async function askHosts(
   return { answers, unheard: unheard.toSorted((a, b) => (a.host < b.host ? -1 : 1)) };
 }
 
-/** Follows the name of a host that gave no answer. */
+/** Why a host returned no result, by error code. The text is displayed after the host's name. */
 const whyUnheard: Partial<Readonly<Record<ErrorCode, string>>> = {
   FORBIDDEN: 'is in an environment closed to you',
   HOST_UNREACHABLE: 'does not answer',

@@ -1,9 +1,10 @@
 /**
- * The one place where operations run, whoever asks: found, authorised, validated, timed, audited, logged.
+ * Runs every operation, whoever the caller is: looks it up, authorizes the caller, validates parameters, enforces the
+ * timeout, and writes the audit entry and log line.
  *
- * In this order, so that a stranger learns nothing from the shape of an error: find, authorise, then look at parameters.
- * Mutations are audited with their outcome, refused ones included, and dry runs left out. What an operation throws becomes a
- * coded error; a bug becomes INTERNAL and is logged with its stack, and the daemon goes on.
+ * Authorization comes before parameter validation, so that errors reveal nothing to unauthenticated clients. Mutations
+ * are audited with their outcome, including rejected ones but not dry runs. Exceptions become errors with a code. A bug
+ * becomes INTERNAL and is logged with its stack trace, and the daemon keeps running.
  */
 import type { ZodError } from 'zod';
 import type { HostId } from '../../crdt/ids.ts';
@@ -19,12 +20,12 @@ import type { Access, Caller, Operation, OperationContext, StreamIo } from './op
 import { valueAt, wordsOf } from './param-words.ts';
 import type { AuditEntry } from './audit/audit-line.ts';
 
-/** Of operations that name no limit of their own and do not stream. */
+/** Default timeout for non-streaming operations that do not set their own. */
 export const operationTimeLimitMs = 120_000;
-/** Operations under way at once; a further one is refused. */
+/** Maximum number of concurrent operations. Further calls are rejected. */
 const runningMax = 512;
 
-/** Rights that an operator can have in an environment. */
+/** The permission levels that an operator can have in an environment. */
 export type Right = 'viewer' | 'operator' | 'admin';
 
 export interface Call {
@@ -34,27 +35,30 @@ export interface Call {
 }
 
 export interface CallControl {
-  /** The caller went away, or the daemon stops. */
+  /** Aborted when the caller disconnects or the daemon stops. */
   readonly signal?: AbortSignal;
   readonly progress?: OperationContext['progress'];
-  /** For streaming operations. */
+  /** Input and output of a streaming operation. */
   readonly io?: StreamIo;
 }
 
-/** Parts of the daemon that operations use. They come and go with the membership of this host, so the bus asks anew at every call. */
+/**
+ * The daemon components that operations use. They are created and destroyed as this host joins or leaves a cluster, so
+ * the bus looks them up on every call.
+ */
 export interface BusHost {
   node(): NodeApi | null;
   runtime(): ContainerRuntime | null;
-  /** May throw NOT_INITIALISED. */
+  /** Throws NOT_INITIALISED if this host is not in a cluster. */
   blobs(): Blobs;
   remote(): RemoteCaller | null;
-  /** Absent: this daemon has no part that speaks with a guard. */
+  /** Omitted if this daemon has no component that talks to a guard process. */
   leases?(): LeaseApi | null;
 }
 
-/** `operations/remote.ts` makes it. */
+/** Runs operations on other hosts. Implemented in `operations/remote.ts`. */
 export interface RemoteCaller {
-  /** Fails with HOST_UNREACHABLE, NOT_FOUND (no such host), LOGIN_REQUIRED, and whatever the operation fails with there. */
+  /** Fails with HOST_UNREACHABLE, NOT_FOUND (unknown host), LOGIN_REQUIRED, or the error of the remote operation. */
   call(host: HostId, call: Call, session: EditSession, control: CallControl): Promise<unknown>;
 }
 
@@ -66,9 +70,9 @@ export interface Watched {
 export interface BusOptions {
   readonly operations: readonly Operation[];
   readonly host: BusHost;
-  /** True while the session is good and its operator has the right in this environment. */
+  /** Whether the session is still valid and its operator has the given permission in the environment. */
   readonly mayAct: (session: EditSession, right: Right, env: string) => boolean;
-  /** Aborted when the session is over. */
+  /** Returns a signal that is aborted when the session expires or is revoked. */
   readonly watch?: (session: EditSession) => Watched | null;
   readonly audit: (entry: AuditEntry) => void;
   readonly clock: Clock;
@@ -93,12 +97,12 @@ export class Bus {
     return this.#byName.get(`${group}/${command}`) ?? null;
   }
 
-  /** Operations under way, for metrics. */
+  /** Number of operations in progress, for metrics. */
   get running(): number {
     return this.#running;
   }
 
-  /** Rejects with ClusterError only. */
+  /** Runs an operation. Any rejection is a ClusterError. */
   async run(call: Call, caller: Caller, control: CallControl = {}): Promise<unknown> {
     const operation = this.find(call.group, call.command);
     if (operation === null) {
@@ -149,7 +153,8 @@ export class Bus {
     this.#running++;
     try {
       signal.throwIfAborted();
-      // Listens before the operation does: the reason of an abort is what the caller hears, not what it broke.
+      // Subscribe before the operation does, so that the caller receives the abort reason and not an error caused by
+      // the abort.
       const aborted = rejectOnAbort(signal);
       const run = (async () => operation.run(this.#context(caller, control, signal), params))();
       return await Promise.race([aborted, run]);
@@ -158,7 +163,7 @@ export class Bus {
       timer?.cancel();
       stopWatching?.();
       session?.release();
-      // Ends follows and remote calls that the operation has left open.
+      // Cancel any streams and remote calls that the operation left open.
       const reason = 'whoever asked for it has ended';
       limit.abort(new ClusterError('COMMAND_FAILED', { command: nameOf(operation), reason }));
     }
@@ -184,10 +189,13 @@ export class Bus {
     );
   }
 
-  /** A stream that is open when this host is removed or leaves ends with that reason: nothing new would ever come. */
+  /**
+   * Aborts an open stream when this host is removed or leaves the cluster, because the stream would never receive new
+   * data.
+   */
   #endWhenOut(limit: AbortController): () => void {
     const node = this.#options.host.node();
-    // A host that was out before the call answers all the same: the caller wants to see what it still knows.
+    // A host that was already out of the cluster still responds, because the caller wants its last known state.
     if (node === null || node.exclusion() !== null) return () => undefined;
     return node.onChange(() => {
       const how = node.exclusion()?.how;
@@ -211,7 +219,7 @@ export class Bus {
       runtime: host.runtime(),
       leases: host.leases?.() ?? null,
       get blobs() {
-        // Asked for only where it is used: before `init` there are none.
+        // Resolved lazily, because there is no blob store before `init`.
         return host.blobs();
       },
       remote: async (target, call, remoteIo) => {
@@ -238,12 +246,12 @@ export class Bus {
     };
   }
 
-  /** For streams beside the bus, too. */
+  /** Watches a session for expiry or revocation. Also used by streams that do not go through the bus. */
   watch(session: EditSession): Watched {
     return this.#options.watch?.(session) ?? { signal: new AbortController().signal, release() {} };
   }
 
-  /** True when what runs now needs the session for as long as it runs. */
+  /** Checks the caller's permissions. Returns true if the session must stay valid for as long as the operation runs. */
   #authorise(operation: Operation, call: Call, caller: Caller): boolean {
     const what = `${operation.group} ${operation.command}`;
     if (operation.isSocketOnly === true && caller.via !== 'socket') {
@@ -256,14 +264,15 @@ export class Bus {
     if (needed === 'nothing') return false;
     const node = this.#options.host.node();
     if (node === null) throw new ClusterError('NOT_INITIALISED');
-    // An admin's commands concern the whole cluster: some name an environment by which they do not mean this host's.
+    // Admin commands apply to the whole cluster, so their `env` parameter may name an environment other than this
+    // host's.
     if (needed !== 'admin') assertEnv(node, envOf(call.params));
     if (needed === 'viewer' && caller.display !== undefined) return false;
     const { session } = caller;
     if (session === null || session.expiresAtWallMs <= this.#options.clock.wallMs()) {
       throw new ClusterError('LOGIN_REQUIRED', { action: what });
     }
-    // Nobody would ever hear of what was changed here.
+    // Reject changes on a removed host, because no other host would ever receive them.
     const removed = operation.isMutation && needed !== 'viewer' ? removedError(node) : null;
     if (removed !== null) throw removed;
     if (!this.#options.mayAct(session, needed, node.env)) {
@@ -291,7 +300,7 @@ export class Bus {
     };
     const tookMs = Math.round(clock.monotonicMs() - startedMs);
     log[operation.isMutation ? 'info' : 'debug']('operation', { ...entry, tookMs });
-    // A dry run that succeeds changes nothing and is left out; a refused one is audited as an attempt.
+    // A successful dry run changes nothing and is not audited. A rejected one is audited as an attempt.
     const isOnlyTold = outcome === 'ok' && isDryRun(call.params);
     if ((operation.isMutation && !isOnlyTold) || operation.privilege !== 'none')
       audit({ ...entry, params: auditedParams(call.params) });
@@ -299,8 +308,9 @@ export class Bus {
 }
 
 /**
- * The operator that a public operation was about. Such an operation runs without a session: `login` and `enter` name the operator in their answer,
- * and a login that failed at the socket was for the one who was asked for. Over the network anybody may ask for any name.
+ * Returns the operator to record for a public operation, which runs without a session. `login` and `enter` name the
+ * operator in their response. A failed login uses the requested name, but only on the local socket, because anyone can
+ * send any name over the network.
  */
 function operatorMeant(call: Call, caller: Caller, answer: unknown): string | null {
   const told = answer === undefined && caller.via === 'socket' ? call.params : answer;
@@ -308,7 +318,7 @@ function operatorMeant(call: Call, caller: Caller, answer: unknown): string | nu
   return nameSchema.safeParse(operator).data ?? null;
 }
 
-/** The rules of `Access` in operation.ts. */
+/** Returns the permission that a call requires. The rules are documented at `Access` in operation.ts. */
 function neededRight(access: Access, via: Caller['via']): 'nothing' | Right {
   switch (access) {
     case 'public':
@@ -329,7 +339,7 @@ function parseParams(operation: Operation, params: unknown): unknown {
   throw paramsError(operation, parsed.error, params);
 }
 
-/** USAGE for parameters that do not exist, INVALID for values; at most five of them, by field name. */
+/** Builds a USAGE error for unknown parameters or an INVALID error for bad values, naming at most five fields. */
 function paramsError(operation: Operation, error: ZodError, params: unknown): ClusterError {
   const command =
     operation.group === 'cluster' ? operation.command : `${operation.group} ${operation.command}`;
@@ -357,7 +367,7 @@ function envOf(params: unknown): string | undefined {
   return typeof env === 'string' ? env : undefined;
 }
 
-/** Only operations that know `dryRun` let it pass. */
+/** Whether the call is a dry run. Operations that do not support `dryRun` reject the parameter during validation. */
 function isDryRun(params: unknown): boolean {
   return (
     typeof params === 'object' && params !== null && 'dryRun' in params && params.dryRun === true

@@ -1,10 +1,13 @@
-/** How an operation is defined, and the parameters that many of them take. */
+/** Helpers for defining operations, and the parameters that many operations share. */
 import { z } from 'zod';
 import type { ZodType } from 'zod';
 import type { AnswerOf } from './answer-table.ts';
 import type { Operation } from './operation.ts';
 
-/** Compares what it answers with `Answers`, keeps the types of params and data together, and forgets them for the list. */
+/**
+ * Defines an operation. Checks its parameter and response types at compile time against `Answers`, then erases them so
+ * that all operations fit in one list.
+ */
 export function define<
   Group extends string,
   Command extends string,
@@ -27,10 +30,13 @@ export const timeoutMsParam = z.int().min(1).max(waitTimeoutMsMax).default(waitT
 
 export const watchMsDefault = 5_000;
 
-/** Given, it also means that the caller waits. */
+/** Passing this parameter also implies that the caller waits for the result. */
 export const watchMsParam = z.int().min(0).max(waitTimeoutMsMax).optional();
 
-/** A host has one environment; naming another one is a mistake worth words. */
+/**
+ * A host belongs to exactly one environment. This parameter lets Trellis report an error when the caller expects a
+ * different one.
+ */
 export const envParam = { env: z.string().max(63).optional() };
 
 export const waitParams = {
@@ -45,8 +51,9 @@ export const seenPlanParam = z
   .optional();
 
 /**
- * Of operations that edit: `dryRun` only answers what would come of it. `seenPlan` is the id of the plan that it answered: the edit is refused
- * when another would come of it now, since the steps of others that wait are made with it.
+ * Parameters of operations that change the configuration. `dryRun` only reports the result. `seenPlan` is the plan ID
+ * from such a dry run: the change is rejected if it would now produce a different plan, because committing a plan also
+ * applies other operators' pending steps.
  */
 export const editParams = {
   ...waitParams,
@@ -54,7 +61,7 @@ export const editParams = {
   seenPlan: seenPlanParam,
 };
 
-/** Unknown parameters are refused by name: a misspelt one must not be silently without effect. */
+/** Builds a parameter schema that rejects unknown names, so that a misspelled parameter is not silently ignored. */
 export function params<Shape extends Readonly<Record<string, ZodType>>>(shape: Shape) {
   return z.strictObject(shape);
 }

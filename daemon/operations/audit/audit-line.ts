@@ -1,4 +1,4 @@
-/** Lines of the audit log, and what other hosts remember of them. */
+/** Types for audit log entries, and for the log heads that other hosts record. */
 import type { Caller } from '../operation.ts';
 
 export interface AuditEntry {
@@ -8,7 +8,7 @@ export interface AuditEntry {
   readonly address?: string;
   readonly operator: string | null;
   readonly session: string | null;
-  /** Parameters without values that are long or may be secret. */
+  /** The call's parameters, without values that are long or may be secret. */
   readonly params: Readonly<Record<string, unknown>>;
   /** 'ok' or an error code. */
   readonly outcome: string;
@@ -16,14 +16,14 @@ export interface AuditEntry {
 
 export interface AuditHead {
   readonly seq: number;
-  /** Hash of the newest line; '' when there is none. */
+  /** Hash of the newest line, or '' if the log is empty. */
   readonly hash: string;
 }
 
 export interface AuditLine extends AuditEntry {
   readonly v: 1;
   readonly seq: number;
-  /** Hash of the line before, without its line feed. */
+  /** Hash of the previous line, excluding its line feed. */
   readonly prev: string;
   readonly host: string;
   readonly atWallMs: number;

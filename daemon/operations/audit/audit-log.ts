@@ -1,10 +1,11 @@
 /**
- * The audit log says what was asked of this host and by whom: one JSON line per mutation, each carrying the hash of the one before, so that a
- * line cannot be changed or taken out of the middle without breaking the chain. The head is published as fact `audit`:
- * what peers have seen of it cannot be rewritten later either.
+ * The audit log records who ran which operation on this host, as one JSON line per mutation. Each line includes the
+ * hash of the previous one, so changing or removing a line in the middle breaks the hash chain. The head of the chain
+ * is published as the `audit` status fact, so history that peers have seen cannot be rewritten either.
  *
- * Two files: `audit.jsonl` and, once that is full, `audit.1.jsonl`, `audit.2.jsonl` … at most `filesMax`. Appends are
- * written in order and fsynced in batches; a line torn by a crash is cut off at the next start.
+ * The log is written to `audit.jsonl` and rotated to `audit.1.jsonl`, `audit.2.jsonl` and so on, up to `filesMax`
+ * files. Lines are appended in order and fsynced in batches. A partial line left by a crash is truncated at the next
+ * start.
  */
 import {
   closeSync,
@@ -37,7 +38,7 @@ export interface AuditLogOptions {
   readonly host: string;
   readonly clock: Clock;
   readonly log: Log;
-  /** After every batch on disk. */
+  /** Called with the new head after each batch of lines is synced to disk. */
   readonly onHead: (head: AuditHead) => void;
 }
 
@@ -70,7 +71,10 @@ export class AuditLog {
     return this.#head;
   }
 
-  /** Never throws: an operation that was done is not undone because it could not be written down; it is logged loudly. */
+  /**
+   * Appends an entry and never throws: a completed operation is not undone because auditing failed. The failure is
+   * logged as an error instead.
+   */
   append(entry: AuditEntry): void {
     if (isOfStranger(entry)) {
       this.strangers.note(entry);
@@ -88,7 +92,7 @@ export class AuditLog {
     };
     const text = JSON.stringify(line);
     try {
-      // Not while the old file is being synced: its descriptor would be closed under the thread that does it.
+      // Do not rotate during an fsync, because that would close the file descriptor while another thread uses it.
       if (this.#bytes >= fileBytesMax && !this.#isSyncing) this.#rotate();
       this.#bytes += writeSync(this.#fd, `${text}\n`);
       this.#head = { seq, hash: lineHash(text) };
@@ -98,7 +102,10 @@ export class AuditLog {
     }
   }
 
-  /** At most `max` lines of this host, newest first; damaged ones are left out. Reads files: for people, not for loops. */
+  /**
+   * Returns up to `max` audit lines, newest first, skipping corrupt ones. This reads files synchronously, so use it for
+   * user requests and not in loops.
+   */
   newest(max: number): readonly AuditLine[] {
     const lines: AuditLine[] = [];
     for (let n = 0; n < filesMax && lines.length < max; n++) {
@@ -114,8 +121,8 @@ export class AuditLog {
   }
 
   /**
-   * Finds a fault of the log as a whole: its own chain is broken, or it does not lead to what others have seen. Null: none.
-   * Lines that were dropped because the log is full are missed by nobody.
+   * Verifies the entire audit log. Returns a description of the problem if the hash chain is broken or does not match
+   * the heads that other hosts have seen, and null otherwise. Lines dropped by rotation do not count as missing.
    */
   async fault(seen: readonly AuditHead[]): Promise<string | null> {
     const wanted = new Map(seen.map(({ seq, hash }) => [seq, hash]));
@@ -141,7 +148,7 @@ export class AuditLog {
       : `its last lines are missing: others have seen ${last}`;
   }
 
-  /** Idempotent; an append after it is lost, loudly. */
+  /** Closes the log; safe to call twice. Entries appended afterwards are lost and logged as errors. */
   close(): void {
     this.strangers.write();
     if (this.#fd >= 0) closeSync(this.#fd);
@@ -176,7 +183,7 @@ export class AuditLog {
   }
 }
 
-/** Checks the chain inside one file. Returns the sequence number of the first line that breaks it, or null. */
+/** Verifies the hash chain within one file. Returns the sequence number of the first line that breaks it, or null. */
 export function firstBrokenLine(text: string): number | null {
   let before: { seq: number; hash: string } | null = null;
   for (const line of text.split('\n').filter((one) => one !== '')) {
@@ -209,7 +216,7 @@ function parseLine(line: string): { seq: number; prev: string } | null {
     if (typeof parsed?.seq !== 'number' || typeof parsed.prev !== 'string') return null;
     return { seq: parsed.seq, prev: parsed.prev };
   } catch {
-    // A torn or damaged line is an expected input: the caller cuts or reports it.
+    // Truncated or corrupt lines are expected here. The caller removes or reports them.
     return null;
   }
 }

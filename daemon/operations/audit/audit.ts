@@ -1,4 +1,7 @@
-/** `trellis audit`: what was asked of one host, newest first; apart from that, what strangers were refused. */
+/**
+ * `trellis audit`: lists the operations run on one host, newest first, or the rejected requests of unauthenticated
+ * clients.
+ */
 import { z } from 'zod';
 import type { NodeId } from '../../../crdt/ids.ts';
 import { define, envParam, params } from '../define.ts';
@@ -48,7 +51,7 @@ export function auditOperations(tools: HostTools): readonly Operation[] {
           via: line.via,
           group: line.group,
           command: line.command,
-          // Daemons of earlier releases wrote down whole commands.
+          // Redact again, because older releases logged complete command lines.
           params: auditedParams(line.params),
           result: line.outcome,
         }));

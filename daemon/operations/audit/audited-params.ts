@@ -1,15 +1,15 @@
 /**
- * Parameters as the audit log keeps them. Everybody who may look at this host reads it, so it holds no text in which people
- * write passwords: of a command the program and how many words it had, of a file how long it was.
+ * Redacts parameters for the audit log. Every viewer of this host can read the log, so it must not contain free text
+ * that could include passwords. A command is reduced to its program name and word count, and a file to its length.
  */
 
 const secretName = /pass|secret|token|code|key|seed|recovery|credential/i;
-/** Free text of people, however short. */
+/** Parameters that contain free text, which is redacted regardless of its length. */
 const textNames: ReadonlySet<string> = new Set(['text', 'environment']);
 const auditedTextMax = 64;
 const auditedFieldsMax = 20;
 
-/** Short values of harmless names; of the rest only that they were there. Done twice it changes nothing. */
+/** Keeps short values of non-sensitive parameters and replaces all other values with a placeholder. Idempotent. */
 export function auditedParams(params: unknown): Record<string, unknown> {
   if (typeof params !== 'object' || params === null) return {};
   const out: Record<string, unknown> = {};
@@ -25,14 +25,17 @@ function auditedParam(name: string, value: unknown): unknown {
   return isText ? `(${value.length} characters)` : auditedValue(value);
 }
 
-/** 'psql (2 words)'. A word with `=` in front of a program sets a variable. */
+/** Summarizes a command as 'psql (2 words)'. A first word that contains `=` sets a variable, so it is hidden. */
 function auditedCommand(words: readonly unknown[]): string {
   const [program] = words;
   const isName = typeof program === 'string' && /^[\w./+-]{1,64}$/.test(program);
   return `${isName ? program : '(a program)'} (${words.length} ${words.length === 1 ? 'word' : 'words'})`;
 }
 
-/** 'api-token=(hidden)' for 'api-token=x', where people give values with their names; any other text as it is. */
+/**
+ * Hides the value of a NAME=VALUE pair with a sensitive name: 'api-token=x' becomes 'api-token=(hidden)'. Other text is
+ * unchanged.
+ */
 export function withoutSecret(text: string): string {
   const [name = ''] = text.split('=', 1);
   return name.length < text.length && secretName.test(name) ? `${name}=(hidden)` : text;

@@ -1,8 +1,9 @@
 /**
- * Requests of strangers over HTTPS, counted by address and written once a minute to a file of its own: however
- * often somebody knocks, the audit log keeps who changed what.
+ * Counts HTTPS requests from unauthenticated clients by address and writes the counts to a separate file once a minute.
+ * This way a flood of requests cannot push real changes out of the audit log.
  *
- * Two files, `strangers.jsonl` and, once that is full, `strangers.1.jsonl`. What is not written yet when the daemon dies is lost.
+ * The log is written to `strangers.jsonl` and rotated to `strangers.1.jsonl`. Counts that are still in memory are lost
+ * if the daemon crashes.
  */
 import { appendFileSync, existsSync, readFileSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +12,7 @@ import type { Clock, Log, Timer } from '../../ports.ts';
 import type { AuditEntry } from './audit-line.ts';
 
 const writeEveryMs = 60_000;
-/** Different callers and answers told apart within a minute; the rest is counted together. */
+/** Maximum number of distinct combinations of client and outcome per minute. Further ones are counted together. */
 const kindsMax = 64;
 const fileBytesMax = 1 << 20;
 const fileName = 'strangers.jsonl';
@@ -20,17 +21,20 @@ const others = '(others)';
 
 export interface StrangerLine {
   readonly v: 1;
-  /** End of the minute. */
+  /** End of the one-minute counting interval. */
   readonly atWallMs: number;
-  /** 'operator login'. */
+  /** The requested operation, such as 'operator login'. */
   readonly asked: string;
   readonly address: string;
-  /** Error code, 'checked' or 'introduced'. */
+  /** An error code, 'checked' or 'introduced'. */
   readonly outcome: string;
   readonly count: number;
 }
 
-/** False for a login that succeeded: the audit log has it, with the name of the operator. */
+/**
+ * Whether an entry comes from an unauthenticated client. A successful login does not: it goes into the audit log with
+ * the operator's name.
+ */
 export function isOfStranger(entry: AuditEntry): boolean {
   return (
     entry.via === 'https' && entry.session === null && !['ok', 'admitted'].includes(entry.outcome)
@@ -79,7 +83,7 @@ export class StrangerLog {
     }
   }
 
-  /** Newest first, what was counted since the last minute included. */
+  /** Returns up to `max` lines, newest first, including the counts of the current minute. */
   newest(max: number): readonly StrangerLine[] {
     this.write();
     const lines = [oldName, fileName].flatMap((name) => {
@@ -94,7 +98,7 @@ export class StrangerLog {
   }
 }
 
-/** Null for what a crash left half written. */
+/** Parses one line, or returns null for a partial line left by a crash. */
 function parseLine(text: string): StrangerLine | null {
   try {
     const line = JSON.parse(text) as Partial<StrangerLine> | null;

@@ -1,16 +1,19 @@
 /**
- * Shapes of the answers about this host's life as a member, operators and the audit log: types only. A contract: add fields, never
- * change or drop one.
+ * Response types for cluster membership, operators and the audit log. These are a stable API: add fields, but never
+ * change or remove one.
  */
 import type { LoginAnswer } from '../operators/operator-answers.ts';
 
-/** Up to `socket` of every daemon; the rest is absent where it belongs to no cluster. */
+/**
+ * Information about this host. The fields up to `socket` are always present; the others are omitted if the host is not
+ * in a cluster.
+ */
 export interface InfoAnswer {
   readonly isMember: boolean;
   readonly version: string;
   readonly stateDir: string;
   readonly socket: string;
-  /** Why this host is no member any more. */
+  /** Why this host is no longer a cluster member. */
   readonly trouble?: string;
   readonly clusterId?: string;
   readonly clusterName?: string;
@@ -18,38 +21,38 @@ export interface InfoAnswer {
   readonly host?: { readonly id: string; readonly node: string; readonly name: string | null };
   readonly roles?: readonly string[];
   readonly addresses?: readonly string[];
-  /** Address that others are told. */
+  /** The address that this host advertises to other hosts. */
   readonly advertise?: string | null;
-  /** 'address:port' of this API. */
+  /** The 'address:port' of this host's API. */
   readonly api?: string | null;
-  /** Certificate of the cluster, PEM: every host proves itself by it. */
+  /** The cluster's CA certificate in PEM format, which is used to verify every host. */
   readonly caPem?: string;
   readonly peerPort?: number | null;
   readonly isReady?: boolean;
   readonly engine?: 'ok' | 'absent' | 'hung' | null;
   readonly members?: { readonly total: number; readonly alive: number };
-  /** Under whom the call ran; null: nobody is logged in. */
+  /** The operator who made this call, or null if no operator is logged in. */
   readonly operator?: string | null;
 }
 
 export interface LeaveAnswer {
   readonly name: string;
-  /** Absent with `dryRun`, as is `toldPeers`. */
+  /** The cluster's ID. Omitted with `dryRun`, as is `toldPeers`. */
   readonly clusterId?: string;
-  /** Live members that know of it. */
+  /** Number of online members that were notified that this host left. */
   readonly toldPeers?: number;
-  /** Storage that only this host has, one line each. Absent: there is none. */
+  /** One line for each storage whose data exists only on this host. Omitted if there is none. */
   readonly files?: readonly string[];
-  /** With `dryRun`: the same lines. */
+  /** With `dryRun`, the lines that `files` would contain. */
   readonly plan?: readonly string[];
 }
 
 export interface EnterAnswer extends LoginAnswer {
-  /** Made because none was given; shown once, kept nowhere. */
+  /** The generated passphrase, if none was provided. It is shown once and never stored. */
   readonly passphrase?: string;
 }
 
-/** All three null: nobody is logged in. */
+/** The current login. `operator`, `session` and `expiresAt` are null if no operator is logged in. */
 export interface WhoAnswer {
   readonly operator: string | null;
   readonly session: string | null;
@@ -57,22 +60,22 @@ export interface WhoAnswer {
   readonly via: 'socket' | 'https' | 'peer';
 }
 
-/** Of a `logout` on this host, or of this token. */
+/** Result of logging out on this host, or of logging out the current token. */
 export interface OwnLogoutAnswer {
   readonly operators: readonly string[];
-  /** Operator under whose login the socket of this host acts from now on; null: nobody. Absent over HTTPS. */
+  /** The operator whose login this host's socket uses from now on, or null if there is none. Omitted over HTTPS. */
   readonly next?: string | null;
 }
 
 export interface OperatorCodeAnswer {
   readonly name: string;
   readonly right: string;
-  /** Null: in all environments. */
+  /** The environment in which the permission applies, or null for all environments. */
   readonly env: string | null;
-  /** Secret: whoever has it becomes this operator. */
+  /** A secret code. Anyone who has it can register as this operator. */
   readonly code: string;
   readonly expiresAt: string;
-  /** An earlier code for this name has ended. */
+  /** Whether this code replaced an earlier code for the same name. */
   readonly isReplaced: boolean;
 }
 
@@ -83,70 +86,70 @@ export interface OperatorRightsAnswer {
 
 export interface OperatorRemovedAnswer {
   readonly name: string;
-  /** There was only a code for him. */
+  /** Whether the operator had only been invited and had not yet used their code. */
   readonly wasInvited: boolean;
-  /** Values in force that he had set. */
+  /** Number of current configuration values that this operator had set. */
   readonly changes: number;
-  /** One line for each step that was taken, or with `dryRun` would be. */
+  /** One line for each step that was taken or, with `dryRun`, would be taken. */
   readonly plan: readonly string[];
 }
 
 export interface PassphraseAnswer {
   readonly operator: string;
   readonly newKey: boolean;
-  /** Made because none was given; shown once, kept nowhere. */
+  /** The generated passphrase, if none was provided. It is shown once and never stored. */
   readonly passphrase?: string;
 }
 
 export interface RecoverAnswer {
   readonly cluster: string;
-  /** Null with `check`. */
+  /** The recovered operator, or null with `check`. */
   readonly operator: string | null;
   readonly removed: readonly string[];
-  /** Made because none was given; shown once, kept nowhere. */
+  /** The generated passphrase, if none was provided. It is shown once and never stored. */
   readonly passphrase?: string;
 }
 
 export interface AuditRow {
   readonly at: string;
   readonly seq: number;
-  /** Null: nobody was logged in. */
+  /** The operator who made the call, or null if no operator was logged in. */
   readonly operator: string | null;
   readonly via: string;
   readonly group: string;
   readonly command: string;
-  /** Without secrets and long values. */
+  /** The call's parameters, without secrets and long values. */
   readonly params: Readonly<Record<string, unknown>>;
-  /** 'ok' or the code of an error. */
+  /** 'ok' or an error code. */
   readonly result: string;
 }
 
-/** Refusals of strangers, counted by the minute. */
+/** Rejected requests from unauthenticated clients, counted per minute. */
 export interface StrangerRow {
   readonly at: string;
   readonly asked: string;
   readonly address: string;
   readonly result: string;
-  /** Within the minute before `at`. */
+  /** Number of requests in the minute before `at`. */
   readonly count: number;
 }
 
-/** Of `display ls`. */
+/** One row of `display ls`. */
 export interface DisplayRow {
   readonly name: string;
-  /** Added by him. */
+  /** The operator who added the display. */
   readonly operator: string;
   readonly since: string;
 }
 
-/** Of `display add`. */
+/** Response of `display add`. */
 export interface DisplayAnswer {
   readonly name: string;
-  /** Shows the cluster until the display is taken away. */
+  /** A URL that shows the cluster's status until the display is removed. */
   readonly url: string;
-  /** The same at every address of this host, best first. */
+  /** The same URL for each address of this host, preferred address first. */
   readonly urls: readonly string[];
-  /** SHA-256 of the certificate, of which browsers will warn. */
+  /** SHA-256 fingerprint of the TLS certificate, to compare when the browser shows a certificate warning. */
   readonly fingerprint: string;
 }
 
@@ -154,6 +157,6 @@ export interface ReconnectAnswer {
   readonly host: string;
   /** The member was already connected, so the address was not used. */
   readonly wasConnected: boolean;
-  /** With `dryRun`: what it would do. */
+  /** With `dryRun`, the steps that would be taken. */
   readonly plan?: readonly string[];
 }

@@ -1,4 +1,4 @@
-/** Making, entering and leaving a cluster, and what this host is. */
+/** Operations that create, join and leave a cluster, and that show information about this host. */
 import { z } from 'zod';
 import { hostname } from 'node:os';
 import { isAbsolute } from 'node:path';

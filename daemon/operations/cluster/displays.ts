@@ -1,4 +1,6 @@
-/** Displays on walls: an address of the page for each, which shows the cluster without a login and can do nothing. */
+/**
+ * Operations for wall displays. Each display gets a web UI URL that shows the cluster read-only and without a login.
+ */
 import { nameSchema } from '../../../crdt/records.ts';
 import type { Displays } from '../../trust/displays.ts';
 import type { DisplayAnswer, DisplayRow } from './cluster-answers.ts';
@@ -45,7 +47,7 @@ export function displayOperations({ lifecycle, displays }: DisplayDeps): readonl
         const { operator } = sessionOf(context, 'a display');
         const { addresses, fingerprint } = cluster.webPage();
         const token = displays.add(name, { operator, sinceWallMs: context.clock.wallMs() });
-        // In the fragment, which browsers keep to themselves.
+        // The token goes in the URL fragment, which browsers do not send to servers.
         const urls = addresses.map((address) => `https://${address}/ui/kiosk#display=${token}`);
         return { name, url: urls[0] ?? '', urls, fingerprint };
       },

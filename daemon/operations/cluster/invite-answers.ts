@@ -1,20 +1,20 @@
-/** Shapes of the answers about invitations: types only. */
+/** Response types for invitations. */
 import type { InviteState } from '../../trust/invites.ts';
 
 export interface InviteAnswer {
   readonly id: string;
-  /** For a root shell on the new host, in the form that was asked for. */
+  /** The command to run as root on the new host, in the requested form. */
   readonly command: string;
   readonly expiresAt: string;
-  /** Secret: whoever has it may join. */
+  /** A secret code. Anyone who has it can join a host to the cluster. */
   readonly code: string;
   readonly caPem: string;
-  /** 'address:port' that the new host tries. */
+  /** The 'address:port' of each member that the new host tries to contact. */
   readonly peers: readonly string[];
   readonly env: string;
   readonly roles: readonly string[];
   readonly uses: number;
-  /** Absent: there is nothing to say. */
+  /** Notes for the user. Omitted if there are none. */
   readonly notes?: readonly string[];
 }
 
@@ -30,24 +30,26 @@ export interface InviteRow {
   readonly meta: Readonly<Record<string, string>>;
   readonly madeBy: string | null;
   readonly madeOn: string | null;
-  /** Hosts that came with it, newest first: at most 32, and those that are no members only for an hour. */
+  /**
+   * Up to 32 hosts that used this invitation, newest first. Hosts that are not members are listed for only one hour.
+   */
   readonly progress: readonly InvitedHost[];
 }
 
 export interface InvitedHost {
-  /** Null: it has not said. */
+  /** The host's name, or null if it has not reported one. */
   readonly host: string | null;
-  /** From which it was heard; '' when nobody knows. */
+  /** The address that the host connected from, or '' if it is unknown. */
   readonly address: string;
   /**
-   * `asked`: for the installer; `checked`: its code is good, it installs; `refused`: see `reason`, it may try again; `joined`: a
-   * member that is not ready yet.
+   * The host's progress. `asked`: it requested the installer. `checked`: its code is valid and it is installing.
+   * `refused`: it was rejected (see `reason`) and may retry. `joined`: it is a member but is not ready yet.
    */
   readonly step: 'asked' | 'checked' | 'refused' | 'joined' | 'ready';
-  /** Only of `refused`. */
+  /** Why the host was rejected. Set only when `step` is `refused`. */
   readonly reason: string | null;
   readonly todo: string | null;
-  /** Of its last step; of a member, when it was admitted. */
+  /** Time of the host's last step or, for a member, the time when it joined. */
   readonly at: string;
 }
 

@@ -1,4 +1,4 @@
-/** Invitations: the line that makes a new host a member, which there are, and how one ends. */
+/** Operations that create, list, watch and revoke invitations for new hosts. */
 import { z } from 'zod';
 import { hex } from '../../../crdt/ids.ts';
 import type { SessionId } from '../../../crdt/ids.ts';
@@ -32,21 +32,21 @@ import { clusterOf } from './lifecycle.ts';
 import type { ClusterAccess, Lifecycle } from './lifecycle.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 
-/** Peers named in one line for a new host: tried in turn. */
+/** Maximum number of peers listed in a join command. The new host tries them in order. */
 const commandPeersMax = 5;
 const watchMsMax = 3_600_000;
 
 export interface InviteDeps {
   readonly lifecycle: Lifecycle;
-  /** `bootstrap/join-script.ts`. */
+  /** Builds the join command. Implemented in `bootstrap/join-script.ts`. */
   readonly renderInvitation: (
     target: {
       readonly caPem: string;
-      /** 'address:port'. */
+      /** The 'address:port' of each peer. */
       readonly peers: readonly string[];
       readonly clusterName: string;
       readonly code: string;
-      /** Id of the invitation. */
+      /** The invitation's ID. */
       readonly invite: string;
     },
     form: InvitationForm,
@@ -132,7 +132,9 @@ function levelOfEnv(node: NodeApi): number {
   return levelOf(node.reader(`env/${node.env}`).leaf('settings', levelPointer));
 }
 
-/** A role may be made later; one that was misspelt never is. */
+/**
+ * Warns about roles that do not exist. They are allowed because they may be created later, but they may also be typos.
+ */
 function unknownRoles(node: NodeApi, asked: readonly string[]): readonly string[] {
   const known = node.envView().roles;
   return asked
@@ -143,7 +145,10 @@ function unknownRoles(node: NodeApi, asked: readonly string[]): readonly string[
     );
 }
 
-/** Where there is no role but the one that was made for everybody, a new host gets it as well. */
+/**
+ * If no roles were requested and the environment has only the automatically created default role, the new host gets
+ * that role.
+ */
 function rolesToGive(node: NodeApi, asked: readonly string[]): readonly string[] {
   const known = [...node.envView().roles.keys()];
   return asked.length === 0 && known.join() === firstRoleName ? known : asked;
@@ -207,7 +212,8 @@ function inviteWatch({ lifecycle }: InviteDeps): Operation {
         check: () => {
           const hosts = invitedHosts(cluster, nowMs())(invite.id);
           for (const one of hosts.toReversed()) {
-            // Keyed by name first: the address of a host may be heard later, and the same step would be told twice.
+            // Prefer the name as the key. A host's address may become known later, and the same step would then be
+            // reported twice.
             const step = `${one.host ?? one.address} ${one.step} ${one.reason ?? ''}`;
             if (!told.has(step)) context.progress(invitedWords(one));
             told.add(step);
@@ -226,7 +232,10 @@ function inviteWatch({ lifecycle }: InviteDeps): Operation {
   });
 }
 
-/** All hosts that it is for are ready, or nobody else can come. Fails with CONFLICT when nobody came at all. */
+/**
+ * Whether all invited hosts are ready, or no further host can join. Throws CONFLICT if the invitation expired or was
+ * revoked before any host joined.
+ */
 function isOver(
   roster: RosterAccess,
   invite: InviteRecord,
@@ -258,7 +267,10 @@ function findInvite(roster: RosterAccess, id: string): InviteRecord {
   throw new ClusterError('AMBIGUOUS', { name: id, kind: 'invitation', choices });
 }
 
-/** Operator and host behind a session that signed something; null where nobody here knows it any more. */
+/**
+ * Returns a function that looks up the operator and host of a signing session. Both are null if this host no longer
+ * knows the session.
+ */
 function makers({
   node,
   roster,
@@ -266,7 +278,7 @@ function makers({
   const operators = new Map(
     roster.operatorsEver().map(({ publicKey, name }) => [hex(publicKey), name]),
   );
-  // A host that was removed since is the one that matters most.
+  // Include removed hosts, because invitations created on them are the most important to identify.
   const hosts = hostNames(node);
   return (id) => {
     const session = roster.session(id as SessionId);
@@ -327,7 +339,7 @@ function publish(cluster: ClusterAccess, record: Uint8Array): void {
   });
 }
 
-/** Addresses that were asked for, then this host, then other live members. */
+/** Returns the peers for a join command: the requested addresses first, then this host, then other online members. */
 function peersOf(cluster: ClusterAccess, addrs: readonly string[]): readonly string[] {
   const known = cluster.apiPeers();
   const port = Number(/:(\d+)$/.exec(known[0] ?? '')?.[1] ?? apiPortDefault);

@@ -1,4 +1,7 @@
-/** How far the hosts of an invitation have come: members by the roster, the others by what members saw of them. */
+/**
+ * Tracks the progress of invited hosts. Members are read from the roster, and other hosts from the join attempts that
+ * members reported.
+ */
 import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import { hostNames } from '../../host-names.ts';
 import { attemptsSaid, progressTopic } from '../../trust/join-progress.ts';
@@ -10,7 +13,7 @@ import type { ClusterAccess } from './lifecycle.ts';
 
 const hostsMax = 32;
 
-/** Looks at everything once; then answers for each invitation. */
+/** Reads the cluster state once and returns a function that lists the hosts of any invitation. */
 export function invitedHosts(
   { node, roster }: Pick<ClusterAccess, 'node' | 'roster'>,
   nowWallMs: number,
@@ -25,7 +28,9 @@ export function invitedHosts(
   const [everNodes, liveNodes] = [ever, live].map(
     (all) => new Set<string>(all.map((member) => member.node)),
   );
-  /** A member has a row already; one that has left is shown again only when its installer has said why. */
+  /**
+   * Current members already have a row. A host that has left is shown again only if its installer reported a reason.
+   */
   const isShown = ({ node: key, step }: HostAttempt): boolean =>
     key === null || (step === 'joined' ? everNodes : liveNodes)?.has(key) !== true;
   const names = hostNames(node);

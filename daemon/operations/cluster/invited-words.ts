@@ -1,4 +1,4 @@
-/** How far an invited host has come, in words for people. Light: the command line reads it, too. */
+/** Formats the progress of an invited host for users. Keep the imports light, because the CLI loads this file too. */
 import type { InvitedHost } from './invite-answers.ts';
 
 export function invitedWords({ host, address, step, reason, todo }: InvitedHost): string {

@@ -1,6 +1,6 @@
 /**
- * How a daemon becomes a member and stops being one, as `init`, `join`, `leave` and the other operations of cluster and
- * operators see it. `daemon/daemon.ts` implements it: it brings the node up and down in this process.
+ * The interface through which `init`, `join`, `leave` and the other cluster and operator operations manage this
+ * daemon's membership. `daemon/daemon.ts` implements it by starting and stopping the node in this process.
  */
 import type { NodeId, SessionId } from '../../../crdt/ids.ts';
 import { ClusterError } from '../../errors.ts';
@@ -11,72 +11,86 @@ import type { Login } from '../../trust/login-files.ts';
 import type { RosterAccess } from '../../trust/roster-access.ts';
 
 export interface Lifecycle {
-  /** Null before `init` or `join` and after `leave`. */
+  /** The cluster that this daemon belongs to. Null before `init` or `join`, and after `leave`. */
   cluster(): ClusterAccess | null;
-  /** Of this daemon, also before it belongs to a cluster. */
+  /** Details of this daemon, available even before it joins a cluster. */
   readonly host: { readonly version: string; readonly stateDir: string; readonly socket: string };
   /**
-   * Founds a cluster of one (`trust/found.ts` makes keys and records), persists all of it and brings the node up. The
-   * first operator is logged in on this host afterwards. Fails with ALREADY_MEMBER, PASSPHRASE_WEAK, DISK_FULL; then
-   * nothing is left in the state directory.
+   * Creates a single-host cluster (`trust/found.ts` generates the keys and records), persists it and starts the node.
+   * The first operator is then logged in on this host. Fails with ALREADY_MEMBER, PASSPHRASE_WEAK or DISK_FULL, and
+   * leaves nothing in the state directory in that case.
    */
   init(request: InitRequest, control: Control): Promise<InitOutcome>;
   /**
-   * Joins over HTTPS (`trust/join-client.ts`), persists the answer and brings the node up. Fails with ALREADY_MEMBER,
-   * INVITE_REFUSED, JOIN_REFUSED, JOIN_UNREACHABLE; then nothing is left but the host id.
+   * Joins a cluster over HTTPS (`trust/join-client.ts`), persists the response and starts the node. Fails with
+   * ALREADY_MEMBER, INVITE_REFUSED, JOIN_REFUSED or JOIN_UNREACHABLE, and keeps only the host ID in that case.
    */
   join(request: JoinRequest, control: Control): Promise<JoinOutcome>;
-  /** Publishes the departure, purges what the plugins own on this host, stops the node, wipes keys and cluster state. */
+  /**
+   * Announces that this host is leaving, removes everything that the plugins manage on it, stops the node, and deletes
+   * the keys and cluster state.
+   */
   leave(request: LeaveRequest, control: Control): Promise<LeaveOutcome>;
 }
 
 export interface Control {
   readonly signal: AbortSignal;
-  /** Shown to the user while it takes longer. */
+  /** Shows a progress message to the user during a slow operation. */
   progress(text: string): void;
 }
 
-/** Fails with NOT_INITIALISED. */
+/** Returns the daemon's cluster, or throws NOT_INITIALISED if it has none. */
 export function clusterOf(lifecycle: Lifecycle): ClusterAccess {
   const cluster = lifecycle.cluster();
   if (cluster === null) throw new ClusterError('NOT_INITIALISED');
   return cluster;
 }
 
-/** A cluster this daemon belongs to. */
+/** Access to the cluster that this daemon belongs to. */
 export interface ClusterAccess {
   readonly node: NodeApi;
   readonly roster: RosterAccess;
   readonly sessions: SessionKeeper;
-  /** The cluster's certificate authority, PEM. */
+  /** The cluster's CA certificate in PEM format. */
   readonly caPem: string;
-  /** May this session sign something new about a document? */
+  /** Whether the session is allowed to sign new changes to the document. */
   mayWrite(session: SessionId, doc: DocName): boolean;
-  /** 'address:port' of HTTPS APIs: own first, then those of live members. */
+  /** The 'address:port' of HTTPS APIs: this host's first, then those of online members. */
   apiPeers(): readonly string[];
   /** Dials a member at this IP address before its known ones. Null removes the address. */
   dialAt(node: NodeId, address: string | null): void;
-  /** Unlocks an operator's key on this host (`trust/login.ts`). Fails with LOGIN_REFUSED. */
+  /** Unlocks an operator's key on this host (see `trust/login.ts`). Fails with LOGIN_REFUSED. */
   login(request: LoginRequest): Promise<EditSession>;
-  /** Makes a signed record durable and tells others. Fails with JOIN_REFUSED, DISK_FULL. */
+  /** Persists a signed record and sends it to the other hosts. Fails with JOIN_REFUSED or DISK_FULL. */
   keep(record: SignedBytes): Promise<void>;
-  /** Starts a login whose key is at hand. `isKept`: the socket uses it. */
+  /** Starts a session for a login whose key is already unlocked. With `isKept`, the local socket uses this login. */
   begin(login: Login, isKept: boolean): EditSession;
-  /** A browser's session under a login that this host keeps (`trust/login.ts`); null: that login is over. */
+  /**
+   * Starts a browser session under a login stored on this host (see `trust/login.ts`). Returns null if that login is no
+   * longer valid.
+   */
   beginBeside(loginKey: string): EditSession | null;
-  /** Where browsers reach this host, 'address:port', best first, and the SHA-256 of the certificate that they meet. */
+  /**
+   * The 'address:port' pairs at which browsers reach this host, preferred first, and the SHA-256 fingerprint of the
+   * certificate that it serves.
+   */
   webPage(): { readonly addresses: readonly string[]; readonly fingerprint: string };
-  /** A new operator chooses his passphrase (`trust/operator-codes.ts`). Fails with OPERATOR_CODE_REFUSED, PASSPHRASE_WEAK. */
+  /**
+   * Registers a new operator with their code and chosen passphrase (see `trust/operator-codes.ts`). Fails with
+   * OPERATOR_CODE_REFUSED or PASSPHRASE_WEAK.
+   */
   enter(request: EnterRequest): Promise<EditSession>;
-  /** Names of the operators logged out. */
+  /** Returns the names of the operators who were logged out. */
   logout(operator: string | null): Promise<readonly string[]>;
 }
 
 export interface LoginRequest {
-  /** Null: the only one there is. */
+  /** The operator's name, or null to use the cluster's only operator. */
   readonly operator: string | null;
   readonly passphrase: string;
-  /** False over HTTPS: the login lives in memory only, and is not the one that the socket uses. */
+  /**
+   * Whether to store the login and use it for the local socket. False over HTTPS, where logins exist only in memory.
+   */
   readonly isKept: boolean;
 }
 
@@ -87,19 +101,22 @@ export interface EnterRequest {
 }
 
 export interface InitRequest {
-  /** Of the cluster. */
+  /** The cluster's name. */
   readonly name: string;
   readonly env: string;
   readonly operator: string;
-  /** Null: one is generated. */
+  /** The operator's passphrase, or null to generate one. */
   readonly passphrase: string | null;
-  /** Null: the machine's host name, made a DNS label. */
+  /** The host's name, or null to use the system hostname converted to a DNS label. */
   readonly hostName: string | null;
   readonly roles: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
-  /** Where the daemon writes the recovery key (0600, must not exist); null: it is in the answer, once. */
+  /**
+   * The file to write the recovery key to (mode 0600, must not exist). If null, the key is returned once in the
+   * response.
+   */
   readonly recoveryFile: string | null;
-  /** Nobody reads the answer: a generated passphrase goes into `recoveryFile` as well. */
+  /** Set when no user will read the response. A generated passphrase is then also written to `recoveryFile`. */
   readonly isUnattended?: boolean;
 }
 
@@ -110,23 +127,26 @@ export interface InitOutcome {
   readonly operator: string;
   readonly hostId: string;
   readonly hostName: string;
-  /** Only when it was generated; shown once, kept nowhere. */
+  /** The passphrase, if it was generated. It is shown once and never stored. */
   readonly passphrase?: string;
-  /** The recovery key; absent when it was written to `recoveryFile`. Kept nowhere. */
+  /** The recovery key, which Trellis does not store. Omitted if it was written to `recoveryFile`. */
   readonly recovery?: string;
   readonly recoveryFile?: string;
-  /** Containers that this host ran as another member: ended and removed, their data kept. Absent: there were none. */
+  /**
+   * Containers left from an earlier membership of this host, which were stopped and removed. Their data is kept.
+   * Omitted if there were none.
+   */
   readonly ended?: readonly string[];
 }
 
 export interface JoinRequest {
-  /** 'address:port' of HTTPS APIs, tried in turn. */
+  /** The 'address:port' of the HTTPS APIs to try, in order. */
   readonly peers: readonly string[];
   readonly caPem: string;
   readonly code: string;
-  /** Null: the machine's host name, made a DNS label. */
+  /** The host's name, or null to use the system hostname converted to a DNS label. */
   readonly hostName: string | null;
-  /** Empty: those of the invite. */
+  /** The host's roles. If empty, the roles of the invitation are used. */
   readonly roles: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
 }
@@ -140,18 +160,21 @@ export interface JoinOutcome {
   readonly roles: readonly string[];
   /** The peer that admitted this host. */
   readonly peer: string;
-  /** As of `InitOutcome`. */
+  /**
+   * Containers left from an earlier membership of this host, which were stopped and removed. Their data is kept.
+   * Omitted if there were none.
+   */
   readonly ended?: readonly string[];
 }
 
 export interface LeaveRequest {
-  /** Leave although nobody could be told. */
+  /** Leave even if no other host could be notified. */
   readonly isForced: boolean;
 }
 
 export interface LeaveOutcome {
   readonly clusterId: string;
   readonly name: string;
-  /** Live members that know of it. */
+  /** Number of online members that were notified that this host left. */
   readonly toldPeers: number;
 }

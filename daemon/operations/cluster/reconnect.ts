@@ -1,4 +1,6 @@
-/** `trellis host reconnect`: finds a member again after both it and this host have changed their addresses. */
+/**
+ * `trellis host reconnect`: reconnects to a member after both that member and this host have changed their addresses.
+ */
 import { isIP } from 'node:net';
 import { z } from 'zod';
 import { ClusterError } from '../../errors.ts';
@@ -11,7 +13,7 @@ import type { ReconnectAnswer } from './cluster-answers.ts';
 import { clusterOf } from './lifecycle.ts';
 import type { Lifecycle } from './lifecycle.ts';
 
-/** A dial of the old addresses may have to time out first. */
+/** Long enough for a connection attempt to the old addresses to time out first. */
 const connectMsMax = 45_000;
 
 export function reconnectOperation(lifecycle: Lifecycle): Operation {

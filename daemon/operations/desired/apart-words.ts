@@ -1,15 +1,18 @@
-/** Services that share networks and may be on different hosts, in few words. Light, since the command line and the page load it, too. */
+/**
+ * Summarizes services that share a network but may run on different hosts. Keep the imports light, because the CLI and
+ * the web UI load this file too.
+ */
 import { listed } from '../../../crdt/listed.ts';
 import type { ApartServices } from './apply-answers.ts';
 
 export interface ApartGroup {
-  /** 'db, web and worker'. */
+  /** The service names, such as 'db, web and worker'. */
   readonly services: string;
-  /** 'network back', 'networks back and front'. */
+  /** The network names, such as 'network back' or 'networks back and front'. */
   readonly networks: string;
 }
 
-/** One for all that are in the same networks, however many pairs they make. */
+/** Merges pairs of services into one group for each set of services that share the same networks. */
 export function apartGroups(apart: readonly ApartServices[]): readonly ApartGroup[] {
   const byNetwork = new Map<string, Set<string>>();
   for (const { network, service, other } of apart) {

@@ -1,99 +1,119 @@
-/** Notes of `apply` and `plan` on a file, as programs parse them. A contract: add fields, never change or drop one. */
+/**
+ * Types for the notes that `apply` and `plan` return about a file. These are a stable API: add fields, but never change
+ * or remove one.
+ */
 
-/** Consequences of an apply for things that are there already, where no step tells them. */
+/** Effects of an apply on existing objects that the plan's steps do not show. */
 export interface ApplyNotes {
-  /** '<kind> <name>' of what this source made and the file has no longer; it stays without `prune`. */
+  /**
+   * Objects ('<kind> <name>') that were created from this source but are no longer in the file. They are kept unless
+   * `prune` is set.
+   */
   readonly absent: readonly string[];
-  /** Services of the file that somebody has stopped. */
+  /** Services in the file that an operator has stopped. */
   readonly stopped: readonly string[];
   readonly unused: readonly UnusedFiles[];
-  /** Services that share a network and may be on different hosts. Absent: none, or the daemon does not say. */
+  /**
+   * Services that share a network but may run on different hosts. Omitted if there are none or the daemon does not
+   * report them.
+   */
   readonly apart?: readonly ApartServices[];
-  /** Storage that does not begin on the host that was named for it. Absent: none, or the daemon does not say. */
+  /**
+   * Storage that is not initialized on the requested host because it already exists. Omitted if there is none or the
+   * daemon does not report it.
+   */
   readonly settled?: readonly SettledStorage[];
-  /** Fields that the file leaves out, and that stay all the same. Absent: none, or the daemon does not say. */
+  /**
+   * Fields that the file omits but that keep their values. Omitted if there are none or the daemon does not report
+   * them.
+   */
   readonly foreign?: readonly ForeignFields[];
-  /** Of a plan or a dry run. Absent: none, it is being done, or the daemon does not say. */
+  /**
+   * Images that were not found in the cluster or on this host, for a plan or dry run. Omitted if there are none, in a
+   * real apply, or if the daemon does not report them.
+   */
   readonly unseenImages?: readonly UnseenImage[];
-  /** One for each replicated storage. Absent: none, or the daemon does not say. */
+  /** One note for each replicated storage. Omitted if there are none or the daemon does not report them. */
   readonly replication?: readonly ReplicationNote[];
 }
 
 export interface ReplicationNote {
   readonly storage: string;
-  /** 'snapshots' or 'rsync'. */
+  /** The replication method: 'snapshots' or 'rsync'. */
   readonly method: string;
   /** The storage has never been active, so `method` is a prediction. */
   readonly isNew: boolean;
-  /** Why it uses rsync, or another method than its file says; null: neither is the case. */
+  /** Why the storage uses rsync or a different method than its file specifies. Null if neither applies. */
   readonly reason: string | null;
   /** The storage's services also mount NFS or CIFS volumes, which are not replicated. */
   readonly hasNetworkVolumes?: boolean;
 }
 
-/** An object of another file, as `apply`, `plan` and `diff` tell of it. */
+/** An object that belongs to another file, as reported by `apply`, `plan` and `diff`. */
 export interface ForeignFields {
-  /** 'service site'. */
+  /** The object's kind and name, such as 'service site'. */
   readonly object: string;
-  /** Source that it belongs to. */
+  /** The source (file or project) that the object belongs to. */
   readonly source: string;
-  /** 'resources/memoryBytes'. */
+  /** Field paths, such as 'resources/memoryBytes'. */
   readonly fields: readonly string[];
 }
 
 export interface ApartServices {
   readonly network: string;
-  /** In the file. */
+  /** The service in the applied file. */
   readonly service: string;
   readonly other: string;
 }
 
-/** There before somebody named a host on which it should begin. */
+/** Storage that already existed when a host was requested for its initialization. */
 export interface SettledStorage {
   readonly storage: string;
-  /** On which it is active, or its files are. */
+  /** The hosts on which the storage is active or has its files. */
   readonly hosts: readonly string[];
-  /** The host that was named. */
+  /** The host that was requested for initialization. */
   readonly beginOn: string;
-  /** Other hosts have its files too. */
+  /** Whether other hosts also have a replica of the files. */
   readonly isCopied: boolean;
 }
 
-/** Files that services wrote, and none uses any more. */
+/** Files that services wrote and that no service uses anymore. */
 export interface UnusedFiles {
-  /** On the hosts of the storage. */
+  /** The path of the files on the storage's hosts. */
   readonly path: string;
-  /** The service that has another directory in its place, and which. */
+  /** The service that now mounts a different directory instead. `instead` is that directory. */
   readonly service?: string;
   readonly instead?: string;
 }
 
-/** An image that services are to run, and that neither the cluster nor this host has. No registry was asked for it. */
+/**
+ * An image that services need and that is neither in the cluster nor on this host. Registries were not checked for it.
+ */
 export interface UnseenImage {
   readonly image: string;
-  /** Services that are to run it. */
+  /** The services that use the image. */
   readonly services: readonly string[];
-  /** All that waits until these run, directly or not. */
+  /** All services that wait for these services to start, directly or indirectly. */
   readonly waiting: readonly WaitingService[];
-  /** False: this host's engine was not asked either. */
+  /** Whether this host's container engine was checked for the image. */
   readonly isLookedFor: boolean;
 }
 
-/** An image that the command line would build before it applies; no daemon knows of it. */
+/** An image that the CLI would build before applying the file. Daemons do not know about it. */
 export interface ImageToBuild {
   readonly service: string;
   readonly image: string;
-  /** Where its sources are, for people. */
+  /** The location of the image's sources, for display. */
   readonly from: string;
-  /** The image is looked for at its registry first. */
+  /** Whether the image is built only if it cannot be found in its registry. */
   readonly isFallback: boolean;
 }
 
-/** `image find`: for those who build images here that are nowhere. */
+/** Response of `image find`, which clients use to decide which missing images to build on this host. */
 export interface ImagesFound {
-  /** Of this host's engine. Null: the daemon runs without one. */
+  /** The endpoint of this host's container engine, or null if the daemon runs without one. */
   readonly endpoint: string | null;
-  /** Images that can be fetched. */
+  /** The images that are available, and where each was found. */
   readonly found: readonly {
     readonly image: string;
     readonly at: 'host' | 'cluster' | 'registry';
@@ -102,16 +122,22 @@ export interface ImagesFound {
 
 export interface WaitingService {
   readonly service: string;
-  /** One of those that its file names. */
+  /** One of the dependencies that the service's file lists. */
   readonly waitsFor: string;
 }
 
-/** A project that was applied from a directory of this host: a new one may be the same under another name. */
+/**
+ * A project that was previously applied from a directory on this host. Used to detect that a new project is the same
+ * one under a different name.
+ */
 export interface FormerProject {
   readonly name: string;
   readonly directory: string;
-  /** Without the project's name in front. */
+  /** Service names without the project name prefix. */
   readonly services: readonly string[];
-  /** By these names, without tags and without the project's name in front. Absent: a host of an earlier release has answered. */
+  /**
+   * The image of each service, without its tag and without the project name prefix. Omitted by hosts that run an older
+   * release.
+   */
   readonly images?: Readonly<Record<string, string>>;
 }
