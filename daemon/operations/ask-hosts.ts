@@ -18,13 +18,13 @@ export async function askHosts(
     hosts.map(async ({ id, name: host, liveness }) => {
       if (context.caller.session === null)
         return void unheard.push({ host, reason: 'was not asked' });
-      if (liveness === 'dead') return void unheard.push({ host, reason: 'does not answer' });
+      if (liveness === 'dead') return void unheard.push({ host, reason: 'is not responding' });
       try {
         answers.push(await within(context, context.remote(id, call), waitMs));
       } catch (error) {
         const { code } = asClusterError(error);
         context.log.info('host.not-reached', { host, code });
-        unheard.push({ host, reason: whyUnheard[code] ?? `refused with ${code}` });
+        unheard.push({ host, reason: whyUnheard[code] ?? `refused the request with ${code}` });
       }
     }),
   );
@@ -33,11 +33,11 @@ export async function askHosts(
 
 /** Why a host returned no result, by error code. The text is displayed after the host's name. */
 const whyUnheard: Partial<Readonly<Record<ErrorCode, string>>> = {
-  FORBIDDEN: 'is in an environment closed to you',
-  HOST_UNREACHABLE: 'does not answer',
-  NOT_FOUND: 'has a release that cannot tell',
-  TIMED_OUT: 'does not answer',
-  USAGE: 'has a release that cannot tell',
+  FORBIDDEN: 'is in an environment that you cannot access',
+  HOST_UNREACHABLE: 'is not responding',
+  NOT_FOUND: 'runs a release that does not support this request',
+  TIMED_OUT: 'is not responding',
+  USAGE: 'runs a release that does not support this request',
 };
 
 async function within<T>(
@@ -47,7 +47,7 @@ async function within<T>(
 ): Promise<T> {
   if (waitMs === undefined) return answer;
   const late = Promise.withResolvers<never>();
-  const details = { what: 'the answer', seconds: waitMs / 1_000, todo: 'ask again' };
+  const details = { what: 'the request', seconds: waitMs / 1_000, todo: 'try again' };
   const timer = clock.setTimer(waitMs, () => late.reject(new ClusterError('TIMED_OUT', details)));
   try {
     return await Promise.race([answer, late.promise]);

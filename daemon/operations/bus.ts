@@ -90,7 +90,7 @@ export class Bus {
     this.operations = options.operations;
     this.#byName = new Map(options.operations.map((one) => [nameOf(one), one]));
     if (this.#byName.size !== options.operations.length)
-      throw new Error('two operations have one name');
+      throw new Error('duplicate operation name');
   }
 
   find(group: string, command: string): Operation | null {
@@ -164,7 +164,7 @@ export class Bus {
       stopWatching?.();
       session?.release();
       // Cancel any streams and remote calls that the operation left open.
-      const reason = 'whoever asked for it has ended';
+      const reason = 'the operation that started it has finished';
       limit.abort(new ClusterError('COMMAND_FAILED', { command: nameOf(operation), reason }));
     }
   }
@@ -183,7 +183,7 @@ export class Bus {
         new ClusterError('TIMED_OUT', {
           what: `${operation.group} ${operation.command}`,
           seconds: limitMs / 1_000,
-          todo: 'look with `trellis status` what was done',
+          todo: 'run `trellis status` to see what was done',
         }),
       ),
     );
@@ -230,7 +230,9 @@ export class Bus {
         };
         if (host.node()?.self.host === target) return this.run(call, caller, ownControl);
         if (caller.session === null)
-          throw new ClusterError('LOGIN_REQUIRED', { action: 'an operation on another host' });
+          throw new ClusterError('LOGIN_REQUIRED', {
+            action: 'running an operation on another host',
+          });
         const remote = host.remote();
         if (remote === null) throw new ClusterError('NOT_INITIALISED');
         const session = this.watch(caller.session);
@@ -257,7 +259,7 @@ export class Bus {
     if (operation.isSocketOnly === true && caller.via !== 'socket') {
       throw new ClusterError('FORBIDDEN', {
         operator: caller.session?.operator ?? '(none)',
-        action: `${what} from another machine`,
+        action: `run ${what} from another machine`,
       });
     }
     const needed = neededRight(operation.access, caller.via);
@@ -347,7 +349,7 @@ function paramsError(operation: Operation, error: ZodError, params: unknown): Cl
     issue.code === 'unrecognized_keys' ? issue.keys : [],
   );
   if (unknown.length > 0) {
-    const reason = `${operation.group} ${operation.command} knows no parameter ${unknown.slice(0, 5).join(', ').slice(0, 200)}`;
+    const reason = `${operation.group} ${operation.command} has no parameter ${unknown.slice(0, 5).join(', ').slice(0, 200)}`;
     return new ClusterError('USAGE', { reason, command, fields: unknown.slice(0, 5) });
   }
   const issues = error.issues.slice(0, 5);

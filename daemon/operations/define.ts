@@ -47,7 +47,7 @@ export const waitParams = {
 
 export const seenPlanParam = z
   .string()
-  .regex(/^[0-9a-f]{8,64}$/, 'the id of a plan')
+  .regex(/^[0-9a-f]{8,64}$/, 'must be a plan ID')
   .optional();
 
 /**

@@ -136,16 +136,16 @@ export class AuditLog {
         const isNext: boolean =
           before === null || (parsed?.seq === before.seq + 1 && parsed.prev === before.hash);
         if (parsed === null || !isNext)
-          return `line ${(before?.seq ?? 0) + 1} was changed or taken out`;
+          return `line ${(before?.seq ?? 0) + 1} was modified or removed`;
         before = { seq: parsed.seq, hash: lineHash(line) };
         if ((wanted.get(before.seq) ?? before.hash) !== before.hash)
-          return `line ${before.seq} is not what other hosts have seen`;
+          return `line ${before.seq} differs from what other hosts recorded`;
       }
     }
     const last = Math.max(0, ...wanted.keys());
     return last <= (before?.seq ?? 0)
       ? null
-      : `its last lines are missing: others have seen ${last}`;
+      : `the last lines of the log are missing: other hosts have seen it up to line ${last}`;
   }
 
   /** Closes the log; safe to call twice. Entries appended afterwards are lost and logged as errors. */

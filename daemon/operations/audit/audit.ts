@@ -20,7 +20,7 @@ export function auditOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'audit',
       command: 'ls',
-      summary: 'who ran what on this host',
+      summary: 'List who ran which operations on this host',
       access: 'viewer',
       privilege: 'none',
       isMutation: false,
@@ -61,7 +61,7 @@ export function auditOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'audit',
       command: 'seen',
-      summary: 'what this host has noted of the audit log of another',
+      summary: 'Show the audit log hashes that this host has recorded for another host',
       access: 'viewer',
       privilege: 'none',
       isMutation: false,

@@ -19,7 +19,7 @@ import { onlyHere } from '../storage/storage-copies.ts';
 
 const joinTimeLimitMs = 300_000;
 
-const dnsName = nameSchema.describe('lower-case letters, digits and -, at most 63');
+const dnsName = nameSchema.describe('Up to 63 lowercase letters, digits and hyphens');
 
 export function clusterOperations(deps: InviteDeps): readonly Operation[] {
   return [
@@ -36,7 +36,7 @@ function init({ lifecycle }: Pick<InviteDeps, 'lifecycle'>): Operation {
   return define({
     group: 'cluster',
     command: 'init',
-    summary: 'make a new cluster of one on this host',
+    summary: 'Create a new cluster with this host as its first member',
     access: 'public',
     privilege: 'none',
     isSocketOnly: true,
@@ -75,7 +75,7 @@ function join({ lifecycle }: Pick<InviteDeps, 'lifecycle'>): Operation {
   return define({
     group: 'cluster',
     command: 'join',
-    summary: 'make this host a member of a cluster, with an invitation code',
+    summary: 'Join this host to a cluster with an invitation code',
     access: 'public',
     privilege: 'none',
     isSocketOnly: true,
@@ -86,13 +86,13 @@ function join({ lifecycle }: Pick<InviteDeps, 'lifecycle'>): Operation {
       peers: z
         .array(
           z.string().min(1).max(300),
-          'is missing: with a bare code name a member with --peer ADDR:PORT',
+          'is required: when you pass only the code, specify a cluster member with --peer ADDR:PORT',
         )
         .min(1)
         .max(32),
       caPem: z
         .string(
-          'is missing: a bare code needs the certificate of the cluster, --ca-file FILE; easier: save the whole line of `trellis invite` and give that with --code-file FILE',
+          "is required: when you pass only the code, also pass the cluster's CA certificate with --ca-file FILE; or save the complete output line of `trellis invite` and pass it with --code-file FILE",
         )
         .min(1)
         .max(20_000),
@@ -122,7 +122,7 @@ function leave({ lifecycle }: Pick<InviteDeps, 'lifecycle'>): Operation {
   return define({
     group: 'cluster',
     command: 'leave',
-    summary: 'leave the cluster politely and remove all it left on this host',
+    summary: 'Leave the cluster gracefully and clean up this host',
     access: 'local',
     privilege: 'none',
     isMutation: true,
@@ -147,7 +147,7 @@ function info({ lifecycle }: Pick<InviteDeps, 'lifecycle'>): Operation {
   return define({
     group: 'cluster',
     command: 'info',
-    summary: 'this host: who it is, where, in which cluster',
+    summary: "Show this host's identity, addresses and cluster",
     access: 'viewer',
     privilege: 'none',
     isMutation: false,

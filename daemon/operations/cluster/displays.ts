@@ -21,7 +21,7 @@ export function displayOperations({ lifecycle, displays }: DisplayDeps): readonl
     define({
       group: 'display',
       command: 'ls',
-      summary: 'displays that this host shows the cluster on',
+      summary: 'List the wall displays that this host serves',
       access: 'viewer',
       privilege: 'none',
       isMutation: false,
@@ -36,7 +36,7 @@ export function displayOperations({ lifecycle, displays }: DisplayDeps): readonl
     define({
       group: 'display',
       command: 'add',
-      summary: 'an address that shows the cluster on a wall, without a login',
+      summary: 'Create a read-only URL that shows the cluster on a wall display without a login',
       access: 'operator',
       privilege: 'none',
       isMutation: true,
@@ -44,7 +44,7 @@ export function displayOperations({ lifecycle, displays }: DisplayDeps): readonl
       run: async (context, { name }): Promise<DisplayAnswer> => {
         const cluster = clusterOf(lifecycle);
         refuseRemoved(cluster.node);
-        const { operator } = sessionOf(context, 'a display');
+        const { operator } = sessionOf(context, 'adding a display');
         const { addresses, fingerprint } = cluster.webPage();
         const token = displays.add(name, { operator, sinceWallMs: context.clock.wallMs() });
         // The token goes in the URL fragment, which browsers do not send to servers.
@@ -55,7 +55,7 @@ export function displayOperations({ lifecycle, displays }: DisplayDeps): readonl
     define({
       group: 'display',
       command: 'rm',
-      summary: 'a display shows nothing any more',
+      summary: 'Remove a wall display and revoke its URL',
       access: 'operator',
       privilege: 'none',
       isMutation: true,

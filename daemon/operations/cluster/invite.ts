@@ -61,7 +61,7 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
   return define({
     group: 'invite',
     command: 'create',
-    summary: 'one line that makes a new host a member',
+    summary: 'Create a command that joins a new host to the cluster',
     access: 'operator',
     privilege: 'none',
     isMutation: true,
@@ -69,14 +69,17 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
       ...envParam,
       roles: rolesParam,
       uses: z.int().min(1).max(inviteUsesMax).default(1),
-      ttlMs: z.int().min(1_000).max(inviteTtlMsMax, 'at most 30 days').default(3_600_000),
+      ttlMs: z.int().min(1_000).max(inviteTtlMsMax, 'must be at most 30 days').default(3_600_000),
       hostName: nameSchema.optional(),
-      form: z.enum(invitationForms, `one of ${invitationForms.join(', ')}`).default('curl'),
+      form: z.enum(invitationForms, `must be one of ${invitationForms.join(', ')}`).default('curl'),
       addrs: z
         .array(
           z
             .string()
-            .regex(/^(\[[\da-f:]+\](:\d+)?|[\da-f:]+|[\w.-]+(:\d+)?)$/i, 'ADDRESS or ADDRESS:PORT'),
+            .regex(
+              /^(\[[\da-f:]+\](:\d+)?|[\da-f:]+|[\w.-]+(:\d+)?)$/i,
+              'must be ADDRESS or ADDRESS:PORT',
+            ),
         )
         .max(32)
         .default([]),
@@ -87,7 +90,7 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
       const node = nodeOf(context, given);
       if (given.hostName !== undefined && given.uses > 1) {
         throw new ClusterError('INVALID', {
-          reason: 'hostName names one host, uses allows several',
+          reason: 'hostName can only be set for a single-use invitation',
         });
       }
       const roles = rolesToGive(node, given.roles);
@@ -141,7 +144,7 @@ function unknownRoles(node: NodeApi, asked: readonly string[]): readonly string[
     .filter((role) => !known.has(role))
     .map(
       (role) =>
-        `there is no role ${role} yet: a host that joins gets no work of it before \`trellis role create ${role}\` or an apply makes it`,
+        `role ${role} does not exist yet: the new host runs no services for it until you create it with \`trellis role create ${role}\` or by applying a file`,
     );
 }
 
@@ -158,7 +161,7 @@ function inviteList({ lifecycle }: InviteDeps): Operation {
   return define({
     group: 'invite',
     command: 'ls',
-    summary: 'list invitations',
+    summary: 'List invitations',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -192,14 +195,14 @@ function inviteWatch({ lifecycle }: InviteDeps): Operation {
   return define({
     group: 'invite',
     command: 'watch',
-    summary: 'follow the hosts of an invitation until they are ready',
+    summary: 'Watch the hosts that use an invitation until they are ready',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
     timeLimitMs: watchMsMax + 60_000,
     params: params({
       ...envParam,
-      id: z.string().min(4).max(32).describe('the id or its beginning'),
+      id: z.string().min(4).max(32).describe('Invitation ID or a prefix of it'),
       timeoutMs: z.int().min(1).max(watchMsMax).default(watchMsMax),
     }),
     run: async (context, given): Promise<InviteWatchAnswer> => {
@@ -224,7 +227,7 @@ function inviteWatch({ lifecycle }: InviteDeps): Operation {
           new ClusterError('TIMED_OUT', {
             what: `invitation ${invite.id.slice(0, 8)}`,
             seconds: roundedSeconds(given.timeoutMs),
-            todo: 'its hosts go on, look with `trellis invite ls`',
+            todo: 'the hosts continue to join; run `trellis invite ls` to check their progress',
           }),
       });
       return { id: invite.id, progress };
@@ -248,8 +251,8 @@ function isOver(
   if (state === 'open' || count('joined') > 0) return false;
   if (state === 'used-up' || count('ready') > 0) return true;
   throw new ClusterError('CONFLICT', {
-    reason: `invitation ${invite.id.slice(0, 8)} ${state === 'revoked' ? 'was revoked' : 'has expired'}, and no host came with it`,
-    todo: 'make a new line with `trellis invite`',
+    reason: `invitation ${invite.id.slice(0, 8)} ${state === 'revoked' ? 'was revoked' : 'expired'} before any host joined with it`,
+    todo: 'run `trellis invite` to create a new one',
   });
 }
 
@@ -292,13 +295,13 @@ function inviteRevoke({ lifecycle }: InviteDeps): Operation {
   return define({
     group: 'invite',
     command: 'revoke',
-    summary: 'make an invitation worthless',
+    summary: 'Revoke an invitation',
     access: 'operator',
     privilege: 'none',
     isMutation: true,
     params: params({
       ...envParam,
-      id: z.string().min(4).max(32).describe('the id or its beginning'),
+      id: z.string().min(4).max(32).describe('Invitation ID or a prefix of it'),
     }),
     run: async (context, given) => {
       const cluster = clusterOf(lifecycle);
@@ -309,7 +312,7 @@ function inviteRevoke({ lifecycle }: InviteDeps): Operation {
       if (!cluster.mayWrite(session.id, `env/${invite.env}`))
         throw new ClusterError('FORBIDDEN', {
           operator: session.operator,
-          action: `revoke an invitation into ${invite.env}`,
+          action: `revoke an invitation for environment ${invite.env}`,
         });
       const reason = `revoked by ${session.operator}`;
       publish(
@@ -334,7 +337,7 @@ function publish(cluster: ClusterAccess, record: Uint8Array): void {
   const added = cluster.roster.add(record);
   if (added.kind !== 'parked' && added.kind !== 'rejected') return;
   throw new ClusterError('CONFLICT', {
-    reason: `the record was refused here: ${added.reason}`,
+    reason: `this host rejected the signed record: ${added.reason}`,
     todo: 'log in again',
   });
 }

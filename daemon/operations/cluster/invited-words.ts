@@ -5,13 +5,13 @@ export function invitedWords({ host, address, step, reason, todo }: InvitedHost)
   const from = host === null ? address : address === '' ? host : `${host} (${address})`;
   switch (step) {
     case 'asked':
-      return `${from} has asked for the installer`;
+      return `${from} requested the installer`;
     case 'checked':
-      return `${from} has a good code and is being installed`;
+      return `${from} has a valid code and is installing Trellis`;
     case 'refused':
-      return `${from} did not get in: ${reason ?? 'nobody knows why'}; ${todo ?? 'try again'}`;
+      return `${from} could not join: ${reason ?? 'reason unknown'}; ${todo ?? 'try again'}`;
     case 'joined':
-      return `${from} is a member and gets ready`;
+      return `${from} joined the cluster and is starting up`;
     case 'ready':
       return `${from} is ready`;
   }

@@ -20,7 +20,7 @@ export function reconnectOperation(lifecycle: Lifecycle): Operation {
   return define({
     group: 'host',
     command: 'reconnect',
-    summary: 'connect to a member at its new address',
+    summary: 'Connect to a cluster member at its new address',
     access: 'local',
     privilege: 'none',
     isMutation: true,
@@ -62,8 +62,8 @@ export function reconnectOperation(lifecycle: Lifecycle): Operation {
           check: () => (isConnected() ? { host: name, wasConnected: false } : null),
           timedOut: () =>
             new ClusterError('CONFLICT', {
-              reason: `${name} did not answer at ${given.address} within ${connectMsMax / 1000} s`,
-              todo: `check its address with \`trellis info\` on ${name}, and that its peer port is open to this host`,
+              reason: `${name} did not respond at ${given.address} within ${connectMsMax / 1000} s`,
+              todo: `run \`trellis info\` on ${name} to check its address, and make sure that this host can reach its peer port`,
             }),
         });
       } catch (error) {
