@@ -1,6 +1,6 @@
 /**
- * Consequences of an apply that no step of a plan tells: objects that the file has no longer, files that nobody uses
- * any more, services that stay stopped. Pure but for its errors.
+ * Computes the effects of an apply that the plan's steps do not show: objects that are no longer in the file, files
+ * that no service uses anymore, and services that remain stopped. These functions have no side effects, but some throw.
  */
 import type { ChangeSummary } from '../../../crdt/file/apply-result.ts';
 import type { EnvView } from '../../../crdt/model.ts';
@@ -13,7 +13,7 @@ import { foreignFields, namesOf } from './file-changes.ts';
 interface Applied {
   readonly before: EnvView;
   readonly after: EnvView;
-  /** Names of the services in the file. */
+  /** Names of the services in the applied file. */
   readonly services: readonly string[];
   readonly summary: readonly ChangeSummary[];
 }
@@ -30,17 +30,20 @@ export function applyNotes({ before, after, services, summary }: Applied): Apply
   };
 }
 
-/** Pairs of services: each has all others beside it. */
+/** Maximum number of service pairs to report. The number of pairs grows quadratically. */
 const apartShownMax = 100;
 
-/** Said when a service joins a network: names there are known only on one host, and only what follows one storage is on one. */
+/**
+ * Lists the services that may run on a different host than a service that joins their network. Names on a network
+ * resolve only within one host, and only services that follow the same storage are guaranteed to share a host.
+ */
 function apartFrom(before: EnvView, after: EnvView, name: string): ApartServices[] {
   const { networks = {}, follows } = after.services.get(name) ?? {};
   return Object.keys(networks).flatMap((network) => {
     if (!isNewIn(before, name, network)) return [];
     const others = [...after.services.values()].filter(
       (other) =>
-        // Of two that are both new it is said once.
+        // If both services are new to the network, report the pair only once.
         (other.name > name || !isNewIn(before, other.name, network)) &&
         other.name !== name &&
         Object.hasOwn(other.networks ?? {}, network) &&
@@ -55,8 +58,8 @@ function isNewIn({ services }: EnvView, name: string, network: string): boolean 
 }
 
 /**
- * Two programs that write to the same files, one of which its file has forgotten, may destroy them: a database that was renamed.
- * Throws CONFLICT.
+ * Throws CONFLICT if a service would write to the same files as a running service that is no longer in the file. Two
+ * writers can corrupt the data, for example after a database service is renamed.
  */
 export function refuseSharedFiles(
   { before, after, services, summary }: Applied,
@@ -82,7 +85,10 @@ export function refuseSharedFiles(
   }
 }
 
-/** `problems`: in words. Throws CONFLICT where each of them is with a service that the file has forgotten, such as one port for two. */
+/**
+ * Throws CONFLICT if every message in `problems` involves a service that is no longer in the file, for example one that
+ * still holds a port.
+ */
 export function refuseInTheWay(
   problems: readonly string[],
   summary: readonly ChangeSummary[],
@@ -108,7 +114,9 @@ function absentServices(summary: readonly ChangeSummary[]): string[] {
 
 const filesShownMax = 100;
 
-/** Where a service wrote before, and none does any more, in storage that stays. */
+/**
+ * Finds paths in retained storage that a service wrote to before this apply and that no service writes to afterwards.
+ */
 function unusedFiles(before: EnvView, after: EnvView): UnusedFiles[] {
   const used = [...after.services.keys()].flatMap((name) => [
     ...writtenPaths(after, name).values(),
@@ -119,7 +127,7 @@ function unusedFiles(before: EnvView, after: EnvView): UnusedFiles[] {
     const now = writtenPaths(after, name);
     for (const [target, path] of writtenPaths(before, name)) {
       const instead = now.get(target);
-      // A directory above or below it shows other files at the same place.
+      // Mounting a parent or child directory instead also changes which files the container sees at that mount point.
       const isSeen = used.some((one) => pathsOverlap(one, path));
       if (found.has(path) || instead === path || (instead === undefined && isSeen)) continue;
       found.set(path, { path, ...(instead === undefined ? {} : { service: name, instead }) });

@@ -1,4 +1,7 @@
-/** Operations that take a file of desired state: `apply`, `diff`, `plan` and `plan apply`. Rules of what is written: `crdt/file/apply-file.ts`. */
+/**
+ * Operations that take a desired state file: `apply`, `diff`, `plan` and `plan apply`. The rules for what gets written
+ * are in `crdt/file/apply-file.ts`.
+ */
 import { z } from 'zod';
 import { diffFile } from '../../../crdt/file/apply-file.ts';
 import { textBytesMax } from '../../../crdt/file/file-tree.ts';
@@ -43,7 +46,7 @@ const runTimeLimitMs = 3_700_000;
 
 const namedFilesMax = 2_000;
 
-/** Files that the text names by `{ from: FILE }`: as text, or as a blob that `file/put` has brought. */
+/** The files referenced with `{ from: FILE }`, each as text or as a blob uploaded with `file/put`. */
 const sentParam = z
   .array(
     z.strictObject({
@@ -56,13 +59,13 @@ const sentParam = z
   .max(namedFilesMax)
   .optional();
 
-/** The environment's own values, by name. */
+/** Environment-specific values, by name. */
 const setParam = z.record(z.string().max(128), valueParam).default({});
 
 const fileShape = {
   text: z.string().max(textBytesMax),
   fileName: z.string().min(1).max(200).default('file'),
-  /** Source that the objects of the file belong to; by custom the file's path. `prune` needs it. */
+  /** The source that the file's objects belong to, by convention the file's path. Required for `prune`. */
   source: z.string().min(1).max(200).optional(),
   sent: sentParam,
 };
@@ -204,7 +207,7 @@ async function diff(
   return {
     ...changesOf(context.isViewer === true ? shown.map(withOldTextHidden) : shown),
     pruned: given.prune ? deleted : [],
-    // Without prune they are no difference that `apply` would make.
+    // Without `prune`, `apply` would not delete these objects, so they are not listed as changes.
     absent: given.prune ? [] : deleted,
     foreign: foreignFields(summary),
   };
@@ -222,7 +225,7 @@ async function applyPlan(
 ): Promise<PlanAnswer> {
   const node = nodeOf(context, given);
   sessionOf(context, 'plan apply');
-  // Text that is not the beginning of a hash was never shown.
+  // A plan ID is a hash prefix, so an ID that is not hexadecimal cannot exist.
   if (!/^[0-9a-f]+$/.test(given.id))
     throw new ClusterError('NOT_FOUND', { kind: 'plan', name: given.id, list: 'trellis plan' });
   const proposal = propose(node);

@@ -1,4 +1,7 @@
-/** `apply` in one go: edit, plan and commit. Everything that can refuse the file is asked before the first write. */
+/**
+ * Implements `apply`: changes the desired state, creates a plan and commits it. Every check that can reject the file
+ * runs before the first write.
+ */
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -49,7 +52,7 @@ interface ApplyParams extends FileParams {
   readonly noPush: boolean;
   readonly looks?: ImageLooks | undefined;
   readonly pull: boolean;
-  /** Every host replaces instances of the file's services at once. */
+  /** Replace the instances of the file's services on all hosts at once. */
   readonly now: boolean;
   readonly wait: boolean;
   readonly timeoutMs: number;
@@ -101,7 +104,7 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
     ? { images: [], puts: [], file }
     : await bringImages(context, { file, found, edit: wanted });
   const carried = await withImagePorts(context, brought.puts, file.services);
-  // Images may have taken long to fetch, and the desired state may have changed meanwhile: then the file is compared anew.
+  // Fetching images can take a long time. If the desired state changed in the meantime, compare the file again.
   const isSame = brought.file === file && node.envView() === before;
   const { result: fresh } = isSame ? compared : compare(context, given, brought.file, was);
   const puts = [...withFirst(node, fresh.edit.puts, first), ...carried];
@@ -121,7 +124,7 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
   const final = proposePresent(node, atOnce);
   await breathe();
   if (final.isNews) await commit(context, final);
-  // Compared with the plan of before the edit, so that the steps are those of this apply.
+  // Report the steps relative to the plan from before the change, so that they show what this apply does.
   const news = told(withPowers(final, proposal, namesIn(file)));
   const plan = withRoom(node, storageIn(file, node.envView()), news);
   const planned: ApplyAnswer = { ...done, plan };
@@ -134,7 +137,7 @@ function madeRoleOf(role: ReturnType<typeof compare>['role']): Pick<ApplyAnswer,
   return { madeRole: { name: role.name, hosts: role.hosts.map(({ name }) => name) } };
 }
 
-/** Throws CONFLICT where other hosts could not get an image. */
+/** Throws CONFLICT if other hosts would have no way to get one of the images. */
 function refuseUnpushed({ here }: ImagesOfFile): void {
   const only = here.filter((image) => !hasRegistry(image));
   if (only.length === 0) return;
@@ -155,7 +158,7 @@ async function untilItRuns(
     readonly planned: ApplyAnswer;
     readonly given: ApplyParams;
     readonly file: DesiredFile;
-    /** False: all was so before. */
+    /** False if the apply changed nothing. */
     readonly isNews: boolean;
   },
 ): Promise<ApplyAnswer> {
@@ -179,7 +182,7 @@ async function untilItRuns(
   const changes = changesIn(nodeOf(context));
   const held = services.filter((name) => changes.get(name)?.isHeld === true);
   const now = nodeOf(context).envView().services;
-  // Somebody may have stopped or started one meanwhile.
+  // An operator may have stopped or started a service while this call was waiting.
   const stopped = file.services.flatMap(({ name }) =>
     now.get(name)?.isEnabled === false ? name : [],
   );
@@ -192,7 +195,7 @@ async function untilItRuns(
   };
 }
 
-/** Adds warnings about services that have written into volumes by now, which binds them to their hosts. */
+/** Adds warnings about services that have since written to volumes, which ties them to their hosts. */
 async function withData(
   node: NodeApi,
   plan: PlanAnswer | null,
@@ -204,7 +207,10 @@ async function withData(
   return { ...plan, warnings: [...new Set([...plan.warnings, ...late])] };
 }
 
-/** Warns of power over hosts, and of ways out that are lost, before anything is written: the operator sees it also where the apply fails later. */
+/**
+ * Reports the plan's warnings and the host privileges that it grants before anything is written, so that the operator
+ * sees them even if the apply fails later.
+ */
 function tellFirst(context: OperationContext, { powers = [], warnings }: PlanAnswer): void {
   for (const words of [...powers, ...warnings]) context.progress(`${warningMark}${words}`);
 }

@@ -1,4 +1,6 @@
-/** A file of desired state, read and compared with what is there: the edit that it asks for, or why it is refused. */
+/**
+ * Parses a desired state file and compares it with the current state, producing either an edit or a validation error.
+ */
 import { applyEdits } from '../../../crdt/file/apply-file.ts';
 import { shortSource } from '../../../crdt/file/edit-message.ts';
 import type { ApplyInputs } from '../../../crdt/file/apply-file.ts';
@@ -38,26 +40,32 @@ export interface FileParams {
   readonly text: string;
   readonly fileName: string;
   readonly source?: string | undefined;
-  /** The text before somebody changed it by hand: only the differences are written, and `source` and `prune` mean nothing. */
+  /**
+   * The text before a user edited it by hand. If set, only the differences are written, and `source` and `prune` are
+   * ignored.
+   */
   readonly was?: string | undefined;
   readonly sent?: readonly SentFile[] | undefined;
-  /** The environment's own values. Absent: nobody asks which ones are missing. */
+  /** Environment-specific values. If omitted, missing values are not checked. */
   readonly set?: Readonly<Record<string, string>> | undefined;
-  /** Further writes of the same edit, from a command that generated the text. */
+  /** Additional writes for the same edit, from a command that generated the text. */
   readonly extraPuts?: readonly LeafPut[];
   readonly prune: boolean;
   readonly overwrite: boolean;
-  /** Made, and given to every host, when nobody has any role. */
+  /** A role to create and assign to every host if no host has a role yet. */
   readonly firstRole?: string | undefined;
-  /** Host on which new storage begins. */
+  /** The host on which new storage is initialized. */
   readonly beginOn?: string | undefined;
-  /** Directory of this host from which a project is applied. */
+  /** The directory on this host from which a project is applied. */
   readonly directory?: string | undefined;
-  /** Profiles whose services the project has from now on. Absent: as it was. */
+  /** The Compose profiles to enable for the project. If omitted, the profiles are unchanged. */
   readonly profiles?: readonly string[] | undefined;
 }
 
-/** The edit that makes the desired state what the file says, checked against all that is there. Throws FILE_INVALID, STALE, EDIT_TOO_LARGE. */
+/**
+ * Computes the edit that makes the desired state match the file, and validates it against the existing objects. Throws
+ * FILE_INVALID, STALE or EDIT_TOO_LARGE.
+ */
 export function compare(
   context: OperationContext,
   given: FileParams,
@@ -90,7 +98,7 @@ export function compare(
   const origin = isProject ? originPuts(node, { source, directory, profiles }, changed) : [];
   const puts = origin.length === 0 ? wanted : [...wanted, ...origin];
   const result = { ...compared, edit: { ...compared.edit, puts } };
-  // An edit that is too large is refused before it is planned with, which would take long.
+  // Reject an oversized edit before planning, which would be slow for it.
   const tooLarge = refusalOfSize(result.edit, defaultConfig);
   if (tooLarge !== null) throw tooLarge;
   const { needs = firstLevel } = node.envView();
@@ -115,8 +123,9 @@ export function appliedTo(
 }
 
 /**
- * The source that the objects of a file belong to. Clusters may still hold objects under the file's base name alone (`former`), where two
- * files of one name share a source. Throws USAGE when objects are to go and no source was named.
+ * Returns the source that a file's objects belong to. Older clusters may still have objects recorded under just the
+ * file's base name (`former`), so that two files with the same name share a source. Throws USAGE if `prune` is set
+ * without a source.
  */
 export function sourcesOf(
   node: NodeApi,
@@ -143,7 +152,7 @@ export async function parseWas(
   return was === undefined ? undefined : await parse(context, node, { text: was, fileName: 'was' });
 }
 
-/** Throws FILE_INVALID, NOT_SUPPORTED, EDIT_TOO_LARGE. */
+/** Parses a desired state file. Throws FILE_INVALID, NOT_SUPPORTED or EDIT_TOO_LARGE. */
 export async function parse(
   context: OperationContext,
   node: NodeApi,
@@ -159,7 +168,7 @@ export async function parse(
   const existing = { services, storage, images, siteSettings, values, configFiles, set, sent };
   const reading = { text, fileName, existing, ownPorts: ownPortsOf(node) };
   let read = await readDesiredFile(reading, context.signal);
-  // Hosts are asked about SSH only for a file that publishes its port.
+  // Query the hosts for their SSH ports only if the file publishes port 22.
   if ('errors' in read && read.errors.some(({ message }) => message.endsWith(sshNotAsked))) {
     const ssh = await sshHostsOf(context, node);
     read = await readDesiredFile({ ...reading, ssh }, context.signal);
@@ -171,7 +180,7 @@ export async function parse(
     : fileError(fileName, read.errors);
 }
 
-/** Fields that are each valid may be invalid together with what is there; then the file is refused whole. */
+/** Rejects the entire file if its fields, although valid on their own, conflict with the existing state. */
 function refuseNewProblems(node: NodeApi, given: FileParams, result: ApplyResult): void {
   const { edit, summary } = result;
   const now = node.envView();

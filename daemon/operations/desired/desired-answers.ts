@@ -1,6 +1,6 @@
 /**
- * Shapes of the answers about files of desired state: types only, shared with the client's views.
- * A contract: add fields, never change or drop one.
+ * Response types for desired state files, shared with the CLI's views. These are a stable API: add fields, but never
+ * change or remove one.
  */
 import type { LeafValue } from '../../../crdt/document/leaves.ts';
 import type { ApplyNotes, ForeignFields } from './apply-answers.ts';
@@ -9,32 +9,37 @@ import type { PlanAnswer } from '../edit-answers.ts';
 export interface ApplyAnswer extends ApplyNotes {
   readonly hash: string | null;
   readonly changed: number;
-  /** Made because there was none, and given to these hosts. Absent: it was not needed. */
+  /**
+   * The role that was created because none existed, and the hosts it was assigned to. Omitted if no role was created.
+   */
   readonly madeRole?: { readonly name: string; readonly hosts: readonly string[] };
-  /** '<kind> <name>' of what `prune` deletes. */
+  /** The objects ('<kind> <name>') that `prune` deletes. */
   readonly pruned: readonly string[];
-  /** Fields that differ. With `dryRun` these would be written. */
+  /** The fields that differ. With `dryRun`, these are the fields that would be written. */
   readonly changes: readonly FieldChange[];
-  /** Changes that are left out of `changes`, because there are too many. */
+  /** Number of changes omitted from `changes` because the list is too long. */
   readonly more: number;
-  /** Images that were put into the cluster first. With `dryRun` those of this host that would be. */
+  /** Images that were pushed to the cluster first. With `dryRun`, the local images that would be pushed. */
   readonly pushed: readonly string[];
-  /** Null with `noPlan`. */
+  /** The resulting plan, or null with `noPlan`. */
   readonly plan: PlanAnswer | null;
   readonly dryRun: boolean;
   readonly seenBy?: readonly string[];
-  /** After waiting: services that run as before, because their change waits for a window or a freeze. Absent: none. */
+  /**
+   * After waiting, the services that still run their previous version because a maintenance window or a freeze delays
+   * their rollout. Omitted if there are none.
+   */
   readonly held?: readonly string[];
-  /** Fields that the file leaves out, and that stay all the same. */
+  /** Fields that the file omits but that keep their values. */
   readonly foreign: readonly ForeignFields[];
 }
 
 export interface DiffAnswer {
   readonly changes: readonly FieldChange[];
-  /** Changes that are left out, because there are too many. */
+  /** Number of changes omitted because the list is too long. */
   readonly more: number;
   readonly pruned: readonly string[];
-  /** Of this source and no longer in the file; without `prune` they stay. */
+  /** Objects from this source that are no longer in the file. They are kept unless `prune` is set. */
   readonly absent: readonly string[];
   readonly foreign: readonly ForeignFields[];
 }
@@ -45,7 +50,7 @@ export interface ExportedText {
 }
 
 export interface FieldChange {
-  /** 'services/site/image'. */
+  /** The field's path, such as 'services/site/image'. */
   readonly path: string;
   readonly from: LeafValue;
   readonly to: LeafValue;

@@ -1,4 +1,6 @@
-/** `trellis export`: the desired state, or what one source has of it, as a file that `apply` takes. */
+/**
+ * `trellis export`: writes the desired state, or the part that belongs to one source, as a file that `apply` accepts.
+ */
 import { z } from 'zod';
 import { stringify } from 'yaml';
 import { shortSource } from '../../../crdt/file/edit-message.ts';
@@ -21,7 +23,7 @@ export const exportOperations: readonly Operation[] = [
     isMutation: false,
     params: params({
       ...envParam,
-      /** `compose`: as a Compose file, of one project. */
+      /** The output format. `compose` exports one project as a Compose file. */
       format: z.enum(['yaml', 'json', 'compose']).default('yaml'),
       source: z.string().max(200).optional(),
     }),
@@ -30,9 +32,9 @@ export const exportOperations: readonly Operation[] = [
       const view = context.isViewer === true ? withTextHidden(whole) : whole;
       const { format, source } = given;
       if (format === 'compose') {
-        // Nothing else in a daemon knows Compose files.
+        // Loaded on demand, because no other part of the daemon handles Compose files.
         const { composeExport } = await import('../../compose/compose-export.ts');
-        // A Compose file has no sites, and one with a hidden `include` could not be read back.
+        // Compose files cannot describe sites, and a site with a redacted `include` could not be parsed again.
         const rest = { ...view, sites: new Map() };
         const call = (_name: string, asked: { readonly source?: unknown }) =>
           Promise.resolve(exportFile(ofSource(rest, asked.source as string | undefined)));

@@ -1,4 +1,4 @@
-/** Changes that a file makes, as answers tell of them. */
+/** Converts the changes that a file makes into the form used in API responses. */
 import type { ChangeSummary } from '../../../crdt/file/apply-result.ts';
 import { hideInLeaf } from '../../../crdt/file/hidden-text.ts';
 import { sectionInFile } from '../../../crdt/kinds/kinds.ts';
@@ -41,7 +41,7 @@ export function namesOf(summary: readonly ChangeSummary[], kind: ChangeSummary['
   return summary.filter((one) => one.kind === kind).map(({ object, name }) => `${object} ${name}`);
 }
 
-/** 'services/site/ports/http/container'. */
+/** Returns a field's path, such as 'services/site/ports/http/container'. */
 export function pathOf(object: ObjectKind, name: string, pointer: string): string {
   return [sectionInFile(object), name, ...segmentsOf(pointer)].join('/');
 }

@@ -1,4 +1,7 @@
-/** The plan that comes of a file, with what is news for whoever applies it: warnings, notes, and where new storage begins. */
+/**
+ * Adds to a file's plan what the operator needs to know: new warnings, notes, and the hosts on which new storage is
+ * initialized.
+ */
 import type { ApplyResult } from '../../../crdt/file/apply-result.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
@@ -24,7 +27,7 @@ import { replicationNotes } from '../storage/replication-notes.ts';
 import { settledStorage } from '../storage/settled-storage.ts';
 import { appliedTo } from './compare-file.ts';
 
-/** `images`: null when they are about to be fetched. */
+/** Builds the notes for a file. `images` is null if the images are about to be fetched. */
 export function notesOn(
   node: NodeApi,
   file: DesiredFile,
@@ -43,8 +46,8 @@ export function notesOn(
 }
 
 /**
- * Leaves out of a plan's warnings, and of what has no place, what was so before and is about other objects. `bound`: warnings that no
- * plan knows of.
+ * Returns a filter that removes warnings and unplaceable services from a plan if they existed before and concern
+ * objects outside the file. `bound` lists extra warnings that the planner cannot compute.
  */
 export function newsFor(
   node: NodeApi,
@@ -80,7 +83,7 @@ export function beginningsOf(
   return beginnings(context, node, { before: node.envView(), after: viewAfter(node, puts) }, named);
 }
 
-/** Adds to the writes on which hosts new storage begins. */
+/** Adds the writes that record on which hosts new storage is initialized. */
 export function withFirst(
   node: NodeApi,
   given: readonly LeafPut[],

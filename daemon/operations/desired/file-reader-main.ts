@@ -1,4 +1,4 @@
-/** The thread that reads one large file of desired state, see `file-reader.ts`. */
+/** Entry point of the worker thread that parses one large desired state file. See `file-reader.ts`. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { defaultConfig } from '../../config.ts';
@@ -6,7 +6,10 @@ import { refusalOfSize } from '../../replication/refusals.ts';
 import { readHere } from './file-reading.ts';
 import type { Reading, ReadResult } from './file-reading.ts';
 
-/** A file that no apply can take is not handed over: the daemon would only find out the same, slowly. */
+/**
+ * Parses the file. If it is too large to apply, returns only the error, because the daemon would reach the same result
+ * more slowly.
+ */
 function read(given: Reading): ReadResult {
   const result = readHere(given);
   if (!('ok' in result)) return result;

@@ -1,6 +1,6 @@
 /**
- * Reads files of desired state. A large one takes seconds and hundreds of megabytes, so a thread of its own reads it: the
- * daemon goes on answering, and the memory is given back when the thread ends.
+ * Parses desired state files. A large file takes seconds and hundreds of megabytes, so it is parsed in a worker thread.
+ * The daemon stays responsive, and the memory is freed when the thread exits.
  */
 import { dirname, join } from 'node:path';
 import { Worker } from 'node:worker_threads';
@@ -8,23 +8,23 @@ import { ClusterError, reasonOf } from '../../errors.ts';
 import { readHere } from './file-reading.ts';
 import type { Reading, ReadResult } from './file-reading.ts';
 
-/** Characters that are read where they arrive: about 20 ms. */
+/** Files up to this many characters are parsed on the main thread, which takes about 20 ms. */
 const smallMax = 64 << 10;
-/** A file of 8 MB takes about half of it. */
+/** Heap limit of the worker thread. An 8 MB file needs about half of it. */
 const memoryMegabytesMax = 1_024;
-/** Large files that are being read or wait for that. */
+/** Maximum number of large files that are being parsed or are queued. */
 const readingMax = 8;
 
 let turn: Promise<unknown> = Promise.resolve();
 let reading = 0;
 
-/** Rejects BUSY, FILE_INVALID, or with the reason of `signal`. */
+/** Parses a desired state file. Rejects with BUSY, FILE_INVALID or the abort reason of `signal`. */
 export async function readDesiredFile(given: Reading, signal: AbortSignal): Promise<ReadResult> {
   if (given.text.length <= smallMax) return readHere(given);
   if (reading >= readingMax)
     throw new ClusterError('BUSY', { max: readingMax, what: 'large files' });
   reading++;
-  // One after the other: each takes a processor, and a share of the memory.
+  // Parse one file at a time, because each uses a CPU core and a lot of memory.
   const read = turn.then(() => readApart(given, signal));
   turn = read.catch(() => undefined);
   try {
@@ -56,9 +56,12 @@ async function readApart(given: Reading, signal: AbortSignal): Promise<ReadResul
   }
 }
 
-/** Only what a file's references are checked against: a copy of all services would take as long as reading. */
+/**
+ * Keeps only the data needed to validate the file's references. Copying all services to the thread would take as long
+ * as parsing.
+ */
 function withoutRest(given: Reading): Reading {
-  // Sites take their defaults from services, images and settings.
+  // Sites need the full data, because their defaults come from services, images and settings.
   if (given.text.includes('sites')) return given;
   const services = new Map(
     [...given.existing.services].map(
@@ -89,7 +92,7 @@ function failure(file: string, error: unknown): ClusterError {
   return new ClusterError('FILE_INVALID', { file, reason }, error);
 }
 
-/** Beside the daemon's single file in a bundle, from the sources in development. */
+/** Path of the worker script: next to the bundled daemon in a release, or the source file in development. */
 function readerProgram(): string {
   const here = import.meta.filename;
   return join(dirname(here), here.endsWith('.ts') ? 'file-reader-main.ts' : 'reader.mjs');

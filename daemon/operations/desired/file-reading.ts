@@ -1,4 +1,7 @@
-/** How a file of desired state is read, in the daemon or in a thread of its own. Loads nothing else of the daemon. */
+/**
+ * Parses a desired state file, either in the daemon or in a worker thread. This file must not import the rest of the
+ * daemon.
+ */
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { DesiredFile, ExistingServices } from '../../../crdt/file/desired-file.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
@@ -7,42 +10,42 @@ import type { ClusterError } from '../../errors.ts';
 import { namesIn } from '../../plan/files/liquid.ts';
 import { isTimeZone } from '../../time-zones.ts';
 
-/** Ports that Trellis itself has on one host. */
+/** The ports that Trellis itself uses on one host. */
 export interface OwnPorts {
   readonly name: string;
   readonly roles: readonly string[];
   readonly ports: readonly number[];
-  /** The one of `ports` at which the API listens. */
+  /** The entry of `ports` on which the API listens. */
   readonly apiPort?: number | undefined;
 }
 
 export const sshPort = 22;
 export const sshNotAsked = 'SSH; choose another one';
 
-/** Names of the hosts that keep a service from publishing port 22. */
+/** Names of the hosts that prevent a service from publishing port 22. */
 export interface SshHosts {
   readonly listening: readonly string[];
-  /** Unreachable, or of a release that does not report its SSH ports. */
+  /** Hosts that are unreachable or run a release that does not report its SSH ports. */
   readonly unknown: readonly string[];
 }
 
 const namedMax = 5;
 
-/** Plain values: it is copied to the thread. */
+/** The parser's input. It must be plain data, because it is copied to the worker thread. */
 export interface Reading {
   readonly text: string;
   readonly fileName: string;
-  /** Services and storage of the environment, which the file may refer to. */
+  /** The environment's existing services and storage, which the file may refer to. */
   readonly existing: Pick<
     ExistingServices,
     'services' | 'storage' | 'images' | 'siteSettings' | 'values' | 'configFiles' | 'set' | 'sent'
   >;
   readonly ownPorts: readonly OwnPorts[];
-  /** Absent: the hosts were not asked, and port 22 is refused. */
+  /** The hosts' SSH status. If omitted, the hosts were not queried and port 22 is rejected. */
   readonly ssh?: SshHosts;
 }
 
-/** `tooLarge`: details of EDIT_TOO_LARGE, by the new services alone. */
+/** The parser's result. `tooLarge` holds the details for EDIT_TOO_LARGE, computed from the new services only. */
 export type ReadResult =
   | { readonly ok: DesiredFile }
   | { readonly errors: FileError[] }
@@ -58,7 +61,7 @@ export function readHere({ text, fileName, existing, ownPorts, ssh }: Reading): 
   });
 }
 
-/** Of hosts with the role; of all while nobody has it. */
+/** Checks whether Trellis itself uses the port on a host with the role, or on any host if no host has the role. */
 function ownerAmong(hosts: readonly OwnPorts[], port: number, role: string): string | null {
   const own = hosts.filter(({ roles }) => roles.includes(role));
   const owners = (own.length > 0 ? own : hosts).filter(({ ports }) => ports.includes(port));

@@ -1,4 +1,6 @@
-/** Why a file of desired state is not applied, in words for people and with all places for programs. */
+/**
+ * Builds the errors for a rejected desired state file, with a message for users and all error locations for scripts.
+ */
 import type { StaleField } from '../../../crdt/file/apply-result.ts';
 import { arePortsTaken } from '../../../crdt/addresses/cluster-ports.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
@@ -10,7 +12,10 @@ import { pathOf } from './file-changes.ts';
 
 const errorsNamedMax = 20;
 
-/** All errors are in the details; the first few in the words. */
+/**
+ * Builds one error from a file's validation errors. The message lists the first few, and the details contain all of
+ * them.
+ */
 export function fileError(fileName: string, errors: readonly FileError[]): ClusterError {
   const named = errors.slice(0, errorsNamedMax);
   const more = andMore(errors.length - named.length);
@@ -32,7 +37,7 @@ export function fileError(fileName: string, errors: readonly FileError[]): Clust
   return new ClusterError('FILE_INVALID', { file: fileName, reason, errors, ...takenIn(errors) });
 }
 
-/** Said of the error as a whole: see the texts of `errors.ts`. */
+/** Flags the whole error as a port conflict, which selects a different message in `errors.ts`. */
 function takenIn(errors: readonly FileError[]): { readonly isTaken?: true } {
   return arePortsTaken(errors.map(({ message }) => message)) ? { isTaken: true } : {};
 }
@@ -54,7 +59,7 @@ export function staleError(
     return `${place}/${now.field} (now ${JSON.stringify(now.to)})`;
   });
   const more = andMore(fields.length - named.length);
-  // `trellis down` may have no file to compare. What was done to an object that would go is in its history.
+  // `trellis down` may have no file to compare, so for an object that would be removed, point to its history instead.
   const gone = fields.find(({ path }) => path.endsWith('/deleted'));
   const look =
     gone === undefined

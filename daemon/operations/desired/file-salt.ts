@@ -1,4 +1,7 @@
-/** The random text that packed files of a project begin with, found in those that are there. */
+/**
+ * Finds a project's salt, the random text at the start of its packed files, by reading the packed files that already
+ * exist.
+ */
 import { open } from 'node:fs/promises';
 import { carriedBlobs } from '../../../crdt/containers/carried-blobs.ts';
 import type { Hash } from '../../../crdt/ids.ts';
@@ -8,18 +11,18 @@ import { reasonOf } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { OperationContext } from '../operation.ts';
 
-/** Names of all packed files that services of this source have. */
+/** Returns the hashes of all packed files that the services of this source use. */
 export function filesOf(node: NodeApi, source: string): readonly Hash[] {
   const services = [...node.envView().services.values()].filter((one) => one.source === source);
   return [...new Set(services.flatMap((service) => carriedBlobs(service)))];
 }
 
-/** Null: none has one, or no host that answers has any that does. */
+/** Returns the salt, or null if no packed file on a reachable host has one. */
 export async function saltOf(
   { blobs, signal, log }: Pick<OperationContext, 'blobs' | 'signal' | 'log'>,
   names: readonly Hash[],
 ): Promise<string | null> {
-  // Files of this host are read first: one of another host has to be fetched whole for its first bytes.
+  // Read local files first, because a remote file has to be downloaded completely just to read its first bytes.
   const here = names.filter((name) => blobs.path(name) !== null);
   for (const name of [...here, ...names.filter((one) => !here.includes(one))]) {
     try {

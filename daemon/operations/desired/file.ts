@@ -1,4 +1,7 @@
-/** `file put`: packed files that a service carries along go into the cluster, under their hash, before anything names them. */
+/**
+ * `file put`: uploads a service's packed files to the cluster as a blob, addressed by hash, before the configuration
+ * refers to them.
+ */
 import { z } from 'zod';
 import type { Hash } from '../../../crdt/ids.ts';
 import type { ProjectSalt } from '../../compose/salt.ts';
@@ -37,7 +40,7 @@ export const fileOperations: readonly Operation[] = [
     command: 'salt',
     summary:
       'with what packed files of a project are named, so that the same files keep their names',
-    // Not for viewers: with the salt one can try passwords against the name of a file.
+    // Not available to viewers, because the salt would let them test password guesses against a file's hash.
     access: 'local',
     privilege: 'none',
     isMutation: false,

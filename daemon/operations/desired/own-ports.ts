@@ -1,4 +1,6 @@
-/** Ports that Trellis itself has on the hosts: a service that asked for one could not start there. */
+/**
+ * Finds the ports that Trellis itself uses on each host. A service that published one of them could not start there.
+ */
 import type { LeaseFact } from '../../../crdt/facts/lease-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -19,7 +21,7 @@ export function ownPortsOf(node: NodeApi): OwnPorts[] {
   }));
 }
 
-/** Asks every host of the environment where SSH listens, because all of them answer on a published port. */
+/** Asks every host of the environment which ports SSH listens on, because a published port is opened on all of them. */
 export async function sshHostsOf(context: OperationContext, node: NodeApi): Promise<SshHosts> {
   const hosts = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
   const ports = await Promise.all(hosts.map((host) => sshPortsOn(context, host)));
@@ -35,7 +37,7 @@ export async function sshHostsOf(context: OperationContext, node: NodeApi): Prom
   };
 }
 
-/** Undefined: the host does not say. */
+/** Returns a host's SSH ports, or undefined if the host does not report them. */
 async function sshPortsOn(
   context: OperationContext,
   { id }: HostView,

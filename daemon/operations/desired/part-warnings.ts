@@ -1,6 +1,6 @@
 /**
- * Directories and devices that a container has of its host, and that only some hosts have: what uses them cannot go to the others. Said
- * before anything is changed, from what the hosts answer.
+ * Warns when a container needs host directories or devices that only some hosts have, because it cannot fail over to
+ * the others. The hosts are queried before anything is changed.
  */
 import { isOfOneHost } from '../../../crdt/compose/host-paths.ts';
 import type { Service } from '../../../crdt/objects.ts';
@@ -12,7 +12,7 @@ import { nodeOf } from '../member-access.ts';
 import { lackingParts, partsMax } from '../hosts/host-parts.ts';
 import type { OperationContext } from '../operation.ts';
 
-/** Paths on the host, each once, without those that each host creates for itself. */
+/** Returns the distinct host paths that the services need, excluding those that each host creates for itself. */
 export function partsOf(services: readonly Service[]): readonly string[] {
   const texts = services.flatMap(({ hostPaths = {}, pathScopes = {}, devices = [] }) => [
     ...Object.values(hostPaths).filter((text) => pathScopes[text.split(':')[0] ?? ''] !== 'local'),
@@ -22,7 +22,10 @@ export function partsOf(services: readonly Service[]): readonly string[] {
   return [...new Set(paths)].filter((path) => path.startsWith('/') && path !== '/');
 }
 
-/** `names`: services that are being applied. `isDone` false: directories that are made with them may be missing yet. */
+/**
+ * Returns the warnings for the services in `names`. If `isDone` is false, directories that the apply creates are
+ * allowed to be missing.
+ */
 export async function partWarnings(
   context: OperationContext,
   inputs: PlanInputs,
@@ -47,7 +50,7 @@ export async function partWarnings(
       const lacks = lacking.get(name)?.filter((part) => parts.includes(part));
       return lacks === undefined ? [] : [{ name, lacks }];
     });
-    // One that does not say may have all of it.
+    // A host that did not respond may have all of the paths, so do not warn.
     if (hosts.length < fit.length) return [];
     const having = hosts.filter(({ lacks }) => lacks.length === 0);
     const others = hosts.filter(({ lacks }) => lacks.length > 0);
@@ -60,7 +63,10 @@ export async function partWarnings(
   });
 }
 
-/** `parts`: what the other hosts lack. */
+/**
+ * Formats the warning for a workload that can run on only one host. `parts` lists the paths that the other hosts are
+ * missing.
+ */
 export function onlyThere(title: string, host: string, parts: readonly string[]): string {
   return `${title} can only be on ${host}, which alone has ${parts.join(' and ')}: nothing takes over when that host is gone`;
 }

@@ -1,4 +1,7 @@
-/** Ports that a file wants and another service has: refused before anything is written, with the line and with ways out. */
+/**
+ * Rejects a file that publishes a port of another service. The check runs before anything is written, and the error
+ * includes the line number and possible fixes.
+ */
 import { clashWords, clusterPortClashes } from '../../../crdt/addresses/cluster-ports.ts';
 import type { PortClash } from '../../../crdt/addresses/cluster-ports.ts';
 import { FileErrors, parseTree } from '../../../crdt/file/file-tree.ts';
@@ -29,10 +32,13 @@ interface GivenFile {
   readonly fileName: string;
 }
 
-/** Characters in which a line is looked for while everybody waits. */
+/** Maximum file size in characters for which line numbers are looked up, because the lookup blocks the daemon. */
 const searchedMax = 64 << 10;
 
-/** Words for problems with ports. A service that has its port already keeps it, and the new one is refused; `before` tells which is new. */
+/**
+ * Formats problems as messages. In a port conflict, the service that already had the port in `before` keeps it, and the
+ * error names the new service.
+ */
 export function wordsOf(problems: readonly Problem[], before: EnvView, after: EnvView): string[] {
   const isWide = isWideIn(after);
   const unordered = new Set(
@@ -69,7 +75,10 @@ export function refuseManyPorts(given: GivenFile, { needs = firstLevel, services
   );
 }
 
-/** Throws FILE_INVALID where a service of the file wants what another one has in the whole environment. */
+/**
+ * Throws FILE_INVALID if a service in the file publishes a port that another service has reserved across the
+ * environment.
+ */
 export function refuseOwnedPorts(node: NodeApi, given: GivenFile, views: Views): void {
   const hosts = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
   const isWide = isWideIn(views.after);
@@ -90,8 +99,8 @@ export function refuseOwnedPorts(node: NodeApi, given: GivenFile, views: Views):
 }
 
 /**
- * Throws FILE_INVALID where a service that has data gets a port which another one has on the same host: neither could go elsewhere
- * without an interruption that nobody asked for.
+ * Throws FILE_INVALID if a service with storage is given a port that another service uses on the same host. Neither
+ * service could move without unrequested downtime.
  */
 export function refusePortsAtHome(node: NodeApi, given: GivenFile, { before, after }: Views): void {
   const inputs = node.committedPlan()?.inputs;
@@ -133,7 +142,10 @@ export function refusePortsAtHome(node: NodeApi, given: GivenFile, { before, aft
   refuse(given, taken, true);
 }
 
-/** Where it runs, or is to run. `hasBegun`: only where it has run; what nobody has held yet may begin anywhere. */
+/**
+ * Returns a function that finds the host on which a service runs or is planned to run. With `hasBegun`, it ignores
+ * services whose lease has never been held, because they can still start on any host.
+ */
 function homesIn(node: NodeApi): (service: Service, hasBegun?: boolean) => HostId | null {
   const committed = node.committedPlan();
   const holders = node.leaseHolders();
@@ -147,7 +159,10 @@ function homesIn(node: NodeApi): (service: Service, hasBegun?: boolean) => HostI
   };
 }
 
-/** `isOfFile`: all these services are, so that each is refused also where its line is not found. */
+/**
+ * Throws a file error for the given port problems. `isOfFile` means that all of the services are in the file, so each
+ * is reported even if its line is not found.
+ */
 function refuse(
   { text, fileName }: GivenFile,
   taken: readonly { readonly service: string; readonly words: string }[],
@@ -159,7 +174,8 @@ function refuse(
   for (const { service, words } of taken) {
     const path = `services.${service}.ports`;
     const at = placeOf(tree, service) ?? (isOfFile ? { line: 0, column: 0 } : null);
-    // Somebody else's service has a port that one of this file takes: the words for all say so.
+    // A service without a position is defined outside this file. The caller's general error message covers that
+    // conflict.
     if (at !== null) errors.add(at, path, `${path}: ${words}`);
   }
   if (errors.count > 0) throw fileError(fileName, errors.sorted());

@@ -1,4 +1,7 @@
-/** `trellis service rm`, `trellis file rm`: what a command has made has no file that it could be taken out of. */
+/**
+ * `trellis service rm` and `trellis file rm`: remove objects that were created by a command and therefore cannot be
+ * removed by editing a file.
+ */
 import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';

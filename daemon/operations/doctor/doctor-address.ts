@@ -18,13 +18,16 @@ export async function addressCheck(
   const detail = `this host advertises ${advertise}, but has ${addresses.join(', ') || 'no address'}`;
   const owner = others.find((host) => host.addresses.includes(advertise));
   if (owner !== undefined) return bad(`${detail}; ${advertise} belongs to ${owner.name}`, fix);
-  // Not every NAT lets a host reach its own outside address.
+  // A failed probe is only a warning, because not every NAT lets a host reach its own external address.
   return (await tools.probe(advertise, peerPort, probeTimeoutMs)) === null
     ? good(`${advertise} is on no interface, but accepts connections on port ${peerPort}`)
     : warn(detail, `unless NAT forwards that address to this host, ${fix}`);
 }
 
-/** Loopback addresses are not listed in facts. */
+/**
+ * Whether the advertised address is on none of the host's interfaces. Loopback addresses are exempt, because status
+ * facts do not list them.
+ */
 export function isForeignAddress({ advertise, addresses }: Addresses): boolean {
   return !addresses.includes(advertise) && !/^(?:127\.|::1$|$)/.test(advertise);
 }

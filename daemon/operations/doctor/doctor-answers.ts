@@ -2,7 +2,7 @@ export interface CheckRow {
   readonly name: string;
   readonly result: 'ok' | 'warn' | 'fail';
   readonly detail: string;
-  /** The next step for a person; '' when there is none. */
+  /** The suggested next step, or '' if there is none. */
   readonly todo: string;
 }
 

@@ -1,4 +1,4 @@
-/** Is the audit log of this host what others have seen of it? */
+/** Checks that this host's audit log matches the hashes that other hosts have recorded for it. */
 import type { NodeId } from '../../../crdt/ids.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import { watchedBy } from '../../member/audit-heads.ts';
@@ -40,7 +40,10 @@ function watchers(node: NodeApi) {
     .filter((host) => watchedBy(host.node, members).includes(node.self.node));
 }
 
-/** Null: it cannot be asked, or is of a release that keeps none. */
+/**
+ * Returns a function that fetches a host's record of this audit log. The result is null if the host cannot be queried
+ * or its release keeps no such record.
+ */
 function ask(context: OperationContext, node: NodeApi) {
   return async (host: ReturnType<typeof watchers>[number]): Promise<readonly SeenHead[] | null> => {
     const params: { node: NodeId } = { node: node.self.node };

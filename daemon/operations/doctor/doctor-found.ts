@@ -1,4 +1,4 @@
-/** Result of one check of `doctor`, before it has a name. */
+/** The result of one `doctor` check, without the check's name. */
 import type { CheckRow } from './doctor-answers.ts';
 
 export type Found = Pick<CheckRow, 'result' | 'detail' | 'todo'>;

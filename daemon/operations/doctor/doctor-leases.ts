@@ -1,6 +1,6 @@
 /**
- * Checks of all that exclusive services need of this host: a guard, a gate that really stops processes, the port of leases, and voters.
- * A fault fails the check where something exclusive is wanted, and is a warning where nothing is.
+ * Checks what exclusive services need on this host: a guard process, a cgroup gate that really stops processes, the
+ * lease port, and voters. A problem is a failure if the environment has exclusive workloads, and a warning otherwise.
  */
 import type { NodeId } from '../../../crdt/ids.ts';
 import type { InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
@@ -40,7 +40,10 @@ export function leaseChecks(
   ];
 }
 
-/** Of another host's guard, from what it says of itself; none: it runs none, or says nothing. */
+/**
+ * Returns the lease port that another host's guard reports. The list is empty if that host runs no guard or reports
+ * nothing.
+ */
 export function leasePortOf(context: OperationContext, owner: NodeId): number[] {
   const fact = context.leases?.facts().find((one) => one.owner === owner)?.fact;
   return fact === undefined || fact.leasePort === 0 ? [] : [fact.leasePort];
@@ -70,7 +73,7 @@ function guardCheck(world: LeaseWorld, grade: typeof bad): Found {
   return good(status.isParked ? `${detail}; parked` : detail);
 }
 
-/** Freezes, starts and kills for real. */
+/** Tests the cgroup gate by freezing, starting and killing real processes. */
 async function gateCheck(
   context: OperationContext,
   leases: LeaseApi | null,
@@ -100,7 +103,10 @@ function cgroupsCheck(node: NodeApi, grade: typeof bad): Found {
   return good(version);
 }
 
-/** The second line: traffic ends with the lease even where no process of ours runs any more. */
+/**
+ * Checks the second layer of fencing, in which the kernel blocks traffic when the lease expires even if no Trellis
+ * process is running.
+ */
 async function trafficCheck(tools: HostTools): Promise<Found> {
   const trouble = await tools.tryProgram('nft', ['list', 'tables']);
   if (trouble === null) return good('nft works');
@@ -109,7 +115,7 @@ async function trafficCheck(tools: HostTools): Promise<Found> {
   return warn(`only the gate fences: nft ${trouble}`, todo);
 }
 
-/** Only where a lease asks for `fence: watchdog`. */
+/** Checks the hardware watchdog. This runs only if a lease is configured with `fence: watchdog`. */
 export function timerCheck({ path, fault, resetMs, isStoppable }: GuardTimer): Found {
   const after = `${resetMs / 1_000} s`;
   if (fault !== null)

@@ -1,16 +1,19 @@
-/** Programs that services need beside the engine, and how this host's distribution installs what is missing. */
+/**
+ * Checks for the programs that services need besides the container engine, and suggests the distribution's install
+ * command for missing ones.
+ */
 import type { NodeApi } from '../../node-api.ts';
 import type { Found } from './doctor-found.ts';
 import { bad, good, warn } from './doctor-found.ts';
 import type { HostTools } from '../tools.ts';
 
-/** Uses of each program, which fail without it. `nft` and `iptables` have checks of their own, which try them for real. */
+/** What breaks when each program is missing. `nft` and `iptables` have their own checks, which run them. */
 const uses = {
   conntrack: 'clients of a service that has moved wait in vain',
   rsync: 'no copies of storage',
 } as const;
 
-/** `node`: null where no daemon runs. */
+/** Checks for the required programs. `node` is null if no daemon is running. */
 export async function programsCheck(
   node: NodeApi | null,
   tools: Pick<HostTools, 'tryProgram' | 'installCommand'>,
