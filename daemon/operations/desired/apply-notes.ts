@@ -78,8 +78,8 @@ export function refuseSharedFiles(
       );
       if (path === undefined) continue;
       throw new ClusterError('CONFLICT', {
-        reason: `${name} would write to ${path} beside ${other}, which runs and is no longer in ${fileName}`,
-        todo: `take ${other} away with \`--prune\`, or keep it and stop it with \`trellis service stop ${other}\``,
+        reason: `${name} would write to ${path}, which ${other} also writes to; ${other} is no longer in ${fileName} but is still running`,
+        todo: `remove ${other} with \`--prune\`, or keep it and stop it with \`trellis service stop ${other}\``,
       });
     }
   }
@@ -101,8 +101,8 @@ export function refuseInTheWay(
   const [first] = inTheWay;
   if (first === undefined || inTheWay.includes(undefined)) return;
   throw new ClusterError('CONFLICT', {
-    reason: `${[...new Set(inTheWay)].join(', ')} is no longer in ${fileName}, and in the way: ${problems.at(-1)?.replace(/; publish another$/, '')}`,
-    todo: 'take it away with `--prune`',
+    reason: `${[...new Set(inTheWay)].join(', ')} is no longer in ${fileName} but still causes a conflict: ${problems.at(-1)?.replace(/; publish another$/, '')}`,
+    todo: 'remove it with `--prune`',
   });
 }
 

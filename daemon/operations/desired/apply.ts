@@ -79,7 +79,7 @@ export const applyOperations: readonly Operation[] = [
   define({
     group: 'desired',
     command: 'apply',
-    summary: 'make a file the desired state: edit, plan and commit in one step',
+    summary: 'Apply a file: update the desired state, then create and commit a plan',
     access: 'operator',
     privilege: 'none',
     isMutation: true,
@@ -111,7 +111,7 @@ export const applyOperations: readonly Operation[] = [
   define({
     group: 'desired',
     command: 'diff',
-    summary: 'which fields a file would change',
+    summary: 'Show which fields a file would change',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -121,7 +121,7 @@ export const applyOperations: readonly Operation[] = [
   define({
     group: 'plan',
     command: 'show',
-    summary: 'what would change, and why',
+    summary: 'Show what would change and why',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -149,7 +149,7 @@ export const applyOperations: readonly Operation[] = [
       }
       if (text === undefined && Object.keys(given.set).length > 0) {
         const reason =
-          '--set goes with a file; `trellis config set NAME VALUE --dry-run` needs none';
+          '--set requires a file; to preview a value without one, run `trellis config set NAME VALUE --dry-run`';
         throw new ClusterError('USAGE', { reason, command: 'plan' });
       }
       if (text === undefined) {
@@ -177,7 +177,7 @@ export const applyOperations: readonly Operation[] = [
   define({
     group: 'plan',
     command: 'apply',
-    summary: 'commit exactly the plan that was shown',
+    summary: 'Commit exactly the plan that was shown',
     access: 'operator',
     privilege: 'none',
     isMutation: true,
@@ -231,10 +231,10 @@ async function applyPlan(
   const proposal = propose(node);
   if (!proposal.answer.inputHash.startsWith(given.id)) {
     throw new ClusterError('STALE', {
-      what: 'what the plan was made from',
+      what: "the plan's inputs",
       since: `plan ${given.id} was shown`,
       look: 'trellis plan',
-      override: `the new one, \`trellis plan apply ${proposal.answer.id}\``,
+      override: `the new plan with \`trellis plan apply ${proposal.answer.id}\``,
     });
   }
   if (proposal.isNews) await commit(context, proposal);

@@ -143,7 +143,7 @@ function refuseUnpushed({ here }: ImagesOfFile): void {
   if (only.length === 0) return;
   throw new ClusterError('CONFLICT', {
     reason: `only this host has ${only.join(', ')}`,
-    todo: 'run `trellis image push`, or leave --no-push out',
+    todo: 'run `trellis image push`, or omit --no-push',
   });
 }
 

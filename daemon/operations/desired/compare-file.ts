@@ -132,7 +132,8 @@ export function sourcesOf(
   given: Pick<FileParams, 'source' | 'prune'>,
 ): Pick<ApplyInputs, 'source' | 'former'> {
   if (given.source === undefined && given.prune) {
-    const reason = 'prune needs `source`: only what came from there may go';
+    const reason =
+      'prune requires `source`, because it removes only objects that were created from that source';
     throw new ClusterError('USAGE', { reason, command: 'apply' });
   }
   const { source = sourceDefault } = given;

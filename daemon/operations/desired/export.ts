@@ -17,7 +17,7 @@ export const exportOperations: readonly Operation[] = [
   define({
     group: 'desired',
     command: 'export',
-    summary: 'the desired state as a file that apply takes',
+    summary: 'Export the desired state as a file that can be applied',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,

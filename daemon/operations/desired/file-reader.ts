@@ -22,7 +22,7 @@ let reading = 0;
 export async function readDesiredFile(given: Reading, signal: AbortSignal): Promise<ReadResult> {
   if (given.text.length <= smallMax) return readHere(given);
   if (reading >= readingMax)
-    throw new ClusterError('BUSY', { max: readingMax, what: 'large files' });
+    throw new ClusterError('BUSY', { max: readingMax, what: 'reads of large files' });
   reading++;
   // Parse one file at a time, because each uses a CPU core and a lot of memory.
   const read = turn.then(() => readApart(given, signal));
@@ -48,7 +48,9 @@ async function readApart(given: Reading, signal: AbortSignal): Promise<ReadResul
       signal.addEventListener('abort', abort, { once: true, signal: ended.signal });
       worker.once('message', resolve);
       worker.once('error', (error) => reject(failure(given.fileName, error)));
-      worker.once('exit', () => reject(failure(given.fileName, new Error('its reader ended'))));
+      worker.once('exit', () =>
+        reject(failure(given.fileName, new Error('the parser thread exited unexpectedly'))),
+      );
     });
   } finally {
     ended.abort();
@@ -88,7 +90,9 @@ function withoutRest(given: Reading): Reading {
 
 function failure(file: string, error: unknown): ClusterError {
   const isLarge = (error as NodeJS.ErrnoException).code === 'ERR_WORKER_OUT_OF_MEMORY';
-  const reason = isLarge ? 'it takes too much memory to read; split it' : reasonOf(error);
+  const reason = isLarge
+    ? 'parsing it requires too much memory; split it into smaller files'
+    : reasonOf(error);
   return new ClusterError('FILE_INVALID', { file, reason }, error);
 }
 

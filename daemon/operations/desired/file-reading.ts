@@ -20,7 +20,7 @@ export interface OwnPorts {
 }
 
 export const sshPort = 22;
-export const sshNotAsked = 'SSH; choose another one';
+export const sshNotAsked = 'SSH; choose a different port';
 
 /** Names of the hosts that prevent a service from publishing port 22. */
 export interface SshHosts {
@@ -69,16 +69,16 @@ function ownerAmong(hosts: readonly OwnPorts[], port: number, role: string): str
   const words = `Trellis itself on ${firstOf(
     owners.map(({ name }) => name),
     namedMax,
-  )}; choose another one`;
+  )}; choose a different port`;
   if (!owners.every(({ apiPort }) => apiPort === port)) return words;
   return `${words}, or move the API on every host: add \`--api 0.0.0.0:PORT\` to TRELLIS_DAEMON_FLAGS in /etc/trellis/daemon.env and run \`systemctl restart trellis\``;
 }
 
 function sshOwner(ssh: SshHosts | undefined): string | null {
   if (ssh === undefined) return sshNotAsked;
-  const other = 'publish another one, such as 2222:22';
+  const other = 'publish a different port, such as 2222:22';
   if (ssh.listening.length > 0)
-    return `SSH on ${firstOf(ssh.listening, namedMax)}; ${other}, or move SSH there: set \`Port\` in /etc/ssh/sshd_config (and in ssh.socket, if that is enabled) and restart SSH`;
+    return `SSH on ${firstOf(ssh.listening, namedMax)}; ${other}, or change the SSH port there: set \`Port\` in /etc/ssh/sshd_config (and in ssh.socket, if that is enabled) and restart SSH`;
   if (ssh.unknown.length === 0) return null;
-  return `SSH unless it was moved, which ${firstOf(ssh.unknown, namedMax)} did not confirm; ${other}, or apply again when all hosts are online and run this release`;
+  return `SSH by default, and ${firstOf(ssh.unknown, namedMax)} did not confirm that SSH uses another port; ${other}, or apply again when all hosts are online and run this release`;
 }

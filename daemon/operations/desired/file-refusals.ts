@@ -32,7 +32,7 @@ export function fileError(fileName: string, errors: readonly FileError[]): Clust
   const reasons = named.map(({ line, message }) =>
     line === 0 ? message : `line ${line}: ${message}`,
   );
-  const all = [`${errors.length} places`, ...reasons, ...(more === '' ? [] : [more.trim()])];
+  const all = [`${errors.length} errors`, ...reasons, ...(more === '' ? [] : [more.trim()])];
   const reason = errors.length === 1 ? (reasons[0] ?? '') : all.join('\n  ');
   return new ClusterError('FILE_INVALID', { file: fileName, reason, errors, ...takenIn(errors) });
 }
@@ -53,7 +53,7 @@ export function staleError(
   const isByHand = given.was !== undefined;
   const named = stale.slice(0, 5).map(({ object, name, pointer, current }) => {
     const place = pathOf(object, name, '');
-    if (pointer === '/deleted') return `${place} (which would go)`;
+    if (pointer === '/deleted') return `${place} (which would be removed)`;
     const field = segmentsOf(pointer).join('/');
     const now = inFileWords({ object: place, field, from: null, to: current });
     return `${place}/${now.field} (now ${JSON.stringify(now.to)})`;

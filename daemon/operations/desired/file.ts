@@ -18,7 +18,7 @@ export const fileOperations: readonly Operation[] = [
   define({
     group: 'file',
     command: 'put',
-    summary: 'bring packed files into the cluster, for services to carry along',
+    summary: 'Upload packed files to the cluster for services to use',
     access: 'operator',
     privilege: 'none',
     isMutation: true,
@@ -27,19 +27,19 @@ export const fileOperations: readonly Operation[] = [
     run: async (context, given): Promise<{ hash: Hash; sizeBytes: number }> => {
       nodeOf(context, given);
       const { io, blobs } = context;
-      if (io === null) throw new ClusterError('INVALID', { reason: 'the bytes come as a stream' });
+      if (io === null)
+        throw new ClusterError('INVALID', { reason: 'the content must be sent as a stream' });
       const stored = await blobs.put(bytesOf(io));
       if (stored.hash === given.hash) return stored;
       throw new ClusterError('INVALID', {
-        reason: `the bytes are ${stored.hash}, not ${given.hash}`,
+        reason: `the uploaded content has hash ${stored.hash}, expected ${given.hash}`,
       });
     },
   }),
   define({
     group: 'file',
     command: 'salt',
-    summary:
-      'with what packed files of a project are named, so that the same files keep their names',
+    summary: "Get the salt of a project's packed files, so that unchanged files keep their hashes",
     // Not available to viewers, because the salt would let them test password guesses against a file's hash.
     access: 'local',
     privilege: 'none',
@@ -61,9 +61,11 @@ async function* bytesOf(io: StreamIo): AsyncGenerator<Uint8Array> {
     const bytes = Buffer.from(rest.bytes, 'base64');
     sizeBytes += bytes.length;
     if (sizeBytes > bytesMax) {
-      throw new ClusterError('INVALID', { reason: `more than ${bytesMax >> 20} MiB of files` });
+      throw new ClusterError('INVALID', {
+        reason: `the files exceed the limit of ${bytesMax >> 20} MiB`,
+      });
     }
     yield bytes;
   }
-  throw new ClusterError('INVALID', { reason: 'the stream ended in the middle' });
+  throw new ClusterError('INVALID', { reason: 'the upload stream ended unexpectedly' });
 }

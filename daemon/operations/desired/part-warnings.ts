@@ -59,7 +59,7 @@ export async function partWarnings(
     if (others.length === 0 || having.length > 1) return [];
     if (only !== undefined) return [onlyThere(subject.title, only.name, missing)];
     if (!isDone && missing.some(isOfOneHost)) return [];
-    return [`${subject.title} cannot run: no host that may have it has ${missing.join(' and ')}`];
+    return [`${subject.title} cannot run: no eligible host has ${missing.join(' and ')}`];
   });
 }
 
@@ -68,5 +68,5 @@ export async function partWarnings(
  * missing.
  */
 export function onlyThere(title: string, host: string, parts: readonly string[]): string {
-  return `${title} can only be on ${host}, which alone has ${parts.join(' and ')}: nothing takes over when that host is gone`;
+  return `${title} can only run on ${host}, the only host that has ${parts.join(' and ')}: it cannot fail over if that host goes down`;
 }

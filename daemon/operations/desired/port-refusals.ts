@@ -66,7 +66,7 @@ function isWideIn({ needs = firstLevel }: EnvView): boolean {
 /** Throws FILE_INVALID where a service has more ports than hosts of the previous release accept. */
 export function refuseManyPorts(given: GivenFile, { needs = firstLevel, services }: EnvView): void {
   if (needs >= raisedLimitsLevel) return;
-  const words = `more than ${earlierPortsMax} ports need level ${raisedLimitsLevel}; upgrade all hosts and run \`trellis env set level ${raisedLimitsLevel}\`, or publish fewer ports`;
+  const words = `publishing more than ${earlierPortsMax} ports requires feature level ${raisedLimitsLevel}; upgrade all hosts and run \`trellis env set level ${raisedLimitsLevel}\`, or publish fewer ports`;
   const many = [...services.values()].filter(({ ports }) => ports.length > earlierPortsMax);
   refuse(
     given,
@@ -89,7 +89,7 @@ export function refuseOwnedPorts(node: NodeApi, given: GivenFile, views: Views):
       const isNarrow = isWide || port.includes(':');
       const more = isNarrow
         ? ''
-        : `, or open it on one host alone: \`127.0.0.1:\` before it (\`reach: loopback\`)${alone}`;
+        : `, or publish it on one host only: prefix it with \`127.0.0.1:\` (\`reach: loopback\`)${alone}`;
       return {
         service: other.name,
         words: `port ${port} belongs to service ${owner.name}; publish another${more}`,
@@ -134,7 +134,7 @@ export function refusePortsAtHome(node: NodeApi, given: GivenFile, { before, aft
       );
       if (owner === undefined) return [];
       const host = names.get(home) ?? home;
-      const move = `move one of them first: \`trellis lease switch ${service.follows}\``;
+      const move = `move one of the services first with \`trellis lease switch ${service.follows}\``;
       const words = `port ${claim.key.split('/')[0]} of ${host} belongs to service ${owner.name}, and ${service.name} has its data on ${host}; publish another, or ${move}`;
       return [{ service: service.name, words }];
     });

@@ -35,14 +35,14 @@ export const removeOperations: readonly Operation[] = [
   define({
     ...common,
     group: 'service',
-    summary: 'remove a service that a command has made',
+    summary: 'Remove a service that was created by a command',
     params: params({ ...editParams, service: nameParam }),
     run: (context, given) => remove(context, given, { kind: 'service', name: given.service }),
   }),
   define({
     ...common,
     group: 'file',
-    summary: 'remove a file that a command has made',
+    summary: 'Remove a file that was created by a command',
     params: params({ ...editParams, name: nameParam }),
     run: (context, given) => remove(context, given, { kind: 'file', name: given.name }),
   }),
@@ -61,7 +61,7 @@ async function remove(
   if (object.source !== commandSource)
     throw new ClusterError('CONFLICT', {
       reason: `${kind} ${name} belongs to ${object.source}`,
-      todo: 'take it out of the file, and then `trellis apply --prune`; `trellis down` removes a whole project',
+      todo: 'delete it from the file and run `trellis apply --prune`, or run `trellis down` to remove the whole project',
     });
   const puts: LeafPut[] = [
     { object: object.id, pointer: '/deleted', value: true },
@@ -73,7 +73,10 @@ async function remove(
       ? `${kind} ${name} is used by ${listed(users)}`
       : newFileFaults(node, viewAfter(node, puts));
   if (reason !== '')
-    throw new ClusterError('CONFLICT', { reason, todo: 'remove or change that first' });
+    throw new ClusterError('CONFLICT', {
+      reason,
+      todo: 'remove or update the dependent objects first',
+    });
   const message = `remove ${kind} ${name}`;
   return await editAndPlan(context, { ...given, deeds: [message] }, { message, puts });
 }

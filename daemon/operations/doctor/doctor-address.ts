@@ -7,7 +7,7 @@ import { bad, good, warn } from './doctor-found.ts';
 type Addresses = Pick<HostFact, 'advertise' | 'addresses' | 'peerPort'>;
 
 const probeTimeoutMs = 1_500;
-const fix = 'correct --advertise in /etc/trellis/daemon.env, and restart the daemon';
+const fix = 'correct --advertise in /etc/trellis/daemon.env and restart the daemon';
 
 export async function addressCheck(
   own: Addresses,
@@ -15,12 +15,12 @@ export async function addressCheck(
   tools: Pick<HostTools, 'probe'>,
 ): Promise<Found> {
   const { advertise, addresses, peerPort } = own;
-  const detail = `this host advertises ${advertise}, but has ${addresses.join(', ') || 'no address'}`;
+  const detail = `this host advertises ${advertise}, but its interfaces have ${addresses.join(', ') || 'no address'}`;
   const owner = others.find((host) => host.addresses.includes(advertise));
   if (owner !== undefined) return bad(`${detail}; ${advertise} belongs to ${owner.name}`, fix);
   // A failed probe is only a warning, because not every NAT lets a host reach its own external address.
   return (await tools.probe(advertise, peerPort, probeTimeoutMs)) === null
-    ? good(`${advertise} is on no interface, but accepts connections on port ${peerPort}`)
+    ? good(`${advertise} is not on any interface, but accepts connections on port ${peerPort}`)
     : warn(detail, `unless NAT forwards that address to this host, ${fix}`);
 }
 

@@ -21,11 +21,15 @@ export async function auditCheck(
   const heads = answers.flatMap((answer) => answer ?? []);
   const fault = await tools.auditFault(heads);
   if (fault !== null)
-    return bad(fault, 'somebody changed it, or its disk was set back: find out who');
-  if (!isAsking) return good('its chain is whole; log in to compare it with what others have seen');
+    return bad(
+      fault,
+      'the log was tampered with or the disk was restored from an older copy; investigate the cause',
+    );
+  if (!isAsking)
+    return good('the hash chain is intact; log in to compare it with the records of other hosts');
   const askedOf = answers.filter((answer) => answer !== null).length;
   return good(
-    `its chain is whole, as ${askedOf} other ${askedOf === 1 ? 'host has' : 'hosts have'} seen it`,
+    `the hash chain is intact, and ${askedOf} other ${askedOf === 1 ? 'host has' : 'hosts have'} confirmed it`,
   );
 }
 

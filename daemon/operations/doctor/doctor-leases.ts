@@ -52,23 +52,29 @@ export function leasePortOf(context: OperationContext, owner: NodeId): number[] 
 function guardCheck(world: LeaseWorld, grade: typeof bad): Found {
   const { status, node } = world;
   if (status === null) {
-    return grade('it does not answer: no exclusive service starts here', startGuardAdvice);
+    return grade(
+      'the guard is not responding: exclusive services cannot start on this host',
+      startGuardAdvice,
+    );
   }
   const version = hostFactOf(node, selfHost(node))?.version;
-  const detail = `version ${status.version}, process ${status.pid}`;
+  const detail = `version ${status.version}, PID ${status.pid}`;
   if (version !== undefined && version !== status.version)
     return warn(
-      `${detail}; the daemon is ${version}`,
-      'restart the guard when nothing is held here',
+      `${detail}; the daemon runs version ${version}`,
+      'restart the guard when this host holds no leases',
     );
   if (status.hasForgotten)
     return grade(
-      `${detail}; its vote is silent: the lease log of this host has lost something that it had promised to keep`,
-      'look after the disk; the other voters remove the vote and let it in anew; without a majority of them: `trellis help env force-voters`',
+      `${detail}; not voting: this host's lease log has lost data that it had already committed`,
+      'check the disk; the other voters will remove this voter and add it again; if they have no quorum, see `trellis help env force-voters`',
     );
   if (status.silentMs > 0) {
     const seconds = Math.ceil(status.silentMs / 1_000);
-    return warn(`${detail}; it is silent for ${seconds} s yet, as it forgot its votes`, 'wait');
+    return warn(
+      `${detail}; not voting for another ${seconds} s, because it lost its earlier votes`,
+      'wait',
+    );
   }
   return good(status.isParked ? `${detail}; parked` : detail);
 }
@@ -79,19 +85,20 @@ async function gateCheck(
   leases: LeaseApi | null,
   grade: typeof bad,
 ): Promise<Found> {
-  if (leases === null) return grade('not tested: there is no guard', 'see the check of the guard');
+  if (leases === null) return grade('not tested: no guard is running', 'see the guard check');
   let reply: GuardReply;
   try {
     reply = await leases.testGate(context.signal);
   } catch (error) {
     if (!(error instanceof ClusterError) || error.code !== 'GUARD_UNREACHABLE') throw error;
-    return grade('not tested: the guard does not answer', 'see the check of the guard');
+    return grade('not tested: the guard is not responding', 'see the guard check');
   }
-  if (reply.isOk) return good('processes were frozen, started behind it and killed, for real');
+  if (reply.isOk)
+    return good('test processes were frozen, started behind the gate and killed successfully');
   const { reason, why } = reply.details;
   const words = typeof reason === 'string' ? reason : typeof why === 'string' ? why : reply.code;
   const todo =
-    'exclusive services are refused on this host until the gate works: run the daemon as root, with cgroups';
+    'exclusive services cannot run on this host until the cgroup gate works: run the daemon as root with cgroups enabled';
   return grade(words, todo);
 }
 
@@ -99,7 +106,11 @@ function cgroupsCheck(node: NodeApi, grade: typeof bad): Found {
   const fact = node.fact('inventory', node.self.node)?.value as Partial<InventoryFact> | undefined;
   const version = fact?.kernel?.cgroup;
   if (version === undefined) return warn('no inventory yet', 'run `trellis host rescan`');
-  if (version === 'none') return grade('the kernel has none', 'mount cgroups: the gate needs them');
+  if (version === 'none')
+    return grade(
+      'cgroups are not available',
+      'mount cgroups, which the gate for exclusive services requires',
+    );
   return good(version);
 }
 
@@ -111,8 +122,8 @@ async function trafficCheck(tools: HostTools): Promise<Found> {
   const trouble = await tools.tryProgram('nft', ['list', 'tables']);
   if (trouble === null) return good('nft works');
   const how = tools.installCommand(['nft']);
-  const todo = `${how}: traffic of exclusive services is cut by the kernel then, too`;
-  return warn(`only the gate fences: nft ${trouble}`, todo);
+  const todo = `${how}: the kernel can then also block the traffic of fenced exclusive services`;
+  return warn(`only the cgroup gate provides fencing: nft ${trouble}`, todo);
 }
 
 /** Checks the hardware watchdog. This runs only if a lease is configured with `fence: watchdog`. */
@@ -120,15 +131,15 @@ export function timerCheck({ path, fault, resetMs, isStoppable }: GuardTimer): F
   const after = `${resetMs / 1_000} s`;
   if (fault !== null)
     return bad(
-      `leases with \`fence: watchdog\` are not taken here: ${fault}`,
-      'systemd gives a timer back with `RuntimeWatchdogSec=0` in /etc/systemd/system.conf and `systemctl daemon-reexec`, other programs (watchdog, sbd) when they are stopped; or name another timer with `--watchdog` in /etc/trellis/guard.env',
+      `this host cannot acquire leases with \`fence: watchdog\`: ${fault}`,
+      'if systemd uses the watchdog, set `RuntimeWatchdogSec=0` in /etc/systemd/system.conf and run `systemctl daemon-reexec`; stop any other program that uses it (watchdog, sbd); or select another device with `--watchdog` in /etc/trellis/guard.env',
     );
   if (!isStoppable)
     return warn(
-      `${path} cannot be stopped: this host is reset ${after} after its guard has ended, unless that is back`,
-      'do not stop the guard for longer; where the driver allows it, load it with `nowayout=0`',
+      `${path} cannot be disabled: this host is reset ${after} after the guard exits, unless the guard restarts in time`,
+      'do not stop the guard for longer than that; if the driver supports it, load it with `nowayout=0`',
     );
-  return good(`${path} resets this host after ${after} without its guard`);
+  return good(`${path} resets this host if the guard stops for ${after}`);
 }
 
 function votersCheck(world: LeaseWorld, isNeeded: boolean): Found {
@@ -136,14 +147,17 @@ function votersCheck(world: LeaseWorld, isNeeded: boolean): Found {
   const names = quorum.voters.map(({ host }) => host);
   const choices = twoHostChoices(world.node, names);
   if (quorum.mode === 'none') {
-    return isNeeded ? warn(quorum.ifOneMoreGoes, 'see the check of the guard') : good('none yet');
+    return isNeeded ? warn(quorum.ifOneMoreGoes, 'see the guard check') : good('no voters yet');
   }
   const detail = `${names.join(', ')}; ${quorum.ifOneMoreGoes}`;
   if (!quorum.hasQuorum && quorum.mode !== 'pair')
-    return bad(detail, 'bring voters back; see `trellis env show`');
+    return bad(detail, 'bring the offline voters back online; see `trellis env show`');
   if (choices.length > 0 && world.view.voters === null)
-    return warn(detail, `choose what two hosts shall lose: ${choices.join('; or ')}`);
+    return warn(
+      detail,
+      `choose how this two-host environment handles a failure: ${choices.join('; or ')}`,
+    );
   return quorum.survives < 1 && quorum.voters.length > 1
-    ? warn(detail, 'bring voters back, or add hosts')
+    ? warn(detail, 'bring the offline voters back online, or add hosts')
     : good(detail);
 }

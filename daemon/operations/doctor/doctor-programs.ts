@@ -9,8 +9,8 @@ import type { HostTools } from '../tools.ts';
 
 /** What breaks when each program is missing. `nft` and `iptables` have their own checks, which run them. */
 const uses = {
-  conntrack: 'clients of a service that has moved wait in vain',
-  rsync: 'no copies of storage',
+  conntrack: 'clients hang after a service moves to another host',
+  rsync: 'storage cannot be replicated',
 } as const;
 
 /** Checks for the required programs. `node` is null if no daemon is running. */
@@ -24,7 +24,7 @@ export async function programsCheck(
   );
   const missing = programs.filter((_, index) => troubles[index] !== null);
   if (missing.length === 0) return good(programs.join(', '));
-  const detail = missing.map((program) => `no ${program}: ${uses[program]}`).join('; ');
+  const detail = missing.map((program) => `${program} is missing: ${uses[program]}`).join('; ');
   const isNeeded = missing.includes('rsync') && node !== null && hasCopies(node);
   return (isNeeded ? bad : warn)(detail, tools.installCommand(missing));
 }

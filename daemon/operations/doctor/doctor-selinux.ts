@@ -19,13 +19,13 @@ export async function selinuxCheck(
   const rules = join(firewallDir, 'kept.nft');
   if (existsSync(rules) && !(await labelOf(rules)).includes(`:${ruleFileType}:`))
     problems.push([
-      'nft may not read the saved firewall rules',
+      'SELinux prevents nft from reading the saved firewall rules',
       `run \`chcon -R -t ${ruleFileType} ${firewallDir}\``,
     ]);
   const hasBalancer = existsSync(join(stateDir, 'plugins', 'balancer', 'start.sh'));
   if (hasBalancer && readFlag(join(dir, 'booleans', 'haproxy_connect_any')) === false)
     problems.push([
-      'haproxy may not connect to services',
+      'SELinux prevents haproxy from connecting to services',
       'run `setsebool -P haproxy_connect_any 1`',
     ]);
   if (problems.length === 0) return good('enforcing; labels and booleans are set');

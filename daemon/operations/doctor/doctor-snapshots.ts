@@ -12,7 +12,7 @@ export function snapshotsCheck(node: NodeApi, tools: Pick<HostTools, 'installCom
     fact?.snapshotProblem === undefined
       ? rows.map(({ name, snapshotProblem }) => `storage ${name}: ${snapshotProblem}`)
       : [fact.snapshotProblem];
-  if (problems.length === 0) return good('no problem found');
+  if (problems.length === 0) return good('no problems found');
   const detail = problems.join('; ');
   const fix = detail.includes('btrfs-progs')
     ? tools.installCommand(['btrfs-progs'])
