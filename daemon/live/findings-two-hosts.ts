@@ -1,4 +1,7 @@
-/** Says which host failure exclusive work survives on two hosts, unless an operator has chosen the voters. */
+/**
+ * In a two-host cluster, reports which host failure exclusive services can survive. Skipped if an operator has chosen
+ * the voters.
+ */
 import { listed } from '../../crdt/listed.ts';
 import { votersOf } from '../operations/environments/quorum.ts';
 import { holderOf } from '../operations/leases/lease-world.ts';
@@ -11,7 +14,7 @@ export function twoHostFindings({ world, env }: Situation): Draft[] {
   const hosts = [...world.hosts.values()].filter(
     (host) => host.env === env && host.liveness !== 'left',
   );
-  // A host that has already failed has a finding of its own.
+  // A host that has already failed has its own finding.
   const isPair = hosts.length === 2 && hosts.every(({ liveness }) => liveness !== 'dead');
   if (!isPair || world.view.voters !== null) return [];
   const voter = hosts.find(({ id }) => id === votersOf(world).join());

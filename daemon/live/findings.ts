@@ -1,9 +1,11 @@
 /**
- * Troubles that need a person, by their cause: "Needs you" of the page, and the answer of `cluster/findings`. Pure, and made of what `status`
- * has found already, so that it can be asked for with every change.
+ * Computes the findings: problems that need an operator, grouped by root cause. They are shown by `trellis findings`
+ * and under "Needs attention" in the web UI.
  *
- * Each difference that `status` counts is named by a finding, as one of its objects: see `differencesIn`. What goes on by itself is one
- * finding together, the last. Nothing in one changes by itself: there are times, and no ages.
+ * Findings are derived from the data that `status` has already collected, so they are cheap to recompute on every
+ * change. Every difference that `status` counts appears in a finding (see `differencesIn`). Operations in progress
+ * share one finding, listed last. Findings contain timestamps rather than ages, so they do not change merely because
+ * time passes.
  */
 import { hash32 } from '../../crdt/hash32.ts';
 import { listed } from '../../crdt/listed.ts';
@@ -34,12 +36,12 @@ import { idleFindings, serviceFindings } from './findings-services.ts';
 import { twoHostFindings } from './findings-two-hosts.ts';
 import type { Finding } from './topics.ts';
 
-/** Objects that one finding names; its text says how many there are beyond. */
+/** The maximum number of objects listed in one finding. */
 const objectsMax = 200;
-/** Longest text: the cause of a service may be a line that its program has written. */
+/** The maximum length of a finding's text, which may quote a long log line from a service. */
 const textCharsMax = 500;
 
-/** Most urgent first. */
+/** Returns all findings, most urgent first. */
 export function findingsIn(seen: Situation): readonly Finding[] {
   const drafts = seen.removed === null ? draftsOf(seen) : [removedFinding(seen, seen.removed)];
   return drafts
@@ -100,7 +102,7 @@ function removedFinding({ self, env }: Situation, { details }: ClusterError): Dr
 
 const heldNamedMax = 3;
 
-/** One finding for everything that goes on by itself and needs no person. */
+/** Creates a single informational finding for all operations in progress. */
 function underWay(seen: Situation, causes: Causes, told: ReadonlySet<string>): Draft[] {
   const services = causes.of('time').filter(({ name }) => !told.has(`service ${name}`));
   const stopping = services.filter(({ row }) => row.condition === 'stopping');
@@ -169,8 +171,8 @@ function underWay(seen: Situation, causes: Causes, told: ReadonlySet<string>): D
 }
 
 /**
- * An acknowledgement counts until the trouble is over, or has become more. Where nobody knows since when it lasts, it counts for the words
- * that were seen.
+ * Adds the acknowledgement to a finding. An acknowledgement lasts until the problem ends or gets worse. For a finding
+ * without a start time, it lasts as long as the finding's fingerprint is unchanged.
  */
 function withAcknowledgement(seen: Situation, draft: Draft): Finding {
   const { alerts, isMore, ...finding } = draft;
@@ -205,7 +207,7 @@ function withAcknowledgement(seen: Situation, draft: Draft): Finding {
   return { ...shown, acknowledged: isByAlerts ? (last ?? null) : null };
 }
 
-/** Hash of the words of a finding, by which its acknowledgement recognises it. */
+/** The hash of a finding's text, which older releases use to match an acknowledgement to the finding. */
 export function wordsOf({ text }: Pick<Finding, 'text'>): number {
   return hash32(text);
 }

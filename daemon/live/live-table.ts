@@ -1,25 +1,25 @@
 /**
- * The rows of the live stream, made once for all followers. Each has the number of the change that made it so, and a follower that was
- * cut off goes on from the number that he saw last. Made only while somebody follows.
+ * Computes the rows of the live stream once for all subscribers, and only while there are any. Each row carries a
+ * sequence number, so a subscriber that reconnects can resume from the last number it received.
  */
 import { asClusterError } from '../errors.ts';
 import type { ClusterError } from '../errors.ts';
 import type { Clock, Timer } from '../ports.ts';
 import type { LiveMessage, Topic } from './topics.ts';
 
-/** At most four changes a second reach anybody. */
+/** Sends at most four updates per second. */
 const gapMsMin = 250;
 const gapMsMax = 800;
-/** A look may take this part of the time, so that a page that is open costs little on a large cluster. */
+/** Limits polling to 1% of the daemon's time, so that an open web UI is cheap even in a large cluster. */
 const lookShare = 0.01;
-/** A look happens at least so often, because some rows change only with time. */
+/** Poll at least this often, because some rows change with time alone. */
 const idleLookMsMin = 1_000;
 const idleLookMsMax = 5_000;
 const idleLookShare = 0.004;
-/** Rows that are gone are remembered for those who come back; beyond it they begin anew. */
+/** The number of deleted rows remembered for subscribers that reconnect. Beyond it, they receive a full snapshot. */
 const goneMax = 5_000;
 
-/** Topics whose rows never change, because they are about the past. */
+/** Topics whose rows never change, because they describe past events. */
 const lasting: ReadonlySet<Topic> = new Set(['events']);
 
 type SharedTopic = Exclude<Topic, 'instances'>;
@@ -27,7 +27,7 @@ type Rows = ReadonlyMap<string, unknown>;
 export type TableRows = Readonly<Record<SharedTopic, Rows>>;
 
 interface Entry {
-  /** Null: gone. */
+  /** The row, or null if it was deleted. */
   readonly row: unknown;
   readonly text: string;
   readonly change: number;
@@ -53,9 +53,9 @@ export class LiveTable {
   #lookedAtMs = Number.NEGATIVE_INFINITY;
   #tookMs = 0;
   #change = 0;
-  /** Why the last look found nothing; null: it was in order. */
+  /** The error from the last poll, or null if it succeeded. */
   #fault: ClusterError | null = null;
-  /** Marks below it begin anew: what went away before is forgotten. */
+  /** The oldest sequence number that a subscriber can resume from. Deletions before it have been forgotten. */
   #floor = 0;
   #gone = 0;
 
@@ -73,7 +73,7 @@ export class LiveTable {
     return this.#followers.size;
   }
 
-  /** `tell` is called after every change. Returns what ends it. */
+  /** Calls `tell` after every change. Returns a function that unsubscribes. */
   follow(tell: () => void): () => void {
     const isFirst = this.#followers.size === 0;
     this.#followers.add(tell);
@@ -90,7 +90,7 @@ export class LiveTable {
     };
   }
 
-  /** `change` null: everything. Throws what the last look has thrown. */
+  /** Returns the rows that changed after `change`, or all rows if it is null. Throws if the last poll failed. */
   since(change: number | null, topics: readonly SharedTopic[]): Since {
     if (this.#fault !== null) throw this.#fault;
     const isWhole = change === null || change < this.#floor || change > this.#change;
@@ -129,8 +129,8 @@ export class LiveTable {
     try {
       this.#take(this.#read());
     } catch (error) {
-      // Rows rest on the word of other hosts. A fault in one, thrown from a timer, would end the daemon, and then the next one that the
-      // page asks.
+      // Rows are built from data sent by other hosts. If bad data threw from this timer, it would crash this daemon and
+      // then every daemon that the web UI fails over to.
       this.#fault = asClusterError(error);
     }
     this.#lookedAtMs = this.#clock.monotonicMs();
@@ -139,7 +139,7 @@ export class LiveTable {
     if (this.#fault !== null || this.#change !== before) for (const tell of this.#followers) tell();
   }
 
-  /** All that differs in one look is one change. */
+  /** Stores the new rows. All differences from one poll share a sequence number. */
   #take(rows: TableRows): void {
     const change = this.#change + 1;
     for (const [topic, now] of Object.entries(rows) as [SharedTopic, Rows][]) {

@@ -1,4 +1,4 @@
-/** All rows of the live stream as this host sees them now. Asks nobody. */
+/** Builds all rows of the live stream from this host's local state, without contacting other hosts. */
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import type { ServiceChange } from '../../crdt/plan.ts';
@@ -29,14 +29,14 @@ export type Snapshot = {
   readonly [T in Exclude<Topic, 'instances'>]: ReadonlyMap<string, LiveRows[T]>;
 };
 
-/** `memory`: of the looks before, with which rows that have not changed are the same objects. */
+/** Returns the current rows. `memory` caches earlier results, so that unchanged rows keep their object identity. */
 export function snapshotOf(node: NodeApi, seen: Situation, memory = new RowMemory()): Snapshot {
   const { services, storage } = node.envView();
   const changes = new Map(
     node.committedPlan()?.inputs.changes?.map((change) => [change.service, change]),
   );
   const held = seen.removed === null ? leaseRows(seen.world) : [];
-  // Work that goes on by itself needs nobody: its own rows say so.
+  // Informational findings are left out, because the rows of the affected objects already show them.
   const findings = findingsIn(seen).filter((finding) => !isInformational(finding));
   const events = seen.events.slice(-eventsMax);
   return {
@@ -66,7 +66,10 @@ function same<Row>(row: Row): Row {
   return row;
 }
 
-/** Of the same look as the rows of their services. Ages are left out: they would make a change of every look. */
+/**
+ * Returns the instance rows of a service or host. Ages are set to zero, because they would change the rows on every
+ * poll.
+ */
 export function instancesIn(
   { everywhere }: Pick<Situation, 'everywhere'>,
   of: { readonly service?: string | undefined; readonly host?: string | undefined },
@@ -88,7 +91,7 @@ function mapOf<One, Row>(
   return new Map(items.map((item) => [idOf(item), rowOf(item)]));
 }
 
-/** A field that counts down would be a change at every look. */
+/** Omits the expiry countdown, which would change the row on every poll. */
 function leaseOf({ expiresInMs: _expires, ...row }: LeaseRow): LiveRows['leases'] {
   return row;
 }
@@ -113,7 +116,7 @@ function clusterOf(node: NodeApi, seen: Situation): LiveCluster {
   };
 }
 
-/** Where a browser finds the same page when this host is gone. */
+/** Lists other hosts that serve the web UI, so that the browser can switch to one if this host fails. */
 function peersOf(node: NodeApi): LiveCluster['peers'] {
   return node
     .hosts()
@@ -191,7 +194,7 @@ function drainOf({ sinceMs, endsWithBoot, left }: DrainedHost): LiveDrain {
   return { since, endsWithBoot, left: left.slice(0, leftMax) };
 }
 
-/** Facts are the word of another host, perhaps of another release. */
+/** Validates a number from a status fact, which may come from a host with a different release. */
 function numberOf(value: unknown): number | null {
   return typeof value === 'number' && Number.isFinite(value) ? value : null;
 }

@@ -1,6 +1,6 @@
 /**
- * Rows of the live stream by topic and id, as types. A row is sent again only when it changes, so nothing in one may
- * change by itself: times, never ages. A contract as the answers of operations: add fields, never change or drop one.
+ * Types of the rows in the live stream, by topic and ID. A row is resent only when it changes, so rows contain
+ * timestamps rather than ages. These types are public API: add fields, but never change or remove one.
  */
 import type { ConflictRow } from '../operations/history/history-answers.ts';
 import type { EventRow } from '../operations/overview/overview-answers.ts';
@@ -9,11 +9,11 @@ import type { ChangeAnswer } from '../operations/services/change-answers.ts';
 import type { InstanceRow, ServiceRow } from '../operations/services/service-answers.ts';
 import type { LeaseRow } from '../operations/leases/lease-answers.ts';
 
-/** One entry, 'cluster'. */
+/** A summary of the cluster. The topic has a single row with the ID 'cluster'. */
 export interface LiveCluster {
   readonly name: string;
   readonly env: string;
-  /** The host that tells this, its release, and whom it hears. */
+  /** The name of the host that sends this stream. */
   readonly host: string;
   readonly version: string;
   readonly hosts: number;
@@ -21,63 +21,72 @@ export interface LiveCluster {
   readonly quorum: {
     readonly mode: 'none' | 'single' | 'pair' | 'majority';
     readonly has: boolean;
-    /** Further voters that may go; -1: none, nothing exclusive changes hands now. */
+    /** How many more voters can fail without losing quorum, or -1 if quorum is already lost. */
     readonly survives: number;
     readonly ifOneMoreGoes: string;
   };
-  /** Where the same page is, best first: the hosts that are heard, by name, 'address:port'. */
+  /** Other reachable hosts that serve the web UI, best first. Addresses have the form 'address:port'. */
   readonly peers: readonly {
     readonly host: string;
     readonly address: string;
-    /** Environment of that host: the page that it serves shows this one. */
+    /** The host's environment, which is the one that its web UI shows. */
     readonly env?: string;
   }[];
-  /** Steps of the plan that nobody has applied. */
+  /** The number of plan steps that have not been applied yet. */
   readonly stepsWaiting: number;
-  /** Hash of the last edit that arrived here; null: there was none. */
+  /** The hash of the most recent configuration change on this host, or null if there is none. */
   readonly newestEdit: string | null;
-  /** Why this host is out of the cluster; null: it is a member. */
+  /** Why this host was removed from the cluster, or null if it is a member. */
   readonly removed: string | null;
 }
 
 export type Severity = 'bad' | 'warn';
 
-/** A trouble that needs a person, by its cause: a dead host is one finding, not one for each of its services. */
+/**
+ * A problem that needs an operator, grouped by root cause. For example, a dead host is one finding, not one for each of
+ * its services.
+ */
 export interface Finding {
-  /** The same for as long as it lasts. */
+  /** An ID that stays the same while the problem lasts. */
   readonly id: string;
   readonly kind: string;
   readonly severity: Severity;
-  /** Most urgent first; equal ones by `since`, newest first. */
+  /** The urgency; lower is more urgent. Findings of equal rank are sorted by `since`, newest first. */
   readonly rank: number;
-  /** 'mail', 'h4': what a row begins with. */
+  /** The name of the affected service, host or other object, such as 'mail' or 'h4'. */
   readonly subject: string;
   readonly objects: readonly { readonly kind: string; readonly name: string }[];
-  /** One line: '1 of 2 run · exits with code 1'. */
+  /** A one-line description, such as '1 of 2 running · exited with code 1'. */
   readonly text: string;
   readonly todo: string;
-  /** ISO 8601; null: not known. */
+  /** When the problem began (ISO 8601), or null if unknown. */
   readonly since: string | null;
   readonly acknowledged: { readonly at: string; readonly operator: string | null } | null;
 }
 
 export interface LiveMark {
   readonly slot: string;
-  /** Null: no host has it. */
+  /** The host of the instance, or null if it has not been placed. */
   readonly host: string | null;
-  /** As `InstanceRow.condition`. */
+  /** The condition of the instance, with the same values as `InstanceRow.condition`. */
   readonly condition: string;
 }
 
 export interface LiveService extends ServiceRow {
-  /** The service's last change, while that is under way or went back by itself; at most 200 places. Absent: none, or an earlier release. */
+  /**
+   * The service's latest rollout, if it is in progress or was rolled back automatically. Lists at most 200 slots. Older
+   * releases omit it.
+   */
   readonly change?: ChangeAnswer;
-  /** The service's last change, complete or not: `service/show` tells more of it. Absent: there was none, or an earlier release. */
+  /**
+   * The number and state of the service's latest rollout; `service/show` has the details. Omitted if there was none,
+   * and by older releases.
+   */
   readonly lastChange?: { readonly number: number; readonly isDone: boolean };
-  /** One for each wanted instance; at most 200, `desired` has the number. */
+  /** One entry for each desired instance, up to 200. `desired` has the full count. */
   readonly marks: readonly LiveMark[];
   readonly exclusive: boolean;
-  /** Compose project or file it came from. */
+  /** The Compose project or file that defines the service. */
   readonly source: string;
   readonly ports: readonly {
     readonly name: string;
@@ -96,26 +105,26 @@ export interface LiveHost {
   readonly addresses: readonly string[];
   readonly version: string | null;
   readonly isSelf: boolean;
-  /** ISO 8601: since when it is not heard; null while it is. */
+  /** When the host became unreachable (ISO 8601), or null if it is reachable. */
   readonly silentSince: string | null;
   readonly instances: number;
   readonly cores: number | null;
   readonly memoryBytes: number | null;
   readonly system: string | null;
-  /** Notes of people, such as its site. */
+  /** Metadata set by operators, such as the host's location. */
   readonly meta: Readonly<Record<string, string>>;
-  /** As `HostRow.engineFault`. */
+  /** Set when the host's container engine is not available (`absent`) or not responding (`hung`). */
   readonly engineFault?: 'absent' | 'hung';
-  /** An operator has drained the host, and it answers. Absent: not so, or an earlier release. */
+  /** The state of the drain, if an operator has drained the host and it is reachable. Older releases omit it. */
   readonly drain?: LiveDrain;
 }
 
 export interface LiveDrain {
-  /** ISO 8601; null: not known. */
+  /** When the drain began (ISO 8601), or null if unknown. */
   readonly since: string | null;
-  /** The drain ends by itself when the host has started again. */
+  /** Whether the drain ends automatically when the host reboots. */
   readonly endsWithBoot: boolean;
-  /** Instances that are still there; at most 200. */
+  /** The instances that remain on the host, up to 200. */
   readonly left: readonly LeftWork[];
 }
 
@@ -124,12 +133,15 @@ export interface LiveRows {
   readonly findings: Finding;
   readonly services: LiveService;
   readonly hosts: LiveHost;
-  /** Without `expiresInMs`, which counts down. */
+  /** The leases, without the `expiresInMs` countdown. */
   readonly leases: Omit<LeaseRow, 'expiresInMs'>;
   readonly conflicts: ConflictRow;
-  /** The newest 200. */
+  /** The 200 most recent events. */
   readonly events: EventRow;
-  /** Of the one service or host that was asked for; the first message of a call has all of them. `ageMs` and `steadyMs` are 0. */
+  /**
+   * The instances of the requested service or host. The first message of a call contains all of them. `ageMs` and
+   * `steadyMs` are always 0.
+   */
   readonly instances: InstanceRow;
 }
 
@@ -137,13 +149,16 @@ export type Topic = keyof LiveRows;
 
 export type Rows<T extends Topic> = Readonly<Record<string, LiveRows[T]>>;
 
-/** One line of the stream. */
+/** One message of the live stream. */
 export interface LiveMessage {
-  /** Goes on from here when it is given back. */
+  /** A cursor. Pass it in a later call to resume the stream from this message. */
   readonly mark: string;
-  /** Forget every row that you know, these are all. Of `instances` this holds for the first message of each call instead. */
+  /**
+   * Whether this message is a full snapshot that replaces all earlier rows. For `instances`, the first message of every
+   * call is a full snapshot.
+   */
   readonly isWhole: boolean;
-  /** Clock of the host that tells, ISO 8601. */
+  /** The time on the sending host (ISO 8601). */
   readonly at: string;
   readonly set: { readonly [T in Topic]?: Rows<T> };
   readonly gone: { readonly [T in Topic]?: readonly string[] };

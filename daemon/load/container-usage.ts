@@ -1,9 +1,9 @@
 /**
- * Processor time and memory of containers, from the files of their cgroups: three small reads each, and no question to the engine,
- * whose answer takes it a second for each container.
+ * Reads the CPU time and memory usage of containers directly from their cgroup files. This takes three small reads,
+ * whereas the engine's stats API takes a second per container.
  *
- * Where an engine puts a container depends on its cgroup driver and its settings. The place is looked up by the container's id,
- * first where others were found.
+ * A container's cgroup path depends on the engine's cgroup driver and settings, so it is found by searching for the
+ * container ID, starting with the paths that worked for other containers.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,19 +11,19 @@ import { setImmediate as breathe } from 'node:timers/promises';
 import { isCode } from '../trust/secret-file.ts';
 
 export interface ContainerUsage {
-  /** Processor time since its start. */
+  /** CPU time used since the container started. */
   readonly cpuMs: number;
-  /** As `docker stats` counts it: without files that the kernel may forget. */
+  /** Memory usage as `docker stats` reports it, excluding inactive page cache. */
   readonly memoryBytes: number;
 }
 
-/** Directories looked through for one container. */
+/** The maximum number of directories searched for one container's cgroup. */
 const dirsMax = 5_000;
 const depthMax = 6;
 const placesMax = 8;
-/** Containers whose place is remembered. */
+/** The maximum number of containers whose cgroup path is cached. */
 const knownMax = 1_000;
-/** One that was not found is looked for again after so many reads. */
+/** The number of reads to skip before searching again for a cgroup that was not found. */
 const hiddenReads = 20;
 
 interface Files {
@@ -34,16 +34,19 @@ interface Files {
 
 export class ContainerUsages {
   readonly #root: string;
-  /** Paths with '{id}' for the id, the last successful first. */
+  /** Cgroup path templates with an '{id}' placeholder, most recently successful first. */
   #places: readonly string[] = ['docker/{id}', 'system.slice/docker-{id}.scope'];
-  /** By id; a number: not found, and looked for again after so many reads. */
+  /** The cgroup path of each container ID, or the number of reads to skip if the path was not found. */
   readonly #known = new Map<string, string | number>();
 
   constructor(root = '/sys/fs/cgroup') {
     this.#root = root;
   }
 
-  /** Null: it does not run, or its cgroup is hidden from this process, as in a container. */
+  /**
+   * Returns the container's usage, or null if it is not running or its cgroup is not visible, as when the daemon itself
+   * runs in a container.
+   */
   async read(id: string): Promise<ContainerUsage | null> {
     const files = this.#files();
     const known = this.#known.get(id) ?? 0;
@@ -104,7 +107,7 @@ function directoriesIn(dir: string): readonly string[] {
   return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 }
 
-/** Cgroups go while they are read. */
+/** Runs `act`, and returns `gone` if the cgroup is removed while it is being read. */
 function unlessGone<T, U>(act: () => T, gone: U): T | U {
   try {
     return act();

@@ -1,25 +1,25 @@
-/** The disks on which storage of this host lies: how much room they have, and whether anybody can write there. */
+/** Monitors the disks that contain this host's storage: their free space, and whether they are writable. */
 import { constants } from 'node:fs';
 import { access, stat, statfs } from 'node:fs/promises';
 import type { WrittenPlace } from '../plan/written-paths.ts';
 import type { Clock } from '../ports.ts';
 
 export interface DataDisk {
-  /** Written directories on it, sorted. */
+  /** The writable data directories on this disk, sorted. */
   readonly paths: readonly string[];
-  /** Names of who writes there, sorted. */
+  /** The names of the services that write to this disk, sorted. */
   readonly writers: readonly string[];
   readonly freeBytes: number;
   readonly totalBytes: number;
   readonly isReadOnly: boolean;
-  /** Room is left, and no new file may be made there: a file system may have a fixed number of them. */
+  /** Whether the file system has run out of inodes, so that no file can be created even if space is free. */
   readonly isOutOfFiles: boolean;
-  /** The state of the daemon lies there too. */
+  /** Whether the daemon's state directory is on the same disk. */
   readonly hasState: boolean;
 }
 
 const lookEveryMs = 3_000;
-/** Directories looked at; a host has some dozens. */
+/** The maximum number of directories to check. A typical host has a few dozen. */
 const placesMax = 1_000;
 
 export interface DataDisksOptions {
@@ -32,21 +32,21 @@ export class DataDisks {
   readonly #options: DataDisksOptions;
   #known: readonly DataDisk[] = [];
   #lookedMs = Number.NEGATIVE_INFINITY;
-  /** One at a time: on a disk that hangs they would pile up. */
+  /** The scan in progress. Only one runs at a time, so that scans do not pile up on a hung disk. */
   #underWay: Promise<readonly DataDisk[]> | null = null;
 
   constructor(options: DataDisksOptions) {
     this.#options = options;
   }
 
-  /** As of the last look; begins another one when that is some seconds old. */
+  /** Returns the result of the last scan, and starts a new scan if that is more than a few seconds old. */
   current(): readonly DataDisk[] {
     const isOld = this.#options.clock.monotonicMs() - this.#lookedMs >= lookEveryMs;
     if (isOld) void this.look();
     return this.#known;
   }
 
-  /** Never rejects. */
+  /** Scans the disks now. The promise never rejects. */
   look(): Promise<readonly DataDisk[]> {
     this.#underWay ??= this.#look().finally(() => (this.#underWay = null));
     return this.#underWay;
@@ -60,7 +60,10 @@ export class DataDisks {
   }
 }
 
-/** Sorted by their first paths. Directories that cannot be looked at are left out: their storage says so itself. */
+/**
+ * Reads the state of the disks, sorted by their first path. Inaccessible directories are skipped, because the storage
+ * plugin reports them.
+ */
 export async function readDataDisks(
   places: readonly WrittenPlace[],
   stateDir: string,
@@ -81,7 +84,7 @@ async function deviceOf(path: string): Promise<number | null> {
   try {
     return (await stat(path)).dev;
   } catch {
-    // The directory is gone, or was not made yet.
+    // The directory was removed or has not been created yet.
     return null;
   }
 }
@@ -100,12 +103,12 @@ async function readDisk(
       freeBytes: bavail * bsize,
       totalBytes: blocks * bsize,
       isReadOnly: await isReadOnly(first),
-      // Some file systems, btrfs among them, report no number of files at all.
+      // Some file systems, including btrfs, report an inode count of zero.
       isOutOfFiles: files > 0 && ffree === 0,
       hasState,
     };
   } catch {
-    // The directory went away since its device was read.
+    // The directory was removed after its device number was read.
     return null;
   }
 }
@@ -115,7 +118,7 @@ async function isReadOnly(path: string): Promise<boolean> {
     await access(path, constants.W_OK);
     return false;
   } catch (error) {
-    // Other errors concern the rights of the daemon, not the disk.
+    // Other errors are about the daemon's permissions, not about the disk.
     return (error as NodeJS.ErrnoException).code === 'EROFS';
   }
 }

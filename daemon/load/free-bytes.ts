@@ -1,6 +1,6 @@
 import { statfsSync } from 'node:fs';
 
-/** Bytes that the daemon may still write where this directory is. Throws where there is no such directory. */
+/** Returns the free space on the file system that contains the directory. Throws if the directory does not exist. */
 export function freeBytes(directory: string): number {
   const { bavail, bsize } = statfsSync(directory);
   return bavail * bsize;

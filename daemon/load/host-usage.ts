@@ -1,12 +1,12 @@
-/** Processors, memory and disk that this host has in use now, from the kernel's own files. */
+/** Reads the host's current CPU, memory and disk usage from the kernel. */
 import { readFileSync, statfsSync } from 'node:fs';
 
 export interface HostUsage {
-  /** Processor time since the boot, in ticks of the kernel: of all processors together, and what of it was used. */
+  /** Total and busy CPU time since boot, in kernel ticks, summed over all CPUs. */
   readonly ticks: { readonly all: number; readonly busy: number };
   readonly cores: number;
   readonly memory: Used;
-  /** Of the file system with the state directory. */
+  /** Usage of the file system that contains the state directory. */
   readonly disk: Used;
 }
 
@@ -15,7 +15,7 @@ interface Used {
   readonly totalBytes: number;
 }
 
-/** Throws where the kernel is no Linux. */
+/** Reads the current resource usage of this host. Throws on systems other than Linux. */
 export function readHostUsage(stateDir: string): HostUsage {
   const stat = readFileSync('/proc/stat', 'latin1');
   const { blocks, bavail, bsize } = statfsSync(stateDir);
@@ -27,7 +27,7 @@ export function readHostUsage(stateDir: string): HostUsage {
   };
 }
 
-/** Time that other machines of a hypervisor took is neither used here nor idle. */
+/** Parses the CPU times in /proc/stat. Time stolen by a hypervisor counts toward the total, but not as busy. */
 export function ticksIn(stat: string): HostUsage['ticks'] {
   const first = /^cpu +(.*)$/m.exec(stat)?.[1] ?? '';
   const [user = 0, nice = 0, system = 0, idle = 0, waiting = 0, irq = 0, softIrq = 0, stolen = 0] =
@@ -36,7 +36,7 @@ export function ticksIn(stat: string): HostUsage['ticks'] {
   return { all: busy + idle + waiting + stolen, busy };
 }
 
-/** Memory that the kernel would give to whoever asks is not in use. */
+/** Parses /proc/meminfo. Memory that the kernel reports as available does not count as used. */
 function memoryIn(meminfo: string): Used {
   const bytes = (name: string): number =>
     Number(new RegExp(`^${name}: *(\\d+) kB`, 'm').exec(meminfo)?.[1] ?? 0) * 1024;

@@ -1,6 +1,6 @@
 /**
- * Load of the last hour: one sample every 30 s of this host and of each instance that runs here. In memory alone: a daemon that is
- * started anew begins anew, and what an instance used before is kept under its name when its container is replaced.
+ * Keeps one hour of resource usage for this host and its instances, sampled every 30 s. The history is in memory only
+ * and is lost when the daemon restarts. It is keyed by instance name, so it survives the replacement of a container.
  */
 import { setImmediate as breathe } from 'node:timers/promises';
 import { reasonOf } from '../errors.ts';
@@ -10,11 +10,11 @@ import { readHostUsage } from './host-usage.ts';
 import type { HostUsage } from './host-usage.ts';
 import { Samples, stepMs } from './samples.ts';
 
-/** With those of the last hour; more are left out. An engine is asked about 300. */
+/** The maximum number of instances tracked, including those that stopped within the last hour. */
 const instancesMax = 600;
 
 export interface RunningInstance {
-  /** '<service>-<slot>'. */
+  /** The instance name, in the form '<service>-<slot>'. */
   readonly instance: string;
   readonly service: string;
   readonly containerId: string;
@@ -22,23 +22,26 @@ export interface RunningInstance {
 
 export interface LoadHistoryOptions {
   readonly stateDir: string;
-  /** On this host now. */
+  /** Returns the instances currently running on this host. */
   readonly running: () => readonly RunningInstance[];
   readonly clock: Clock;
   readonly log: Log;
-  /** For tests. Absent: those of the kernel. */
+  /** Replaces the kernel's usage figures in tests. */
   readonly readHost?: () => HostUsage;
   readonly containers?: Pick<ContainerUsages, 'read'>;
 }
 
-/** Null: not measured, as before the start of the daemon. Each stands for `stepMs`, oldest first. */
+/**
+ * Samples at intervals of `stepMs`, oldest first. Null marks a missing sample, such as one from before the daemon
+ * started.
+ */
 export type Series = readonly (number | null)[];
 
 interface InstanceSeries {
   readonly service: string;
   readonly cores: Samples;
   readonly memory: Samples;
-  /** Of the sample before. */
+  /** The previous sample, used to compute the CPU usage since then. */
   last: { readonly containerId: string; readonly cpuMs: number; readonly atMs: number } | null;
 }
 
@@ -67,7 +70,7 @@ export class LoadHistory {
     this.#timer?.cancel();
   }
 
-  /** Wall clock of this host at which the series begin. */
+  /** The wall-clock time of the first sample in each series. */
   startMs(): number {
     const { clock } = this.#options;
     const sinceStepMs = (clock.monotonicMs() - this.#bornMs) % stepMs;
@@ -144,7 +147,7 @@ export class LoadHistory {
     const series = known ?? { service, cores: new Samples(), memory: new Samples(), last: null };
     const atMs = this.#options.clock.monotonicMs();
     const { last } = series;
-    // A container that was restarted counts from zero again.
+    // The CPU counter resets to zero when a container restarts.
     if (last?.containerId === containerId && usage.cpuMs >= last.cpuMs && atMs > last.atMs)
       series.cores.set(step, (usage.cpuMs - last.cpuMs) / (atMs - last.atMs));
     series.memory.set(step, usage.memoryBytes);

@@ -1,14 +1,17 @@
-/** An hour of one measure, on a grid of steps that all measures of a daemon share. What was not measured is a gap. */
+/**
+ * A ring buffer with one hour of samples of one metric. All metrics use the same time steps, and missing samples are
+ * gaps.
+ */
 
 export const stepMs = 30_000;
 export const samplesMax = 3_600_000 / stepMs;
 
 export class Samples {
   readonly #values = new Float64Array(samplesMax).fill(Number.NaN);
-  /** Step of the newest one. */
+  /** The time step of the most recent sample. */
   #last = -1;
 
-  /** Steps only grow. */
+  /** Stores a sample. `step` must never decrease between calls. */
   set(step: number, value: number): void {
     const missed = Math.min(step - this.#last, samplesMax);
     for (let i = 0; i < missed; i++) this.#values[(step - i) % samplesMax] = Number.NaN;
@@ -16,7 +19,7 @@ export class Samples {
     this.#last = step;
   }
 
-  /** Of the hour that ends with this step, oldest first. */
+  /** Returns the samples of the hour that ends at `step`, oldest first. */
   until(step: number): (number | null)[] {
     return Array.from({ length: samplesMax }, (_, i) => {
       const at = step - samplesMax + 1 + i;

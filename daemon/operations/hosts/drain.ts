@@ -1,4 +1,4 @@
-/** `trellis host drain` and `undrain`: work leaves a host before it is switched off, and comes back afterwards. */
+/** `trellis host drain` and `undrain`: move services off a host before maintenance, and allow them back afterward. */
 import { z } from 'zod';
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
@@ -24,13 +24,13 @@ import { isHomeless, isUnderWay, leftWords, leftWorkOn, todosOf } from './left-w
 import { liveInstances, serves } from './live-instances.ts';
 import { waitForHost } from './wait.ts';
 
-/** From here on documents say more of a drain than that there is one. */
+/** The feature level from which a drain can store options, such as its start time. */
 const drainTermsLevel = 5;
-/** Quick drains need no words on their way. */
+/** Drains that finish within this time print no progress. */
 const quietMs = 1_000;
-/** Nothing has moved for so long: it may go on later, but nobody sits and waits for it. */
+/** Stop following a drain that has made no progress for this long. The drain itself continues. */
 const stalledMs = 30_000;
-/** Told to one caller. */
+/** The maximum number of progress lines sent to one caller. */
 const linesMax = 100;
 
 const hostName = z.string().min(1).max(64);
@@ -52,11 +52,14 @@ export function drainOperations(): readonly Operation[] {
       params: params({
         ...shape,
         partly: z.boolean().default(false),
-        /** Ends by itself when the host has started again. */
+        /** End the drain automatically when the host reboots. */
         untilBoot: z.boolean().default(false),
-        /** Waits for no maintenance window. */
+        /** Do not wait for a maintenance window. */
         now: z.boolean().default(false),
-        /** Answers when nothing is left that moves, or when the time is over: `left` says what is there still. */
+        /**
+         * Wait until no more instances are moving, or until the timeout. `left` in the response lists the remaining
+         * instances.
+         */
         follow: z.boolean().default(false),
       }),
       run: drain,
@@ -81,7 +84,7 @@ export function drainOperations(): readonly Operation[] {
   ];
 }
 
-/** Without the drain nothing is gained by a move whose successor does not serve yet. */
+/** Cancels the moves of an ended drain whose replacement instances are not ready yet. */
 function calledOff(node: NodeApi, { id, name }: HostView): AskedMoves {
   const serving = new Set(
     liveInstances(node).flatMap(({ host, fact }) =>
@@ -131,7 +134,7 @@ function termsOf(
       reason: `${host.name} does not answer, so that nobody can tell when it has started again`,
       todo: `drain it without --until-boot, and end that with \`trellis host undrain ${host.name}\``,
     });
-  // Hosts of an earlier release know only that there is a drain.
+  // Older releases understand only the drained flag, not its options.
   const isKnown = (node.envView().needs ?? firstLevel) >= drainTermsLevel;
   return {
     ...(untilBoot ? { boot } : {}),
@@ -140,13 +143,16 @@ function termsOf(
   };
 }
 
-/** A drain that is asked for again goes on. */
+/** Returns the start time of an existing drain, so that repeating the command does not reset it. */
 function sinceOf(node: NodeApi, host: HostView): number | null {
   const settings = node.envView().hosts.get(host.id);
   return host.isDrained && settings?.isDrained === true ? (settings.drain?.sinceMs ?? null) : null;
 }
 
-/** Null: no drain. Terms that nobody has set are left as they are, so that older documents stay readable for all. */
+/**
+ * Builds the edits that start a drain, or end it if `terms` is null. Unchanged options are not written, so older
+ * releases can still read the document.
+ */
 function drainPuts(node: NodeApi, { id }: HostView, terms: DrainTerms | null): readonly LeafPut[] {
   const was = node.envView().hosts.get(id)?.drain ?? {};
   const put = (path: readonly string[], value: LeafValue): LeafPut => ({
@@ -178,7 +184,7 @@ async function waitUntilDrained(
   },
 ): Promise<DrainAnswer> {
   const { waitedMs } = await waitForHost(context, { ...given, state: 'drained' });
-  // Only services that the plan has placed elsewhere are waited for. The others stop, and the plan has said so.
+  // Wait only for services that the plan moves to another host. The rest stop, and the plan has warned about that.
   const placed = (nodeOf(context).committedPlan()?.plan.placements ?? [])
     .filter((placement) => placement.host !== host.id && leaving.has(placement.serviceName))
     .map(({ serviceName }) => serviceName);
@@ -187,7 +193,8 @@ async function waitUntilDrained(
   if (services.length > 0) await waitForServices(context, { services, timeoutMs, watchMs: 0 });
   const time = { wallMs: context.clock.wallMs(), offsetOf: zoneOffset };
   const left = leftWorkOn(nodeOf(context), host, time);
-  // The caller is about to switch the host off, and has not agreed to lose these.
+  // Fail if instances have nowhere to go, because the caller is about to shut the host down and has not agreed to lose
+  // them.
   const homeless = left.filter(isHomeless);
   if (homeless.length === 0) return { ...answer, left };
   throw new ClusterError('CONFLICT', {
@@ -196,7 +203,7 @@ async function waitUntilDrained(
   });
 }
 
-/** Returns what is left: nothing but what stays, unless the time is over or nothing moves any more. */
+/** Follows a drain until it finishes, stalls or times out, and returns the instances that remain on the host. */
 function untilNothingMoves(
   context: OperationContext,
   { id }: HostView,
@@ -221,7 +228,7 @@ function untilNothingMoves(
     const isOver = nowMs - beganMs >= timeoutMs || isStalled;
     return isDone || isOver ? left : null;
   };
-  // The check ends it in time.
+  // This timeout is only a fallback, because `check` returns a result first.
   const timedOut = (): ClusterError => new ClusterError('TIMED_OUT', { what: 'draining' });
   return until(context, { timeoutMs: timeoutMs + quietMs, check, timedOut });
 }

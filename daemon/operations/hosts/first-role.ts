@@ -1,6 +1,6 @@
 /**
- * A cluster in which nobody has given roles yet: the first project needs one, and whoever brings a Compose file has never heard
- * of any. It is made in the same edit as the project, so that a file that is refused leaves no trace.
+ * Creates a default role when the first project is applied to a cluster without roles, so that Compose users need not
+ * know about roles. The role is created in the same edit as the project, so a rejected file leaves nothing behind.
  */
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import type { HostView } from '../../../crdt/model.ts';
@@ -9,17 +9,20 @@ import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { objectIds } from '../object-ids.ts';
 
-/** Role that the command line asks for. */
+/** The name of the default role that the CLI requests. */
 export const firstRoleName = 'main';
 
 export interface FirstRole {
   readonly name: string;
-  /** Had no role, and get this one. */
+  /** The hosts that receive the new role. */
   readonly hosts: readonly HostView[];
   readonly puts: readonly LeafPut[];
 }
 
-/** Null: not asked for, or there are roles by now, and which one is meant is a person's to say. */
+/**
+ * Returns the edits that create the default role. Returns null if none was requested or if roles already exist, in
+ * which case the user must choose one.
+ */
 export function firstRole(
   node: NodeApi,
   name: string | undefined,

@@ -1,41 +1,44 @@
 /**
- * Shapes of the answers about hosts and roles: types only, shared with the client's views.
- * A contract: add fields, never change or drop one.
+ * Response types for hosts and roles, shared with the CLI. These types are public API: add fields, but never change or
+ * remove one.
  */
 import type { InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { InstanceRow } from '../services/service-answers.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 
-/** For people and JSON; SWIM's status is one of several inputs. */
+/** The state of a host as shown to users. It combines failure detection with the host's own status. */
 export type HostState = 'joining' | 'ready' | 'suspect' | 'dead' | 'draining' | 'drained' | 'left';
 
 export interface HostRow {
   readonly id: string;
   readonly name: string;
   readonly state: HostState;
-  /** A ready host without roles. */
+  /** Whether the host is ready but has no roles. */
   readonly spare: boolean;
   readonly env: string;
   readonly roles: readonly string[];
   readonly addresses: readonly string[];
   readonly version: string | null;
-  /** Milliseconds since it was last heard of here; 0 for this host; null: never in this run of the daemon. */
+  /**
+   * Milliseconds since the last message from the host: 0 for the local host, or null if none has arrived since the
+   * daemon started.
+   */
   readonly lastSeenMs: number | null;
   readonly meta: HostView['meta'];
-  /** The host's own fact; null until it has arrived. */
+  /** The hardware and software inventory that the host reports, or null until it arrives. */
   readonly inventory: unknown;
   readonly isSelf: boolean;
-  /** 'absent', or 'hung': it does not answer. Absent: it does, or nobody knows. */
+  /** Set when the container engine is not available (`absent`) or not responding (`hung`). */
   readonly engineFault?: 'absent' | 'hung';
 }
 
 export interface HostDetails extends HostRow {
   readonly node: string;
   readonly engine: string | null;
-  /** Metadata that the host gave when it joined, and that nobody has confirmed with `host set`. */
+  /** Metadata that the host supplied when it joined and that no operator has confirmed with `host set`. */
   readonly ownMeta: Readonly<Record<string, string>>;
-  /** Takes nothing exclusive by itself. */
+  /** Whether the host is frozen, so that it does not acquire leases automatically. */
   readonly frozen: boolean;
   readonly apiPort: number | null;
   readonly peerPort: number | null;
@@ -57,37 +60,40 @@ export interface RoleRow {
   readonly name: string;
   readonly minHosts: number;
   readonly dedicated: boolean;
-  /** Names; live ones only in `live`. */
+  /** The names of all hosts with this role. `live` counts those that are online. */
   readonly hosts: readonly string[];
   readonly live: number;
   readonly services: readonly string[];
-  /** False: used or carried, but created by nobody. */
+  /** False if services or hosts refer to the role but it was never created. */
   readonly exists: boolean;
 }
 
 export interface HostRemovedAnswer extends EditAnswer {
-  /** Name of the host that is no member any more, whether it had settings to change or not. Absent with `dryRun`. */
+  /** The name of the removed host. Omitted in a dry run. */
   readonly removed?: string;
 }
 
-/** Work on a host that is being drained. */
+/** An instance that remains on a host that is being drained. */
 export interface LeftWork {
-  /** 'site-0'. */
+  /** The instance name, such as 'site-0'. */
   readonly instance: string;
-  /** Completes 'site-0 …': 'stays: no other host can take it'. */
+  /** Why the instance is still there, as a phrase that follows its name, such as 'stays: no other host can take it'. */
   readonly reason: string;
-  /** False: it is on its way. */
+  /** Whether the instance will remain on the host. False if it is being moved. */
   readonly stays: boolean;
-  /** Next step, where the instance should leave and will not without a person. Absent: nobody is needed, or an earlier release. */
+  /** What the operator must do for the instance to move. Omitted if no action is needed, and by older releases. */
   readonly todo?: string;
 }
 
 export interface DrainAnswer extends EditAnswer {
-  /** With `follow` or `wait`: what is there still. */
+  /** The instances that remain on the host. Present only with `follow` or `wait`. */
   readonly left?: readonly LeftWork[];
 }
 
 export interface LackingParts {
-  /** Absent: nobody can tell, as in a container, which does not see the files of its host. */
+  /**
+   * The directories and devices that are missing. Omitted if the daemon cannot see the host's files, as when it runs in
+   * a container.
+   */
   readonly lacks?: readonly string[];
 }

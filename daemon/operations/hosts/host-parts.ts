@@ -1,4 +1,7 @@
-/** `host lacks`: which directories and devices that a project uses are not on this host. Other hosts ask before they pin one to it. */
+/**
+ * `host lacks`: reports which of a project's directories and devices are missing on this host. Other hosts call it
+ * before they pin a project here.
+ */
 import { z } from 'zod';
 import type { HostView } from '../../../crdt/model.ts';
 import { asClusterError } from '../../errors.ts';
@@ -10,7 +13,7 @@ import type { LackingParts } from './host-answers.ts';
 
 export const partsMax = 64;
 const partCharsMax = 4_096;
-/** Hosts that are asked; of more the first by name. */
+/** The maximum number of hosts to query. */
 const hostsMax = 64;
 
 export const partsSchema = z.array(z.string().min(1).max(partCharsMax)).max(partsMax);
@@ -33,7 +36,7 @@ export function hostPartOperations(tools: HostTools): readonly Operation[] {
   ];
 }
 
-/** By name of the host; those that do not say are left out. */
+/** Returns the missing directories and devices by host name. Hosts that do not respond are left out. */
 export async function lackingParts(
   context: OperationContext,
   hosts: readonly HostView[],
@@ -46,7 +49,7 @@ export async function lackingParts(
         const { lacks } = (await runOn(context, host, call)) as LackingParts;
         return lacks === undefined ? [] : [[host.name, lacks] as const];
       } catch (error) {
-        // One of an earlier release, or one that has just gone.
+        // The host runs an older release or has just gone offline.
         const { code } = asClusterError(error);
         context.log.info('host.parts-not-looked', { host: host.name, code });
         return [];

@@ -1,4 +1,4 @@
-/** Hosts and instances as answers show them: roster, settings, facts and the one liveness put together. */
+/** Builds the host and instance rows of API responses from the roster, settings, status facts and liveness. */
 import { isOfCompose } from '../../../crdt/compose/project-name.ts';
 import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import type { InstanceFact, InstancesFact } from '../../../crdt/facts/instances-fact.ts';
@@ -32,7 +32,7 @@ export function instancesOf(
   return { instances: fact?.instances ?? [], ageMs: entry?.ageMs ?? 0, atMs: fact?.atMs ?? null };
 }
 
-/** See `HostState`. Liveness comes first: what a dead host said about itself says nothing. */
+/** Returns the state of a host. Liveness takes priority, because a dead host's last report is out of date. */
 export function hostState(node: NodeApi, host: HostView): HostState {
   if (host.liveness !== 'alive') return host.liveness;
   const fact = hostFactOf(node, host);
@@ -42,7 +42,7 @@ export function hostState(node: NodeApi, host: HostView): HostState {
   return fact.isReady ? 'ready' : 'joining';
 }
 
-/** The plan knows of the drain, and nothing runs there that it has given to others. */
+/** Whether the committed plan includes the drain and every instance that it moved has stopped on this host. */
 function isDrainDone(node: NodeApi, host: HostView): boolean {
   const committed = node.committedPlan();
   if (committed === null) return true;
@@ -58,7 +58,7 @@ function isDrainDone(node: NodeApi, host: HostView): boolean {
   );
 }
 
-/** All hosts, by name; those that left are not listed. */
+/** Returns all hosts sorted by name, except those that have left the cluster. */
 export function hostRows(node: NodeApi): HostRow[] {
   const lastSeen = new Map(node.members().map((member) => [member.host, member.lastSeenMs]));
   return node
@@ -83,7 +83,7 @@ export function hostRow(node: NodeApi, host: HostView, lastSeenMs: number | null
     addresses: [...new Set(listed.filter((address) => address !== ''))],
     version: fact?.version ?? null,
     lastSeenMs: isSelf ? 0 : lastSeenMs,
-    // An empty value hides what the member record says.
+    // An empty value overrides metadata that the host supplied when it joined.
     meta: Object.fromEntries(Object.entries(host.meta).filter(([, value]) => value !== '')),
     inventory: node.fact('inventory', host.node)?.value ?? null,
     isSelf,
@@ -91,7 +91,7 @@ export function hostRow(node: NodeApi, host: HostView, lastSeenMs: number | null
   };
 }
 
-/** Services that run under a lease, as committed, and who holds it as far as anybody said. */
+/** Returns the lease and its last known holder for each exclusive service in the committed plan. */
 export function exclusiveServices(
   node: NodeApi,
 ): ReadonlyMap<string, { readonly lease: LeaseName; readonly holder: Holder | null }> {
@@ -108,10 +108,13 @@ export function exclusiveServices(
 
 const daemonGone = 'as last said: its daemon does not answer, its guard does';
 
-/** Made ready and waiting for the lease; where it is held these words mean that it does not run. */
+/**
+ * Container states that mean "standby" on a host without the lease. On the lease holder they mean that the service is
+ * down.
+ */
 const waitingStates = new Set(['waiting', 'created', 'exited']);
 
-/** Exclusive services that run on a host whose guard is heard while its daemon is not, and who has their lease. */
+/** The lease holders of exclusive services whose host has a responding guard process but an unresponsive daemon. */
 export type GuardedServices = ReadonlyMap<string, Holder>;
 
 interface InstanceFilter {
@@ -119,15 +122,18 @@ interface InstanceFilter {
   readonly host?: HostView | undefined;
   readonly all?: boolean;
   readonly guarded?: GuardedServices;
-  /** By service. What waits for a dead host is shown there too, with the reason. */
+  /**
+   * The data on a dead host that each service is waiting for. Such instances are listed on that host, with the reason.
+   */
   readonly awaited?: ReadonlyMap<string, AwaitedFiles>;
-  /** Rows of before, used again while nothing but their ages has changed: those ages are then old. */
+  /** A cache of earlier rows. A row is reused if only its age has changed, so cached ages are out of date. */
   readonly memory?: RowMemory | undefined;
 }
 
 /**
- * Instances of all hosts as their engines say. Those of dead hosts are shown only with `all`, as 'unknown': nobody can
- * say what runs there. What a guard is heard to hold there runs on, and is shown as it was said last.
+ * Returns the instances of all hosts, as reported by their container engines. Instances on dead hosts are included only
+ * with `all`, in the state 'unknown'. If a dead host's guard process still holds a lease, its instances keep their last
+ * reported state.
  */
 export function instanceRows(node: NodeApi, filter: InstanceFilter): InstanceRow[] {
   const exclusive = exclusiveServices(node);
@@ -164,8 +170,8 @@ export function instanceRows(node: NodeApi, filter: InstanceFilter): InstanceRow
 }
 
 /**
- * Services that nobody reaches at any port. Where another instance listens, this one may stand by until that is gone. Compose files
- * name ports that a program may have for its neighbours; one that is published is meant.
+ * Returns the services in which no instance listens on any of its ports. One listening instance is enough, because the
+ * others may be standbys. For Compose services only published ports count.
  */
 function idleServices(node: NodeApi): ReadonlySet<string> {
   const running = node
@@ -188,7 +194,7 @@ function idleServices(node: NodeApi): ReadonlySet<string> {
   );
 }
 
-/** Of rows with `all`: is more known of it than that its host does not answer? */
+/** Returns a filter that keeps the instances whose state is known, which excludes most instances on dead hosts. */
 export function isHeardOf(
   node: NodeApi,
   guarded: GuardedServices,
@@ -199,7 +205,10 @@ export function isHeardOf(
   return ({ service, host }) => !dead.has(host) || guarded.get(service)?.host === dead.get(host);
 }
 
-/** Of a program that has ended the time since then counts. */
+/**
+ * Whether the rows can be cached. Rows of instances that have exited cannot, because their status depends on the time
+ * since the exit.
+ */
 function areTimeless(rows: readonly InstanceRow[]): boolean {
   return rows.every(({ lastEnd }) => lastEnd === null);
 }
@@ -246,7 +255,7 @@ function rowsOfHost(
   });
 }
 
-/** By '<instance> <host>': instances that run as before, because others of their service are replaced first, and those that are next. */
+/** Returns the instances that are waiting for their rollout step or being replaced, keyed by '<instance> <host>'. */
 function slotsInTurn(node: NodeApi): ReadonlyMap<string, 'waiting' | 'replacing'> {
   return new Map(
     [...changesIn(node).values()].flatMap(({ slots }) =>
@@ -267,13 +276,15 @@ interface SeenAround {
   readonly isGone: boolean;
   readonly ageMs: number;
   readonly atMs: number | null;
-  /** The guard that holds the lease of the instance while the daemon of that host is silent; null: there is none. */
+  /**
+   * The lease holder, if the instance's host has an unresponsive daemon but its guard process still holds the lease.
+   */
   readonly guard: Holder | null;
-  /** Files on a dead host that the instance waits for. */
+  /** The data on a dead host that the instance is waiting for. */
   readonly files: AwaitedFiles | null;
-  /** The instance is to be replaced in turn; null: it is not. */
+  /** The instance's state in the current rollout, or null if it is not part of one. */
   readonly turn: 'waiting' | 'replacing' | null;
-  /** See `deadEndOf`. */
+  /** Why the new version failed, if there is no previous version to roll back to. */
   readonly deadEnd: string | null;
 }
 
@@ -299,7 +310,7 @@ function judgedRow(fact: InstanceFact, host: HostView, seen: SeenAround): Instan
   const { row: shown, remark } =
     service?.run === undefined ? { row: leased, remark: null } : asJobInstance(leased, fact);
   const isStopped = service?.isEnabled === false;
-  // Exclusive work that nobody holds has been tried here: that it stands by would hide why it does not run.
+  // An exclusive service without a holder failed on this host. Showing it as a standby would hide the failure.
   const isTried = held?.holder === null && leased.state === 'standby' && shown.lastEnd !== null;
   const state = isTried ? 'exited' : shown.state;
   const judged = judgeInstance({
@@ -320,14 +331,17 @@ function judgedRow(fact: InstanceFact, host: HostView, seen: SeenAround): Instan
   return { ...shown, condition: judged.state, cause };
 }
 
-/** A new container that fails has had its turn, though its slot counts as being replaced until it serves. */
+/**
+ * Whether the instance still runs the old version. A failing new container does not count, although its slot is still
+ * being replaced.
+ */
 function awaitsTurn({ state, health }: InstanceFact, turn: SeenAround['turn']): boolean {
   return (
     turn === 'waiting' || (turn === 'replacing' && state === 'running' && health !== 'unhealthy')
   );
 }
 
-/** A host says only their names, and the service what they are for. */
+/** Adds the protocol from the service's configuration to the ports that a host reports by name. */
 function withProtocols(
   ports: InstanceFact['ports'],
   service: Service | undefined,
@@ -339,7 +353,7 @@ function withProtocols(
   return ports.map((port) => (overUdp.has(port.name) ? { ...port, protocol: 'udp' } : port));
 }
 
-/** Ports of services, by their names, that another program has there, in a sentence. */
+/** Returns an error message for each service whose port is in use by another program on the host. */
 function closedPorts(node: NodeApi, host: HostView): ReadonlyMap<string, string> {
   const fact = node.fact('names', host.node)?.value as { faults?: unknown } | null | undefined;
   const faults = Array.isArray(fact?.faults) ? (fact.faults as readonly unknown[]) : [];
@@ -363,9 +377,9 @@ function instanceRow(
   seen: { isGone: boolean; ageMs: number; atMs: number | null; mayEnd: boolean },
 ): Omit<InstanceRow, 'closedPort' | 'ports'> {
   const isRight = fact.state === 'running' && (fact.health === 'none' || fact.health === 'healthy');
-  // A host that is busy may know of an end before it knows of the start after it.
+  // A busy host can report an exit before it reports the restart that followed.
   const sinceMs = Math.max(fact.sinceMs, fact.lastEnd?.atMs ?? 0);
-  // By the clock of its host alone, but for the time since it spoke.
+  // Measure the uptime with the reporting host's clock only, to avoid clock skew.
   const ranMs = Math.max(0, (seen.atMs ?? sinceMs) - sinceMs);
   return {
     service: fact.service,
@@ -393,13 +407,15 @@ function instanceRow(
   };
 }
 
-/** Hosts of the first release say it only once they have dealt with the end. */
+/**
+ * Whether the instance has completed successfully. The first release sets `isDone` late, so check the exit code too.
+ */
 function isDone(fact: InstanceFact, mayEnd: boolean): boolean {
   if (fact.isDone === true) return true;
   return mayEnd && fact.isDue !== true && fact.state === 'exited' && fact.lastEnd?.exitCode === 0;
 }
 
-/** A fact is the word of another host, perhaps of another release. */
+/** Validates a string from a status fact, which may come from a host with a different release. */
 function textIn(value: unknown): string | null {
   return typeof value === 'string' ? value : null;
 }

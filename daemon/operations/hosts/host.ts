@@ -1,4 +1,4 @@
-/** `trellis host …`. */
+/** The operations behind the `trellis host` commands. */
 import { z } from 'zod';
 import { nameSchema } from '../../../crdt/records.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
@@ -165,7 +165,7 @@ function removeOperation(tools: HostTools): Operation {
       ...editParams,
       host: hostName,
       force: z.boolean().default(false),
-      /** Although no majority of voters is left without it. */
+      /** Remove the host even if the remaining voters lose quorum. */
       loseMajority: z.boolean().default(false),
     }),
     run: async (context, given): Promise<HostRemovedAnswer> => {
@@ -209,7 +209,7 @@ function removeOperation(tools: HostTools): Operation {
   });
 }
 
-/** Others could never be made voters in order: only voters choose voters. */
+/** Refuses a removal that would lose quorum, because the voters can then be changed only by force. */
 function refuseLastVoter({ name, liveness }: HostView, lost: LostMajority): never {
   const todo =
     liveness === 'alive' || liveness === 'suspect'
@@ -221,7 +221,7 @@ function refuseLastVoter({ name, liveness }: HostView, lost: LostMajority): neve
   });
 }
 
-/** Warns of a change to the voters that the removal of a host brings, where people should know of it. */
+/** Returns warnings about how removing the host affects the voters. */
 function votersAfter(
   world: LeaseWorld,
   { id, env }: HostView,
@@ -259,7 +259,7 @@ function details(node: NodeApi, host: HostView): HostDetails {
   };
 }
 
-/** Where services and storage prefer it by its name, or are pinned to it. */
+/** Updates the placement rules of services and storage that refer to a renamed host. */
 function renamed(node: NodeApi, from: string, to: string): LeafPut[] {
   const { services, storage } = node.envView();
   return [...services.values(), ...storage.values()].flatMap(({ id, placement }) =>
@@ -297,7 +297,7 @@ function setHost(context: OperationContext, given: SetGiven): Promise<EditAnswer
   return editAndPlan(context, given, { message, puts });
 }
 
-/** A frozen host takes nothing exclusive by itself; what it holds it keeps. */
+/** A frozen host keeps the leases that it holds but does not acquire new ones automatically. */
 function frozenPuts(host: HostView, given: Pick<SetGiven, 'frozen'>): LeafPut[] {
   if (given.frozen === undefined) return [];
   return [setting(host, 'frozen', given.frozen === 'on' ? true : null)];
@@ -317,6 +317,6 @@ function metaPut(host: HostView, pair: string): LeafPut {
     });
   }
   const pointer = pointerOf('hosts', host.id, 'meta', key);
-  // Present and empty hides what the member record says; null would show it again.
+  // Store an empty string rather than null, so that it overrides the metadata that the host supplied when it joined.
   return { object: 'settings', pointer, value };
 }
