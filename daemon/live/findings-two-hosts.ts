@@ -31,7 +31,7 @@ export function twoHostFindings({ world, env }: Situation): Draft[] {
     subject: 'two hosts',
     objects: [],
   } as const;
-  const addHost = 'to survive the failure of any host, add a third one with `trellis invite`';
+  const addHost = 'to survive the failure of any host, add a third host with `trellis invite`';
   const [first] = exposed;
   if (first === undefined) {
     const text = `exclusive services and Compose projects survive a failure of ${other.name}, but not of ${voter.name}, the only voter`;

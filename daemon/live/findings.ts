@@ -95,7 +95,7 @@ function removedFinding({ self, env }: Situation, { details }: ClusterError): Dr
     rank: ranks.undone,
     subject: self,
     objects: things('host', [self]),
-    text: `this host is out of the cluster: ${String(details['reason'])}`,
+    text: `this host was removed from the cluster: ${String(details['reason'])}`,
     todo: 'run `trellis leave` on it, then join with a new invitation',
   };
 }
@@ -140,7 +140,7 @@ function underWay(seen: Situation, causes: Causes, told: ReadonlySet<string>): D
       kind: underWayKind,
       severity: 'warn',
       rank: ranks.underWay,
-      subject: 'under way',
+      subject: 'in progress',
       objects,
       text: line(
         said(
@@ -154,7 +154,9 @@ function underWay(seen: Situation, causes: Causes, told: ReadonlySet<string>): D
           'stop',
         ),
         ...held.slice(0, heldNamedMax).map(({ row }) => row.cause),
-        held.length > heldNamedMax ? `${held.length - heldNamedMax} more changes wait` : null,
+        held.length > heldNamedMax
+          ? `${held.length - heldNamedMax} more rollouts are waiting`
+          : null,
         said(extra, 'ends', 'end'),
         ...copying.map(({ summary }) => summary),
         ...[...new Set(hosts.map(({ state }) => state))].map((state) => {
@@ -164,8 +166,8 @@ function underWay(seen: Situation, causes: Causes, told: ReadonlySet<string>): D
       ),
       todo:
         held.length === 0
-          ? 'nothing: it goes on by itself'
-          : 'nothing, unless a change is to wait no longer',
+          ? 'no action is needed'
+          : 'no action is needed unless you want a waiting rollout to start now',
     },
   ];
 }

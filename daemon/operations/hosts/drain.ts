@@ -48,7 +48,7 @@ export function drainOperations(): readonly Operation[] {
     define({
       ...common,
       command: 'drain',
-      summary: 'move away what may move, and give it nothing new',
+      summary: 'Move services off a host and stop placing new ones on it',
       params: params({
         ...shape,
         partly: z.boolean().default(false),
@@ -67,7 +67,7 @@ export function drainOperations(): readonly Operation[] {
     define({
       ...common,
       command: 'undrain',
-      summary: 'let a drained host take work again',
+      summary: 'Allow a drained host to run services again',
       params: params(shape),
       run: (context, given) => {
         const node = nodeOf(context, given);
@@ -92,7 +92,7 @@ function calledOff(node: NodeApi, { id, name }: HostView): AskedMoves {
     ),
   );
   return {
-    reason: `its move is called off, and it goes on serving on ${name}`,
+    reason: `its move was canceled, so it keeps running on ${name}`,
     into: (inputs) =>
       withMovesCalledOff(inputs, id, ({ serviceName, slot }, host) =>
         serving.has(`${host} ${serviceName}-${slot}`),
@@ -131,8 +131,8 @@ function termsOf(
   const boot = untilBoot ? (hostFactOf(node, host)?.bootId ?? '') : '';
   if (untilBoot && (boot === '' || host.liveness !== 'alive'))
     throw new ClusterError('CONFLICT', {
-      reason: `${host.name} does not answer, so that nobody can tell when it has started again`,
-      todo: `drain it without --until-boot, and end that with \`trellis host undrain ${host.name}\``,
+      reason: `${host.name} is unreachable, so Trellis cannot detect its next reboot`,
+      todo: `drain it without --until-boot, and run \`trellis host undrain ${host.name}\` afterward`,
     });
   // Older releases understand only the drained flag, not its options.
   const isKnown = (node.envView().needs ?? firstLevel) >= drainTermsLevel;
@@ -219,7 +219,7 @@ function untilNothingMoves(
     const left = leftWorkOn(node, host, time);
     const isDone = hostState(node, host) === 'drained' || left.every(({ stays }) => stays);
     const nowMs = context.clock.monotonicMs();
-    const words = `${left.length} left on ${host.name}: ${leftWords(left)}`;
+    const words = `${left.length} remaining on ${host.name}: ${leftWords(left)}`;
     if (words !== said && !isDone && nowMs - beganMs >= quietMs) {
       if (lines++ < linesMax) context.progress(words);
       [said, saidMs] = [words, nowMs];

@@ -23,7 +23,7 @@ export function hostPartOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'host',
       command: 'lacks',
-      summary: 'which of these directories and devices are not on this host',
+      summary: 'List which of the given directories and devices are missing on this host',
       access: 'operator',
       privilege: 'none',
       isMutation: false,

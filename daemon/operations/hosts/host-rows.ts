@@ -106,7 +106,8 @@ export function exclusiveServices(
   );
 }
 
-const daemonGone = 'as last said: its daemon does not answer, its guard does';
+const daemonGone =
+  "last known status: the host's daemon is not responding, but its guard process is";
 
 /**
  * Container states that mean "standby" on a host without the lease. On the lease holder they mean that the service is
@@ -299,7 +300,7 @@ function judgedRow(fact: InstanceFact, host: HostView, seen: SeenAround): Instan
     ...(idlePort === null ? {} : { idlePort }),
     ...(seen.deadEnd === null
       ? {}
-      : { reason: `NOT_SERVING: the new one did not serve (${seen.deadEnd})` }),
+      : { reason: `NOT_SERVING: the new version did not become ready (${seen.deadEnd})` }),
   };
   const leased =
     guard !== null
@@ -326,7 +327,7 @@ function judgedRow(fact: InstanceFact, host: HostView, seen: SeenAround): Instan
     files !== null
       ? judgeWaiting(fact.instance, files).cause
       : isGone
-        ? `${host.name} does not answer`
+        ? `${host.name} is unreachable`
         : (judged.cause ?? (isStopped ? null : remark));
   return { ...shown, condition: judged.state, cause };
 }
@@ -361,7 +362,7 @@ function closedPorts(node: NodeApi, host: HostView): ReadonlyMap<string, string>
     faults.flatMap((fault) => {
       const { item, code, message } = (fault ?? {}) as Partial<Record<string, unknown>>;
       if (code !== 'PORT_TAKEN' || typeof item !== 'string') return [];
-      return [[item.split('/')[0] ?? '', textIn(message) ?? 'a port of it is in use']] as const;
+      return [[item.split('/')[0] ?? '', textIn(message) ?? 'one of its ports is in use']] as const;
     }),
   );
 }

@@ -44,7 +44,7 @@ function lookOperations(tools: HostTools): Operation[] {
     define({
       group: 'host',
       command: 'ls',
-      summary: 'list hosts and their states',
+      summary: 'List hosts and their status',
       access: 'viewer',
       privilege: 'none',
       isMutation: false,
@@ -55,7 +55,7 @@ function lookOperations(tools: HostTools): Operation[] {
     define({
       group: 'host',
       command: 'show',
-      summary: 'everything known about one host',
+      summary: 'Show the details of a host',
       access: 'viewer',
       privilege: 'none',
       isMutation: false,
@@ -70,7 +70,7 @@ function lookOperations(tools: HostTools): Operation[] {
     define({
       group: 'host',
       command: 'wait',
-      summary: 'wait until a host is in a state',
+      summary: 'Wait until a host reaches a state',
       access: 'viewer',
       privilege: 'none',
       isMutation: false,
@@ -86,7 +86,7 @@ function lookOperations(tools: HostTools): Operation[] {
     define({
       group: 'host',
       command: 'rescan',
-      summary: 'take the inventory of a host again',
+      summary: 'Refresh the hardware and software inventory of a host',
       access: 'local',
       privilege: 'none',
       isMutation: false,
@@ -117,7 +117,7 @@ function editOperations(): Operation[] {
     define({
       ...common,
       command: 'set',
-      summary: 'set metadata of a host, or freeze it',
+      summary: 'Set the metadata of a host, or freeze it',
       params: params({
         ...shape,
         pairs: z.array(z.string().max(400)).max(metaPairsMax).default([]),
@@ -128,7 +128,7 @@ function editOperations(): Operation[] {
     define({
       ...common,
       command: 'rename',
-      summary: 'give a host another name',
+      summary: 'Rename a host',
       params: params({ ...shape, name: nameSchema }),
       run: (context, given) => {
         const node = nodeOf(context, given);
@@ -140,7 +140,7 @@ function editOperations(): Operation[] {
               name === given.name && id !== host.id && liveness !== 'left',
           );
         if (other !== undefined) {
-          const reason = `another host is named ${given.name} (${other.id})`;
+          const reason = `another host is already named ${given.name} (${other.id})`;
           throw new ClusterError('CONFLICT', { reason, todo: 'choose another name' });
         }
         return editAndPlan(context, given, {
@@ -156,7 +156,7 @@ function removeOperation(tools: HostTools): Operation {
   return define({
     group: 'host',
     command: 'remove',
-    summary: 'take a dead host out of the cluster for good',
+    summary: 'Permanently remove a dead host from the cluster',
     access: 'operator',
     privilege: 'none',
     isMutation: true,
@@ -173,7 +173,7 @@ function removeOperation(tools: HostTools): Operation {
       const host = findHost(node, given.host);
       if (host.id === node.self.host) {
         throw new ClusterError('CONFLICT', {
-          reason: `${host.name} is this host`,
+          reason: `cannot remove ${host.name} because it is the local host`,
           todo: 'run `trellis leave` on it',
         });
       }
@@ -213,10 +213,10 @@ function removeOperation(tools: HostTools): Operation {
 function refuseLastVoter({ name, liveness }: HostView, lost: LostMajority): never {
   const todo =
     liveness === 'alive' || liveness === 'suspect'
-      ? 'run `trellis leave` on it, which hands its vote over first; if it must go at once, add --lose-majority'
-      : `bring it back, or when it is gone for good make others the voters first: \`${forceCommand(lost)}\``;
+      ? 'run `trellis leave` on it, which transfers its vote first; to remove it immediately, add --lose-majority'
+      : `bring it back online, or if it is permanently lost, reset the voters first: \`${forceCommand(lost)}\``;
   throw new ClusterError('CONFLICT', {
-    reason: `without ${name} no majority of voters is left, so that nothing exclusive could start anywhere`,
+    reason: `removing ${name} would lose quorum, so no exclusive service could start`,
     todo,
   });
 }
@@ -229,10 +229,7 @@ function votersAfter(
 ): readonly string[] {
   if (lost !== null)
     return [
-      `no majority of voters is left: nothing exclusive starts until \`${forceCommand({
-        ...lost,
-        dead: lost.dead.filter((one) => one.id !== id),
-      })}\``,
+      `quorum will be lost: no exclusive service can start until you run \`${forceCommand({ ...lost, dead: lost.dead.filter((one) => one.id !== id) })}\``,
     ];
   const left = [...world.hosts.values()].filter(
     (one) => one.id !== id && one.env === env && one.liveness !== 'left',
@@ -240,7 +237,7 @@ function votersAfter(
   const isChosen = world.view.voters !== null || votersOf(world).length === 0;
   if (left.length !== 2 || isChosen) return [];
   return [
-    'two hosts are left, and one of them votes alone: without it nothing exclusive starts on the other; `trellis env show` says which, and the choices',
+    'two hosts will remain, and only one of them votes: if it fails, exclusive services cannot start on the other; see `trellis env show`',
   ];
 }
 
@@ -289,7 +286,7 @@ function setHost(context: OperationContext, given: SetGiven): Promise<EditAnswer
   const host = findHost(nodeOf(context, given), given.host);
   const puts = [...given.pairs.map((pair) => metaPut(host, pair)), ...frozenPuts(host, given)];
   if (puts.length === 0) {
-    const reason = 'KEY=VALUE or --frozen is missing';
+    const reason = 'specify KEY=VALUE or --frozen';
     throw new ClusterError('USAGE', { reason, command: 'host set' });
   }
   const words = given.frozen === undefined ? [] : [`frozen ${given.frozen}`];
@@ -308,12 +305,12 @@ function metaPut(host: HostView, pair: string): LeafPut {
   const key = equals < 0 ? pair : pair.slice(0, equals);
   const value = equals < 0 ? '' : pair.slice(equals + 1);
   if (equals < 1 || !/^[A-Za-z0-9][A-Za-z0-9._/-]{0,62}$/.test(key)) {
-    const reason = `${JSON.stringify(pair)} is not KEY=VALUE`;
+    const reason = `${JSON.stringify(pair)} is not in the form KEY=VALUE`;
     throw new ClusterError('USAGE', { reason, command: 'host set' });
   }
   if (value.length > metaValueCharsMax) {
     throw new ClusterError('INVALID', {
-      reason: `the value of ${key} is over ${metaValueCharsMax} characters`,
+      reason: `the value of ${key} is longer than ${metaValueCharsMax} characters`,
     });
   }
   const pointer = pointerOf('hosts', host.id, 'meta', key);
