@@ -1,4 +1,4 @@
-/** Does to one container what the comparison with the desired ones has found: see `diff.ts`. */
+/** Carries out the container actions that `diff.ts` computes, such as create, start, stop and remove. */
 import type { ContainerCreateOptions } from 'dockerode';
 import { joinedServices } from '../../crdt/containers/shared-namespaces.ts';
 import type { DesiredInstance, DesiredView, PortForwarding } from '../api.ts';
@@ -82,7 +82,7 @@ export class ContainerActions {
     this.#forwarding = parts.forwarding;
   }
 
-  /** Returns what was done, for people. Rejects as the engine does. */
+  /** Performs an action and returns a description of it for users. Rejects if an engine call fails. */
   async apply(action: Action, view: DesiredView): Promise<string> {
     if (action.kind === 'remove') {
       await this.#lifecycle.remove(action.container);
@@ -123,7 +123,7 @@ export class ContainerActions {
           ? repair()
           : this.#exclusive.beforeStart(instance, repair));
         this.#situations.settle(instance.instance, null);
-        // The container may be due to start.
+        // Reconcile again, because the repaired container may now be ready to start.
         this.#exclusive.lookAgain();
         return `repaired ${name} (${restored.join(', ')})`;
       }
@@ -138,7 +138,10 @@ export class ContainerActions {
     }
   }
 
-  /** An engine that was killed may never start it again: then it is made anew, once nothing of it runs unseen any more. */
+  /**
+   * Starts a container. If the engine was killed earlier and can no longer start it, kills its leftover processes and
+   * recreates it.
+   */
   async #start(instance: DesiredInstance, view: DesiredView, old: Observed): Promise<string> {
     const { containerName, exclusive, stopGraceMs } = instance;
     try {
@@ -153,18 +156,23 @@ export class ContainerActions {
     return `started ${containerName}`;
   }
 
-  /** `old`: gives way to it; `place`: where its address and hosts file are kept, absent: those of the one that serves. */
+  /**
+   * Creates an instance's container, replacing `old` if given. `place` is the key of its address and hosts file, and
+   * defaults to that of the active container.
+   */
   async #create(
     instance: DesiredInstance,
     view: DesiredView,
     { old, place = this.#places.of(instance.instance) }: { old: Observed | null; place?: string },
   ): Promise<void> {
     const name = instance.instance;
-    // Another try of the same is no news until it gets further: people would be told every few seconds that all is well.
+    // On a retry, keep reporting the failure until there is progress. Otherwise the status would look fine every few
+    // seconds.
     const fault = this.#situations.faultOf(name);
     const isAgain = this.#situations.isTriedAgain(instance);
     if (!isAgain) this.#situations.settle(name, { state: 'pulling' });
-    // Files and image first: an old container runs on until it can be replaced.
+    // Fetch the files and the image first, so that the old container keeps running until its replacement can be
+    // created.
     await this.#surroundings.given.fetch(instance);
     const imageId = await this.#images.pulls.resolve(instance, () => {
       if (isAgain && !isForSpace(fault)) this.#situations.settle(name, { state: 'pulling' });
@@ -183,13 +191,14 @@ export class ContainerActions {
     if (old === null && !isBeside) await this.#inPlace.fillGap(instance);
     const { options, isAhead } = await this.#describe(instance, view, { imageId, place });
     const waits = this.#turns.waitsFor(instance, null, view);
-    // Made now, started when it is its turn; a job that has ended on another host stays as it is made.
+    // Create the container now, but start it only when its dependencies are ready. A job that has already finished on
+    // another host is not started.
     const isDue = waits === null && !isAhead && this.#turns.endOf(instance, view) === null;
     const due = isDue ? instance : { ...instance, isEnabled: false };
     if (instance.exclusive === undefined) await this.#lifecycle.create(due, options);
     else await this.#exclusive.create(due, options);
     if (waits !== null || isAhead) this.#exclusive.lookAgain();
-    // Once the engine lists it, it is watched.
+    // Reconcile again so that the new container is monitored as soon as the engine lists it.
     if (old === null ? this.#inPlace.isStarting(name) : instance.replacement !== undefined)
       this.#exclusive.lookAgain();
     this.#situations.settle(
@@ -198,7 +207,10 @@ export class ContainerActions {
     );
   }
 
-  /** `isAhead`: a container with which it shares something does not run yet. */
+  /**
+   * Builds the container's create options. `isAhead` is true if a container whose namespaces or volumes it shares is
+   * not running yet.
+   */
   async #describe(
     instance: DesiredInstance,
     view: DesiredView,

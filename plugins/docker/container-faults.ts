@@ -1,4 +1,4 @@
-/** Tells of containers that are not as they should be: as failures of their instances, in the log, and as their situation. */
+/** Reports container problems as instance failures, in the log, and in the instance's status. */
 import type { ItemFailure, PluginContext } from '../api.ts';
 import { PluginError } from '../api.ts';
 import type { Foreign, Stray } from './diff.ts';
@@ -16,7 +16,7 @@ export class ContainerFaults {
   readonly #network: Network;
   readonly #hosts: HostsFiles;
   readonly #situations: Situations;
-  /** Ids of renamed containers that the last look has found and that were told of. */
+  /** The IDs of renamed containers that the last scan found, which have already been logged. */
   #strays: ReadonlySet<string> = new Set();
 
   constructor(parts: {
@@ -39,7 +39,10 @@ export class ContainerFaults {
     });
   }
 
-  /** Said once of each. One that keeps its instance from being as it should be is a failure of that. */
+  /**
+   * Logs each manually renamed container once. If one blocks its instance, that is also reported as a failure of the
+   * instance.
+   */
   reportStrays(strays: readonly Stray[], batch: Batch): void {
     for (const { container, inPlaceOf } of strays) {
       const name = nameOf(container);

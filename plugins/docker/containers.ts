@@ -1,5 +1,6 @@
 /**
- * Makes this host's containers the desired ones: see `diff.ts` for what is to be done, here is how.
+ * Reconciles this host's containers with the desired state. `diff.ts` decides what to do, and this file schedules the
+ * work.
  */
 import { PluginError } from '../api.ts';
 import { isHere } from '../shared/addresses.ts';
@@ -58,16 +59,16 @@ import type { Turns } from './turns.ts';
 import type { Volumes } from './volumes.ts';
 
 const hostsWritesMax = 8;
-/** A host that leaves waits no longer than this for work that it has given up. */
+/** How long a host that is leaving the cluster waits for aborted work to finish. */
 const lateWorkMsMax = 10_000;
 
-/** Work that ends a container; null: one that is wanted, and stopped. */
+/** A task that stops or removes a container. `removed` is null if the container is only stopped. */
 interface Freeing {
   readonly work: Promise<void>;
   readonly removed: Observed | null;
 }
 
-/** Everything around the containers. */
+/** The dependencies of the container reconciler. */
 interface Parts {
   engine: Engine;
   context: PluginContext;
@@ -85,7 +86,7 @@ interface Parts {
   forwarding: () => PortForwarding | null;
   tries: Tries;
   onSituation: () => void;
-  /** Containers as they were last seen. */
+  /** Returns the most recently observed state of the containers. */
   seen: () => SeenState;
 }
 
@@ -103,9 +104,9 @@ export class Containers {
   readonly #actions: ContainerActions;
   readonly #faults: ContainerFaults;
   readonly situations: Situations;
-  /** Containers that the last look left as they are, because it was too early to judge. */
+  /** Containers that the last reconcile left unchanged because it was too early to decide. */
   #postponed: readonly string[] = [];
-  /** The newest reconcile, also after it was given up. */
+  /** The most recent reconcile, which may still be running after it was aborted. */
   #last: Promise<void> = Promise.resolve();
   readonly #gates: Gates;
   readonly #forwarding: () => PortForwarding | null;
@@ -185,12 +186,12 @@ export class Containers {
     });
   }
 
-  /** Being worked on by us: its events are our own doing. */
+  /** Whether Trellis is currently changing this container, in which case its events are expected. */
   isBusy(container: string): boolean {
     return this.#tasks.isBusy(container) || this.departures.ending().includes(container);
   }
 
-  /** Containers being worked on now. */
+  /** The number of containers currently being changed. */
   get busyCount(): number {
     return this.#tasks.count;
   }
@@ -216,13 +217,13 @@ export class Containers {
     return pending.length === 0 ? outcome : { ...outcome, pending };
   }
 
-  /** A reconcile that was given up may still be making the network, and after that containers. */
+  /** Waits for an aborted reconcile, which may still be creating the network and then containers. */
   async #lateWork(): Promise<void> {
     await this.#last;
     await Promise.all([...this.#tasks.busy()].map((one) => this.#tasks.whenFree(one)));
   }
 
-  /** Gives up what may last long. Every container stays as it is. */
+  /** Aborts long-running work and leaves all containers as they are. */
   stop(): void {
     this.#replacement.stop();
     this.inPlace.stop();
@@ -233,7 +234,7 @@ export class Containers {
     this.departures.stop();
   }
 
-  /** Removes every container of ours. Rejects when one stays. */
+  /** Removes all containers managed by Trellis. Rejects if one cannot be removed. */
   async purge(signal: AbortSignal): Promise<void> {
     this.stop();
     await Promise.race([this.#lateWork(), pause(lateWorkMsMax, signal)]);
@@ -248,7 +249,7 @@ export class Containers {
     await this.given.purge();
   }
 
-  /** Removes commands that have ended, and that nobody waits for. */
+  /** Removes the containers of finished pre-rollout commands that no instance is waiting for. */
   async tidyCommands({ instances }: Pick<DesiredView, 'instances'>): Promise<void> {
     const awaited = new Set(
       instances.flatMap(({ containerName, replacement }) =>
@@ -262,7 +263,7 @@ export class Containers {
     }
   }
 
-  /** Ids of images that containers were made of, and paths of this host that they see; ours and others'. */
+  /** Returns the image IDs and mounted host paths of all containers, including those not managed by Trellis. */
   async inUse(): Promise<{ imageIds: ReadonlySet<string>; paths: readonly string[] }> {
     const list = await this.#engine.call('list containers', (signal) =>
       this.#engine.docker.listContainers({ all: true, abortSignal: signal }),
@@ -275,7 +276,7 @@ export class Containers {
 
   async #work(view: DesiredView, batch: Batch, signal: AbortSignal): Promise<void> {
     if (this.#engine.state !== 'ok' && (await this.#engine.ping()) !== 'ok') {
-      // A member without an engine that is to run nothing lacks nothing: nobody waits for it.
+      // A missing engine is not an error on a host that has nothing to run.
       if (view.instances.length === 0 && !this.#network.hasBeenUsed) return;
       throw unreachable(this.#engine.endpoint, this.#engine.reason);
     }
@@ -295,7 +296,7 @@ export class Containers {
     await this.#network.allocate(places, claimsOf(containers, this.#context.self));
     signal.throwIfAborted();
     const hosts = this.#writeHosts(view);
-    // Work under way still belongs to the description that it began with.
+    // A task in progress keeps the spec that it started with.
     for (const { instance, containerName, spec } of view.instances)
       if (!this.#tasks.isBusy(containerName)) this.situations.take(instance, spec);
     const work = this.#begin({ view, containers, busy, batch, hosts }).then(() =>
@@ -307,8 +308,8 @@ export class Containers {
   }
 
   /**
-   * Begins writing every instance's hosts file, in start order. Nobody waits for all of them: on a busy disk that would
-   * hold up the first start by the time of the last write.
+   * Starts writing every instance's hosts file, in start order. The writes are awaited individually, because on a busy
+   * disk the first container would otherwise wait for the last write.
    */
   #writeHosts(view: DesiredView): ReadonlyMap<string, Promise<void>> {
     const described = new Map(view.instances.map((one) => [one.instance, one]));
@@ -324,14 +325,14 @@ export class Containers {
     return new Map(
       [...new Set([...described.keys(), ...view.keep])].map((instance) => {
         const written = writes.run(() => write(instance));
-        // Awaited later, in order; until then a failure has a handler.
+        // Prevent an unhandled rejection. The promise is awaited later.
         written.catch(() => undefined);
         return [instance, written];
       }),
     );
   }
 
-  /** Resolves when all are written; those that failed are reported unless the work on their container did so. */
+  /** Waits for all hosts files, and reports failed writes that the container's own task has not already reported. */
   async #finishHosts(hosts: ReadonlyMap<string, Promise<void>>, batch: Batch): Promise<void> {
     for (const [instance, written] of hosts) {
       try {
@@ -343,7 +344,7 @@ export class Containers {
     }
   }
 
-  /** Compares what is wanted with what is there, tells of what cannot be done now, and returns the rest. */
+  /** Compares the desired and actual containers, reports what cannot be done now, and returns the remaining actions. */
   #decide(
     view: DesiredView,
     {
@@ -390,7 +391,10 @@ export class Containers {
     return due;
   }
 
-  /** Starts a piece of work per difference; resolves when all have ended but those that no one notices. */
+  /**
+   * Starts a task for each action. Resolves when all have finished, except replacements, which continue in the
+   * background.
+   */
   async #begin(input: {
     view: DesiredView;
     containers: readonly Observed[];
@@ -412,8 +416,8 @@ export class Containers {
       const name =
         action.kind === 'remove' ? nameOf(action.container) : action.wanted.instance.containerName;
       if (name !== servingNameOf(name) && this.#isBeingReplaced(name, busy)) continue;
-      // Work that was under way when the list was taken may have ended since: deciding on the old picture would be
-      // wrong. Its end has asked for another reconcile.
+      // A task that was running when the containers were listed has finished since, so the list is stale for this
+      // container. That task has already requested another reconcile.
       if (busy.has(name) && !this.#tasks.isBusy(name)) continue;
       const work = this.#tasks.start(
         {
@@ -428,12 +432,12 @@ export class Containers {
         },
         batch,
       );
-      // The old one serves meanwhile.
+      // Do not wait for a replacement, because the old container keeps serving.
       if (action.kind === 'replace') continue;
       all.push(work);
       if (isFreeing)
         freeing.push({ work, removed: action.kind === 'remove' ? action.container : null });
-      // One that a gate may block holds up nobody.
+      // Nothing waits for an exclusive container, because its cgroup gate may block it.
       else if (action.wanted.instance.exclusive === undefined)
         byService.set(action.wanted.instance.service, [
           ...(byService.get(action.wanted.instance.service) ?? []),
@@ -447,7 +451,10 @@ export class Containers {
     this.arrivals.expect(instance, this.#network.addressOf(this.places.of(instance.instance)));
   }
 
-  /** The next container may have become the one that serves since the engine listed it. `busy`: before it did so. */
+  /**
+   * Whether a replacement involving this container is in progress. `busy` is from before the containers were listed,
+   * since the new container may have become the active one after that.
+   */
   #isBeingReplaced(next: string, busy: ReadonlySet<string>): boolean {
     const name = servingNameOf(next);
     return busy.has(name) || this.#tasks.isBusy(name);
@@ -463,7 +470,7 @@ export class Containers {
     void this.#tasks.start({ container: name, item: name, run }, batch);
   }
 
-  /** Says why a container goes on serving that was made from another description. */
+  /** Reports why a container with an outdated spec is still running. */
   #tellWaiting(instance: DesiredInstance): void {
     if (this.#tasks.isBusy(instance.containerName)) return;
     const isRefused = this.tries.isRefused(instance);
@@ -502,7 +509,10 @@ export class Containers {
     });
   }
 
-  /** A running container is replaced only once the services that its new self waits for are ready: until then the old one serves. */
+  /**
+   * Whether a replacement must wait for the new container's dependencies to be ready. The old container keeps serving
+   * until then.
+   */
   #isBeforeItsTurn(
     { wanted: { instance }, container }: { wanted: Wanted; container: Observed },
     view: DesiredView,
@@ -515,7 +525,10 @@ export class Containers {
     return true;
   }
 
-  /** The container is made for others that are not there yet, or are about to be made anew themselves. */
+  /**
+   * Whether the container shares namespaces or volumes with containers that do not exist yet or are about to be
+   * recreated.
+   */
   #isBeforeOthers(action: Action): boolean {
     if (action.kind !== 'create' && action.kind !== 'recreate') return false;
     const { joined, awaits, instance } = action.wanted;
@@ -525,7 +538,10 @@ export class Containers {
     return true;
   }
 
-  /** Nothing for what may run anywhere. What is being worked on is decided on once that has ended. */
+  /**
+   * Decides whether an instance may start now. Returns no gate state if nothing restricts it. An exclusive container
+   * with a task in progress is evaluated after the task finishes.
+   */
   #gateOf(
     instance: DesiredInstance,
     now: { containers: readonly Observed[]; busy: ReadonlySet<string>; view: DesiredView },
@@ -545,8 +561,8 @@ export class Containers {
   }
 
   /**
-   * Dependencies start first. A fixed host port may be held by something that is on its way out, and a database that was renamed
-   * must not open its files while the old one still writes them.
+   * Returns the tasks that must finish before this instance starts: its dependencies, and the removal of containers
+   * that may still use its host port or write to its files (such as a database under its previous name).
    */
   #mustEndBefore(
     instance: DesiredInstance,
@@ -570,7 +586,7 @@ export class Containers {
     ];
   }
 
-  /** Work on a container ends also when it has failed. */
+  /** Checks that the container has really stopped, because its removal task also resolves when it fails. */
   async #assertEnded({ id }: Observed): Promise<void> {
     const left = (await listContainers(this.#engine)).find((one) => one.id === id && isActive(one));
     if (left === undefined) return;
@@ -588,7 +604,7 @@ export class Containers {
   }
 }
 
-/** Undefined: its instance is wanted no more, or is not said to have such a time. */
+/** Returns the drain time of a container's instance, or undefined if the instance is no longer desired or has none. */
 function drainMsOf({ labels }: Observed, { instances }: DesiredView): number | undefined {
   const own = instances.find(({ instance }) => instance === labels[label.instance]);
   return own?.replacement?.drainMs;

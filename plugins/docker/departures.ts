@@ -1,6 +1,6 @@
 /**
- * Instances that leave this host for good while others serve: everybody is told, so that they get nothing new, and each ends with the last
- * of its connections. See `DesiredView.leaving`.
+ * Drains instances that are permanently leaving this host while other instances take over. All hosts are told to send
+ * them no new traffic, and each is stopped when its last connection closes. See `DesiredView.leaving`.
  */
 import type { DesiredView, PluginContext } from '../api.ts';
 import type { Observed } from './diff.ts';
@@ -10,7 +10,7 @@ import { containerNameOf } from './labels.ts';
 import type { Lifecycle } from './lifecycle.ts';
 import type { Traffic } from './traffic.ts';
 
-/** Other hosts learn in this time that the instance leaves. Their traffic would still find it. */
+/** The minimum drain time, which lets other hosts learn that the instance is draining and stop sending it traffic. */
 const leastMs = 2_000;
 const rulesMsMax = 5_000;
 const retryMs = 10_000;
@@ -19,20 +19,20 @@ interface Parts {
   readonly context: PluginContext;
   readonly lifecycle: Pick<Lifecycle, 'retire'>;
   readonly traffic: Pick<Traffic, 'isGone'>;
-  /** Called when an instance begins to leave. */
+  /** Called when an instance starts draining. */
   readonly onChange: () => void;
 }
 
 interface Departure {
   readonly abort: AbortController;
   readonly container: string;
-  /** The program was told to end: nothing can keep it any more. */
+  /** True once the process has been told to stop, after which the drain cannot be canceled. */
   isEnding: boolean;
 }
 
 export class Departures {
   readonly #parts: Parts;
-  /** By instance. */
+  /** The drains in progress, by instance name. */
   readonly #leaving = new Map<string, Departure>();
   #wanted: ReadonlyMap<string, number> = new Map();
 
@@ -44,12 +44,17 @@ export class Departures {
     return this.#leaving.has(instance);
   }
 
-  /** Names of containers that are being stopped and removed here. Nobody else may touch them. */
+  /**
+   * Returns the names of containers that are being stopped and removed after draining. Other code must not touch them.
+   */
   ending(): readonly string[] {
     return [...this.#leaving.values()].flatMap((one) => (one.isEnding ? one.container : []));
   }
 
-  /** Ends exactly these. One that is wanted again stays, unless its program is being stopped already: then it is made anew. */
+  /**
+   * Drains exactly the instances in `leaving`. An instance that is desired again is kept, or recreated if it is already
+   * being stopped.
+   */
   follow({ leaving = [], isEarly }: DesiredView, containers: readonly Observed[]): void {
     const wanted = new Map(leaving.map((one) => [one.instance, one.drainMs]));
     this.#wanted = wanted;
@@ -67,7 +72,7 @@ export class Departures {
     }
   }
 
-  /** Gives up what is under way; containers stay as they are. */
+  /** Aborts the drains in progress and leaves their containers as they are. */
   stop(): void {
     for (const { abort } of this.#leaving.values()) abort.abort();
     this.#leaving.clear();
@@ -83,14 +88,15 @@ export class Departures {
     this.#leaving.set(instance, departure);
     this.#parts.onChange();
     void this.#end(instance, { container, drainMs, departure }).then((hasEnded) => {
-      // An instance that has ended is said to leave until everybody has seen that, lest it get traffic again.
+      // Keep reporting a stopped instance as draining until all hosts have seen that, so that it does not receive
+      // traffic again.
       const isOver = !hasEnded || !this.#wanted.has(instance);
       if (isOver && this.#leaving.get(instance) === departure) this.#leaving.delete(instance);
       if (hasEnded) this.#parts.context.requestReconcile(`${instance} has left`);
     });
   }
 
-  /** Never rejects: the next reconcile begins again with what is still there. */
+  /** Drains and removes the container. Never rejects; after a failure, the next reconcile starts over. */
   async #end(
     instance: string,
     given: {

@@ -1,6 +1,6 @@
 /**
- * Descriptions that containers were made from. A container goes on serving for a while when its service has changed: its ports, its
- * health check and its revision are those of its own description and not of the new one.
+ * Remembers the specs that containers were created from. After a service changes, its old containers keep serving for a
+ * while with the ports, health check and revision of their original spec.
  */
 import type { HealthCheck, ServicePort } from '../../crdt/objects.ts';
 import type { DesiredInstance } from '../api.ts';
@@ -12,7 +12,7 @@ export interface Description {
   readonly health?: HealthCheck;
 }
 
-/** Of one instance: the one that runs, the one that is tried, and the one before. */
+/** How many specs are kept per instance: the running one, the one being rolled out, and the previous one. */
 const keptMax = 3;
 
 export class Descriptions {
@@ -31,14 +31,17 @@ export class Descriptions {
     }
   }
 
-  /** Null: the container was made by an earlier release, or by another daemon before its service changed. */
+  /**
+   * Returns the spec that a container was created from. Null if it is unknown, because an earlier release or daemon
+   * process created the container before its service changed.
+   */
   of(labels: Readonly<Record<string, string>>): Description | null {
     const known = this.#known.get(labels[label.instance] ?? '')?.get(labels[label.spec] ?? '');
     return known ?? readServes(labels);
   }
 }
 
-/** Label `trellis.serves`. */
+/** Builds the value of the `trellis.serves` label. */
 export function servesText({ ports, health }: Pick<DesiredInstance, 'ports' | 'health'>): string {
   return JSON.stringify({ ports, ...(health === undefined ? {} : { health }) });
 }
@@ -55,7 +58,7 @@ function readServes(labels: Readonly<Record<string, string>>): Description | nul
       ...(revision === undefined ? {} : { revision }),
     };
   } catch {
-    // Somebody has written the label by hand.
+    // The label is not valid JSON, so it was edited manually.
     return null;
   }
 }

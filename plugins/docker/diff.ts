@@ -1,12 +1,15 @@
 /**
- * Finds what must be done so that this host's containers are the desired ones. Pure: everything it decides on is in its
- * arguments, so that a second look after the work was done finds nothing to do.
+ * Computes the actions that bring this host's containers to the desired state. The result depends only on the
+ * arguments, and is empty once the actions have been applied.
  *
- * Invariants: a container without our labels is never touched; one whose labels agree with what is wanted is left
- * running; nothing in `keep` is touched; at most one action per container name; nothing that is active behind a closed
- * gate is touched, and nothing is started there; early on nothing that is active is removed or replaced; of several
- * containers of one instance the one that serves is kept, and none that runs is removed for there being another; one that runs is
- * replaced only when it may be.
+ * Invariants:
+ * - Containers without Trellis labels, and instances in `keep`, are never touched.
+ * - A container whose labels match the desired state is left running.
+ * - There is at most one action per container name.
+ * - Behind a closed cgroup gate, no active container is touched and none is started.
+ * - Right after the daemon starts, no active container is removed or replaced.
+ * - Of an instance's duplicates, the serving one is kept, and no running one is removed.
+ * - A running container is replaced only when the rollout allows it.
  */
 import { networkVolumesOf } from '../../crdt/containers/network-volume.ts';
 import { hasOwnAddress, joinedServices } from '../../crdt/containers/shared-namespaces.ts';
@@ -18,48 +21,58 @@ import { shareMark } from './network-volumes.ts';
 import { roleOf } from './places.ts';
 import { bindFault } from './published.ts';
 
-/** A container as the engine lists it. */
+/** A container as listed by the engine. */
 export interface Observed {
   readonly id: string;
-  /** Without the leading slash. */
+  /** The container's names, without the leading slash. */
   readonly names: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
-  /** The engine's word: created, running, paused, restarting, removing, exited, dead. */
+  /** The state reported by the engine: created, running, paused, restarting, removing, exited or dead. */
   readonly state: string;
-  /** The container has the address that its labels speak of: traffic for its instance comes here. */
+  /** True if the container has the address recorded in its labels, and therefore receives its instance's traffic. */
   readonly isAddressed: boolean;
-  /** Endpoint IDs by network name, '' unless it runs. Absent: the engine has not listed its networks. */
+  /**
+   * Endpoint IDs by network name, which are '' unless the container is running. Omitted if the engine did not list its
+   * networks.
+   */
   readonly endpoints?: Readonly<Record<string, string>>;
-  /** The engine's volumes that it has, and where inside. */
+  /** The Docker volumes that the container mounts, with their paths inside the container. */
   readonly volumes: readonly { readonly name: string; readonly path: string }[];
-  /** Directories of the host that it may write to. */
+  /** The host directories that the container can write to. */
   readonly writes: readonly string[];
 }
 
-/** An instance with all that it needs besides its own description. */
+/** A desired instance, with the additional state needed to decide on its container. */
 export interface Wanted {
   readonly instance: DesiredInstance;
-  /** Label `trellis.bind`. */
+  /** The expected value of the `trellis.bind` label. */
   readonly bind: string;
-  /** Of exclusive instances; absent: it may run. */
+  /** The cgroup gate state of an exclusive instance. If omitted, the instance may run. */
   readonly gate?: GateState;
-  /** Containers that it is to be made for, see `joined.ts`; null: one is missing. Absent: it shares nothing. */
+  /**
+   * The containers whose namespaces or volumes it must share (see `joined.ts`), or null if one is missing. Omitted if
+   * it shares nothing.
+   */
   readonly joined?: string | null;
-  /** This container was started before one whose network or processes it shares. */
+  /** True if the container was started before a container whose network or PID namespace it shares. */
   readonly isCutOff?: boolean;
-  /** Service of such a container that does not run yet; null: all do. */
+  /** The service of a shared container that is not running yet, or null if all are running. */
   readonly awaits?: string | null;
-  /** The instance was tried as it is described now, and did not serve. */
+  /** Set if the current spec was already tried and the instance did not become ready. */
   readonly isRefused?: true;
-  /** The container that it has was such a try: nobody loses anything when that ends. */
+  /** Set if the existing container is from such a failed attempt, so stopping it loses nothing. */
   readonly isBroken?: true;
-  /** The container lacks a network, or has another setting that can be restored in place: see `drift.ts`. */
+  /**
+   * Set if the container is missing a network or has another changed setting that can be restored in place. See
+   * `drift.ts`.
+   */
   readonly hasDrifted?: true;
 }
 
 /**
- * `closed`: what is behind it may be frozen, so a container that is active is asked nothing and left to whoever guards the
- * gate. `resting`: open, but not to be started now (it is being handed over, or has just failed). `open`: to be run.
+ * The state of a cgroup gate. `closed`: containers in it may be frozen, so active ones are not queried and are left to
+ * the guard process. `resting`: open, but nothing may start now, for example during a handover or after a failure.
+ * `open`: containers should run.
  */
 export type GateState = 'closed' | 'resting' | 'open';
 
@@ -71,7 +84,7 @@ export type Action =
       readonly container: Observed;
       readonly reason: string;
     }
-  /** A new one is made beside the container, which ends once that one serves. */
+  /** Start a new container alongside the old one, and stop the old one once the new one is ready. */
   | { readonly kind: 'replace'; readonly wanted: Wanted; readonly container: Observed }
   | { readonly kind: 'start'; readonly wanted: Wanted; readonly container: Observed }
   | { readonly kind: 'repair'; readonly wanted: Wanted; readonly container: Observed }
@@ -88,42 +101,53 @@ type Changing = Exclude<Action, { readonly kind: 'remove' }>;
 export interface Foreign {
   readonly wanted: Wanted;
   readonly container: Observed;
-  /** Of our cluster, but another host's: two daemons share an engine, and it will go by itself. */
+  /** True if the container belongs to another host of this cluster that shares the engine. That host will remove it. */
   readonly isOfCluster: boolean;
 }
 
-/** Ours by its labels, and by its name somebody's: renamed, or made of a committed image. It is left alone. */
+/**
+ * A container with Trellis labels but an unexpected name, because it was renamed or created from a committed image. It
+ * is left alone.
+ */
 export interface Stray {
   readonly container: Observed;
-  /** The wanted instance in whose place it runs, so that another cannot start; null: it is in nobody's way. */
+  /** The desired instance that cannot start because this container runs in its place, or null if it blocks nothing. */
   readonly inPlaceOf: Wanted | null;
 }
 
 export interface Difference {
-  /** Removals first, then wanted instances in start order. */
+  /** The actions to perform: removals first, then desired instances in start order. */
   readonly actions: readonly Action[];
   readonly foreign: readonly Foreign[];
   readonly strays: readonly Stray[];
-  /** Names of containers that would have been removed or replaced while they run, if it were not so early, or wait for those. */
+  /**
+   * The names of running containers whose removal or replacement is postponed because the daemon has just started, and
+   * of containers that wait for them.
+   */
   readonly postponed: readonly string[];
-  /** Instances whose container serves, does not fit and may not be replaced now. */
+  /** Instances whose container is outdated but keeps serving, because it may not be replaced yet. */
   readonly waiting: readonly Wanted[];
-  /** New containers that serve and have not got their names yet, since a daemon ended in that moment. */
+  /**
+   * New containers that are serving but still have their temporary name, because the daemon exited before renaming
+   * them.
+   */
   readonly unnamed: readonly Observed[];
-  /** Were replaced, and end as soon as nobody needs them any more. */
+  /** Replaced containers, which are stopped as soon as they have drained. */
   readonly leaving: readonly Observed[];
 }
 
 export interface DiffInput {
   readonly self: Self;
   readonly wanted: readonly Wanted[];
-  /** Instances to leave alone. */
+  /** The names of instances that must not be touched. */
   readonly keep: ReadonlySet<string>;
-  /** All that the engine has. */
+  /** All containers that the engine has. */
   readonly containers: readonly Observed[];
-  /** See DesiredView. */
+  /** See `DesiredView.isEarly`. */
   readonly isEarly?: boolean;
-  /** May what is behind the gate of this lease be frozen? Asked for containers that are not wanted any more. */
+  /**
+   * Whether containers behind this lease's cgroup gate may be frozen. Called for containers that are no longer desired.
+   */
   isClosed?(lease: string): boolean;
 }
 
@@ -134,7 +158,7 @@ export function diff(input: DiffInput): Difference {
   const replaced = new Set(
     actions.flatMap((one) => (one.kind === 'replace' ? one.wanted.instance.instance : [])),
   );
-  // A next container that nobody needs any more has never had traffic.
+  // An unneeded replacement container can be removed right away, because it has never received traffic.
   const needless = next.filter(
     (one) => !unnamed.includes(one) && !replaced.has(ownedInstance(one, input.self) ?? ''),
   );
@@ -148,7 +172,7 @@ export function diff(input: DiffInput): Difference {
     (action.kind === 'remove' || action.kind === 'recreate' || action.kind === 'replace') &&
     isActive(action.container);
   const judged = all.filter(isJudged);
-  // A port of the host may still be taken by what stays for now, and files be written by what is wanted no more.
+  // A container whose removal is postponed may still occupy a host port or write to the same files.
   const isInItsWay = ({ instance }: Wanted): boolean =>
     (judged.length > 0 && instance.ports.some(({ host }) => host !== undefined)) ||
     judged.some((action) => action.kind === 'remove' && writesToSame(instance, action.container));
@@ -171,7 +195,10 @@ export function diff(input: DiffInput): Difference {
   };
 }
 
-/** `unnamed`: their instances are looked at once they have their names. */
+/**
+ * Compares the desired instances with the containers. Instances with a container in `unnamed` are skipped until it has
+ * been renamed.
+ */
 function compare(
   { self, keep, containers, ...input }: DiffInput,
   unnamed: readonly Observed[],
@@ -189,7 +216,7 @@ function compare(
   const removals: Action[] = [];
   const strays: Stray[] = [];
   for (const container of containers) {
-    // A name that a wanted instance needs, and what serves in its place, are dealt with below.
+    // Containers that have a desired instance's name, or that serve in its place, are handled below.
     if (container.names.some((name) => wantedNames.has(name))) continue;
     if ([...servers.values()].includes(container)) continue;
     const fate = fateOf(container, { self, keep, wantedInstances, isClosed });
@@ -222,7 +249,7 @@ function compare(
   return { removals, actions, strays, foreign, waiting };
 }
 
-/** Containers of instances that are being replaced, apart from all others. */
+/** Separates the new and old containers of replacements in progress from all other containers. */
 function besideIn(
   containers: readonly Observed[],
   self: Self,
@@ -235,7 +262,10 @@ function besideIn(
   return found;
 }
 
-/** New containers whose predecessors gave up their names, before a daemon ended and they had got them. */
+/**
+ * Finds new containers that should have taken over their predecessor's name, but the daemon exited before renaming
+ * them.
+ */
 function unnamedAmong(
   next: readonly Observed[],
   { self, keep, wanted, containers }: DiffInput,
@@ -248,7 +278,7 @@ function unnamedAmong(
   });
 }
 
-/** Two databases on one directory destroy it. */
+/** Whether an instance and a container write to the same files. Two databases in one directory would corrupt it. */
 export function writesToSame(
   { mounts = [], settings }: Pick<DesiredInstance, 'mounts' | 'settings'>,
   { writes, volumes }: Pick<Observed, 'writes' | 'volumes'>,
@@ -266,7 +296,10 @@ function ownedInstance({ labels }: Observed, self: Self): string | undefined {
   return isOurs(labels, self) ? labels[label.instance] : undefined;
 }
 
-/** Instances whose own container does not run while another of theirs does, and that other one. */
+/**
+ * Finds instances whose expected container is not running while another container of theirs is, and maps them to that
+ * container.
+ */
 function serversOf(
   all: readonly Wanted[],
   known: {
@@ -276,7 +309,7 @@ function serversOf(
   },
 ): Map<Wanted, Observed> {
   const owners = new Map(all.map(({ instance }) => [instance.containerName, instance.instance]));
-  // A container under the name of another wanted instance is in that one's way, whatever it serves.
+  // A container that has another desired instance's name blocks that instance, whichever instance it serves.
   const isInTheWay = (container: Observed): boolean =>
     container.names.some(
       (name) => owners.has(name) && owners.get(name) !== ownedInstance(container, known.self),
@@ -301,7 +334,7 @@ function hasOwnName({ names, labels }: Observed, self: Self): boolean {
   return names.some((name) => isOwnName(name, labels, self));
 }
 
-/** Null: not ours, wanted, or to be left as it is. */
+/** Decides what to do with a container that no desired instance claims. Null means leave it alone. */
 function fateOf(
   container: Observed,
   context: {
@@ -321,11 +354,14 @@ function fateOf(
     if (!hasOwnName(container, self)) return 'stray';
     return isActive(container) ? null : 'duplicate';
   }
-  // With our labels but neither a name of ours nor an instance we own, somebody made it by hand: theirs.
+  // A container with Trellis labels but an unexpected name was created manually, so it is not removed.
   return container.names.includes(containerNameOf(self, instance)) ? 'not desired' : 'stray';
 }
 
-/** 'wait': it is to be replaced, and serves until then. */
+/**
+ * Decides on the action for an instance's existing container. 'wait' means that it is outdated but keeps serving until
+ * it may be replaced.
+ */
 function decide(
   wanted: Wanted,
   container: Observed,
@@ -334,7 +370,7 @@ function decide(
   if (container.state === 'removing') return null;
   if (isActive(container) && isBehindClosedGate(wanted, container, isClosed)) return null;
   const { replacement, isEnabled } = wanted.instance;
-  // Another container for the same run would be a second run.
+  // Never recreate a job's container during its run, because that would run the job twice.
   if (hasBegunItsRun(wanted.instance, container))
     return !isEnabled && isActive(container) ? { kind: 'stop', wanted, container } : null;
   const reason = misfit(wanted, container);
@@ -359,12 +395,17 @@ function decide(
   return isActive(container) || !mayRun ? null : { kind: 'start', wanted, container };
 }
 
-/** A job is under way, or has just ended and nobody has written down how. */
+/**
+ * Whether the job's current run has started: it is in progress, or has finished without its result being recorded yet.
+ */
 function hasBegunItsRun({ run }: DesiredInstance, { labels, state }: Observed): boolean {
   return run?.mayStart === true && state !== 'created' && labels[label.run] === String(run.number);
 }
 
-/** The lease counts under which the container was made, which may differ from the one wanted now. */
+/**
+ * Whether the container is behind a closed cgroup gate. Uses the lease that the container was created under, which may
+ * differ from the desired one.
+ */
 function isBehindClosedGate(
   wanted: Wanted,
   container: Observed,
@@ -377,10 +418,13 @@ function isBehindClosedGate(
 
 const changed = 'its description changed';
 const ofAnother = 'it was made for another instance';
-/** Until it is made anew itself, such a container is in a network that is gone. */
+/** Such a container is attached to a network that no longer exists until it is recreated too. */
 const joinedAnew = 'the container with which it shares something was made anew';
 
-/** Can a second container run beside this one? Not where both would need the same port, address, files or volume. */
+/**
+ * Whether a second container can run alongside this one. It cannot if both need the same port, address, files or
+ * volume.
+ */
 function mayStandBeside(
   { instance, bind }: Wanted,
   container: Observed,
@@ -388,7 +432,8 @@ function mayStandBeside(
 ): boolean {
   const { settings, exclusive, service } = instance;
   const isShared = all.some((one) => joinedServices(one.instance.settings).includes(service));
-  // Ports that the engine publishes for either of them; the old one may have them from a time when our rules could not lead there.
+  // Check both containers for engine-published ports. The old one may have them from a time when Trellis could not
+  // forward them.
   const isPublished = `${bind}${container.labels[label.bind] ?? ''}`.includes(' ');
   return (
     exclusive === undefined &&
@@ -402,7 +447,7 @@ function mayStandBeside(
   );
 }
 
-/** Why a container of ours cannot be kept, null when it fits. */
+/** Returns why a managed container must be recreated, or null if it matches the desired state. */
 function misfit(wanted: Wanted, container: Observed): string | null {
   const { instance } = wanted;
   if (container.state === 'dead') return 'the engine could not remove it';
@@ -414,7 +459,10 @@ function misfit(wanted: Wanted, container: Observed): string | null {
   return bindFault(container.labels[label.bind], wanted);
 }
 
-/** Restarting counts: the engine starts it again by itself, with a growing pause. */
+/**
+ * Whether a container is running, paused or restarting. Restarting counts because the engine starts it again
+ * automatically, with backoff.
+ */
 export function isActive(container: Observed): boolean {
   return (
     container.state === 'running' ||

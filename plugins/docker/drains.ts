@@ -1,6 +1,7 @@
 /**
- * Ends containers that were replaced, each as soon as nobody needs it any more: no rule of this host leads to it, and those who were
- * connected are gone. Nobody waits for that, and a daemon that is started anew begins again with what it finds.
+ * Stops replaced containers once they have drained, meaning that no forwarding rule on this host points to them and
+ * their connections have closed. This runs in the background, and a restarted daemon resumes with the containers that
+ * it finds.
  */
 import type { PluginContext } from '../api.ts';
 import { updateDefaults } from '../../crdt/kinds/update.ts';
@@ -31,7 +32,7 @@ export class Drains {
     this.#options = options;
   }
 
-  /** Does nothing for one that is being ended already. */
+  /** Starts draining a container, unless it is already draining. */
   begin(container: Observed, drainMs: number = updateDefaults.drainMs): void {
     const { id } = container;
     if (this.#running.has(id)) return;
@@ -42,7 +43,7 @@ export class Drains {
       .finally(() => this.#running.delete(id));
   }
 
-  /** Gives up what is under way; containers stay as they are. */
+  /** Aborts the drains in progress and leaves their containers as they are. */
   stop(): void {
     this.#stopping.abort();
     this.#stopping = new AbortController();
@@ -57,7 +58,7 @@ export class Drains {
     context.log.debug('docker.replaced-ended', { container: nameOf(container) });
   }
 
-  /** The reconcile that is asked for finds the container again. */
+  /** Logs the failure and requests a delayed reconcile, which retries the drain. */
   async #failed(container: Observed, error: unknown, signal: AbortSignal): Promise<void> {
     if (signal.aborted) return;
     const { context } = this.#options;

@@ -1,9 +1,10 @@
 /**
- * Settings that can change after a container is created, and that its labels therefore do not prove: its networks with their
- * addresses and aliases, and what `docker update` changes. Networks that somebody has added are left alone.
+ * Detects and repairs drift in settings that can change after a container is created, and that its labels therefore do
+ * not reflect: networks with their addresses and aliases, and anything that `docker update` changes. Manually added
+ * networks are left alone.
  *
- * The container list shows a missing network. The rest takes an inspection, which may block, so it runs in the background: once
- * for each start, reconnection or update of a container.
+ * A missing network shows in the container list. Everything else requires an inspection, which may block, so it runs in
+ * the background once per container start, reconnection or update.
  */
 import type { ContainerInspectInfo } from 'dockerode';
 import { hasOwnAddress } from '../../crdt/containers/shared-namespaces.ts';
@@ -29,7 +30,7 @@ interface Parts {
 }
 
 interface Differences {
-  /** Not connected, or connected with another address or without its aliases. */
+  /** Networks that are disconnected, or connected with the wrong address or without their aliases. */
   readonly networks: readonly SharedNetwork[];
   /** The body of the `docker update` that restores the settings. */
   readonly update: Readonly<Record<string, unknown>>;
@@ -41,7 +42,10 @@ const limitNames = ['Memory', 'MemorySwap', 'NanoCpus'] as const;
 
 export class Drift {
   readonly #parts: Parts;
-  /** By container ID. `endpoints` changes with every start and reconnection; `found` is null during the inspection. */
+  /**
+   * Inspection results by container ID. `endpoints` changes with every start and reconnection, and `found` is null
+   * while the inspection runs.
+   */
   readonly #inspections = new Map<string, { endpoints: string; found: Differences | null }>();
 
   constructor(parts: Parts) {
@@ -53,12 +57,12 @@ export class Drift {
     if (action === 'update') this.#parts.context.requestReconcile('a container was updated');
   }
 
-  /** Events may have been lost. */
+  /** Discards all inspection results. Call this when engine events may have been lost. */
   forget(): void {
     this.#inspections.clear();
   }
 
-  /** The instances whose containers need `repair`. `isBusy`: by container name. */
+  /** Returns the instances whose containers need `repair`. `isBusy` takes a container name. */
   find(
     instances: readonly DesiredInstance[],
     containers: readonly Observed[],
@@ -83,13 +87,13 @@ export class Drift {
     const current = JSON.stringify(endpoints);
     if (known?.endpoints === current) return known.found !== null && isRepairable(known.found);
     const lease = labels[label.lease];
-    // Behind a closed gate the container may be frozen, and the inspection would hang.
+    // Behind a closed cgroup gate the container may be frozen, and the inspection would hang.
     if (lease === undefined || this.#parts.gates.isOpen(lease))
       void this.#inspect(instance, id, current);
     return false;
   }
 
-  /** Differences that only a new container ends. */
+  /** Reports drift that can only be fixed by recreating the container. */
   failures(instances: readonly DesiredInstance[], containers: readonly Observed[]): ItemFailure[] {
     return containers.flatMap(({ id, names }) => {
       const limits = this.#inspections.get(id)?.found?.extraLimits ?? [];
@@ -104,7 +108,10 @@ export class Drift {
     });
   }
 
-  /** Restores the settings without restarting the container, and returns their names. Rejects as the engine does. */
+  /**
+   * Restores the drifted settings without restarting the container, and returns their names. Rejects if an engine call
+   * fails.
+   */
   async repair(instance: DesiredInstance, id: string): Promise<readonly string[]> {
     const { engine, surroundings } = this.#parts;
     this.#inspections.delete(id);
@@ -121,7 +128,7 @@ export class Drift {
     return [...networks.map(({ name }) => `network ${name}`), ...Object.keys(update)];
   }
 
-  /** Never rejects: after a failure the next reconcile inspects again. */
+  /** Inspects a container in the background. Never rejects; after a failure, the next reconcile tries again. */
   async #inspect(instance: DesiredInstance, id: string, endpoints: string): Promise<void> {
     const { engine, context } = this.#parts;
     const inspection = { endpoints, found: null as Differences | null };
@@ -144,12 +151,12 @@ export class Drift {
       if (endpoint === undefined) return true;
       const aliases = (endpoint.Aliases ?? []) as readonly string[];
       const { address = endpoint.IPAddress } = network;
-      // A container that does not run has no address.
+      // A stopped container has no address, which is not drift.
       const isMoved = endpoint.IPAddress !== '' && endpoint.IPAddress !== address;
       return isMoved || network.aliases.some((alias) => !aliases.includes(alias));
     });
     const limits = resourceLimits(instance);
-    // 0 is a limit that the kernel does not support: `docker update` cannot set it.
+    // A value of 0 means that the kernel does not support the limit, so `docker update` cannot set it.
     const changed = limitNames.filter(
       (name) => (info.HostConfig[name] ?? 0) !== 0 && info.HostConfig[name] !== limits[name],
     );
@@ -162,7 +169,10 @@ export class Drift {
     return { networks, update, extraLimits: changed.filter((name) => !(name in limits)) };
   }
 
-  /** The network with the container's fixed address comes first, since it holds the default route. */
+  /**
+   * Returns the container's expected networks. The one with its fixed address comes first, because it provides the
+   * default route.
+   */
   #networksOf(instance: DesiredInstance, labels: Observed['labels']): SharedNetwork[] {
     const { network, surroundings } = this.#parts;
     const address = labels[label.bind]?.split(' ')[0] ?? '';

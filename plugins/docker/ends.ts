@@ -1,8 +1,9 @@
 /**
- * How programs of containers end, in words for people. Pure.
+ * Describes how a container's process exited, for users. No side effects.
  *
- * The engine knows an exit code and whether memory ran out. Why a program could not begin at all stands in free text: in the
- * engine's refusal of the start, or, where a small init process or an older runtime tried, in the container's own output.
+ * The engine reports only the exit code and whether the container ran out of memory. The reason why a process could not
+ * start at all is free text, either in the engine's start error or, with an init process or an older runtime, in the
+ * container's output.
  */
 import type { InstanceEnd } from '../../crdt/facts/instances-fact.ts';
 import { inMiB } from '../../crdt/mebibytes.ts';
@@ -10,12 +11,12 @@ import { inMiB } from '../../crdt/mebibytes.ts';
 type Why = NonNullable<InstanceEnd['why']>;
 
 export interface StartFault {
-  /** Absent: it may be a fault of its own script as well. */
+  /** The category of the failure. Omitted if the cause could also be an error in the container's own script. */
   readonly why?: Why;
   readonly text: string;
 }
 
-/** Exit codes with which runtimes and shells say that they could not run the program. */
+/** Exit codes that runtimes and shells use when they cannot execute a command. */
 const startFaultCodes: ReadonlySet<number> = new Set([1, 2, 126, 127, 128, 255]);
 const signalNames: Readonly<Record<number, string>> = {
   1: 'SIGHUP',
@@ -33,7 +34,7 @@ export function endOf(how: {
   readonly atMs: number;
   readonly exitCode: number | null;
   readonly isOutOfMemory: boolean;
-  /** Last lines of the program, or the engine's refusal; '' when not read. */
+  /** The process's last lines of output or the engine's error, or '' if they were not read. */
   readonly said: string;
   readonly memoryBytes?: number | undefined;
 }): InstanceEnd {
@@ -48,7 +49,7 @@ export function endOf(how: {
   return { atMs, exitCode, text: exitText(exitCode) };
 }
 
-/** Is it worth reading what such an end left in the output? */
+/** Whether this exit code may indicate a start failure that is explained in the container's output. */
 export function maySayWhy(exitCode: number | null): boolean {
   return exitCode === null || startFaultCodes.has(exitCode);
 }
@@ -59,7 +60,7 @@ function exitText(exitCode: number | null): string {
   return signal === undefined ? `exit code ${exitCode}` : `exit code ${exitCode} (${signal})`;
 }
 
-/** Null: the text says nothing of a program that could not begin. */
+/** Recognizes a start failure in engine or container output. Returns null if there is none. */
 export function startFaultIn(said: string): StartFault | null {
   for (const { pattern, why, text } of phrases) {
     const program = pattern.exec(said)?.groups?.['program'];
@@ -73,9 +74,11 @@ function nameOf(program: string): string {
   return program === 'process' ? 'its program' : program.replaceAll(/^"|"$/g, '');
 }
 
-/** As runc before 1.1 writes it, which does not name the program. */
+/** The error format of runc before 1.1, which does not name the executable. */
 const older = String.raw`exec user (?<program>process) caused:? "?`;
-/** As runc and the engine's init process write it: `exec: "/x": stat /x: …`, `exec /x: …`, `exec /x failed: …`. */
+/**
+ * The error formats of runc and Docker's init process: `exec: "/x": stat /x: …`, `exec /x: …` and `exec /x failed: …`.
+ */
 const tried = String.raw`exec:? (?<program>"[^"\n]+"|[^\s:]+)(?: failed)?: `;
 const otherProcessor = 'is for another processor, or is no program';
 const phrases: readonly { pattern: RegExp; why?: Why; text: (program: string) => string }[] = [
@@ -85,19 +88,21 @@ const phrases: readonly { pattern: RegExp; why?: Why; text: (program: string) =>
     text: (program) => `exec format error: ${program} ${otherProcessor}`,
   },
   {
-    // The init process has a shell read what the kernel cannot run.
+    // When the kernel cannot execute a file, the init process passes it to a shell, which then fails on the ELF header.
     pattern: /(?:^|\n)(?<program>[^\s:]+): (?:line )?\d+: \u007FELF/,
     why: 'other-processor',
     text: (program) => `exec format error: ${program} ${otherProcessor}`,
   },
   {
-    // The same of a text without `#!`, as which a program of another system may pass. Behind that line nothing fails in the first one.
+    // The same fallback for a binary of another OS, which the shell reads as a script without `#!`. A real script would
+    // not fail on its first line.
     pattern: /(?:^|\n)(?<program>\/(?![^\s:]*sh:)[^\s:]+): (?:line )?1: [^\n]*not found/,
     why: 'other-processor',
     text: (program) => `exec format error: ${program} ${otherProcessor}`,
   },
   {
-    // A shell has read it up to a line that makes no sense, as which the bytes of a program pass. What is called a script is one.
+    // A shell read the file until it hit a syntax error. This may be a binary for another CPU or a broken script, so no
+    // category is set.
     pattern: /(?:^|\n)(?<program>\/(?![^\s:]*sh:)[^\s:]+): (?:line )?\d+: syntax error/i,
     text: (program) =>
       `a shell could not read ${program}: it is for another processor, or its script has a fault`,

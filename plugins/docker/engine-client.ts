@@ -1,25 +1,26 @@
 /**
- * The client that calls the engine: where it connects, which version of the API it speaks, and the questions about the engine itself.
+ * The container engine's API client: its endpoint, API version negotiation, and queries about the engine itself.
  *
- * Calls name a version, because engines will refuse those that do not. `pingOf` alone goes without: by its answer the engine says
- * what it speaks, also after it was replaced by an older one.
+ * Requests include an API version, because engines will reject unversioned ones. Only the ping is unversioned: its
+ * response reports the supported version, even after the engine is downgraded.
  */
 import { Agent, type IncomingMessage } from 'node:http';
 import { inspect } from 'node:util';
 import Docker from 'dockerode';
 
-/** The newest version whose answers were compared with what is read from them here. */
+/** The newest Docker API version whose responses this code has been checked against. */
 const newestApi = '1.52';
 
 export class EngineClient {
   readonly docker: Docker;
-  /** Null: the engine has not said what it speaks, and is called without. */
+  /** The negotiated API version, or null if the engine has not reported one, in which case requests are unversioned. */
   #apiVersion: string | null = null;
 
   constructor(endpoint: string) {
     this.docker = clientOf(endpoint);
-    // The library follows redirects, to other hosts too, and nobody hears when that fails: the process would end. An engine
-    // redirects only what is no path of its API, such as one with an empty part. With this it is an error of the call.
+    // Disable redirects. dockerode follows them, even to other hosts, and a failure there is unhandled and would crash
+    // the process. An engine only redirects paths that are not part of its API, such as one with an empty segment, so a
+    // redirect becomes an ordinary error.
     const modem = this.docker.modem as unknown as {
       buildRequest(options: { readonly path: string }, ...rest: unknown[]): void;
     };
@@ -36,14 +37,14 @@ export class EngineClient {
       : `/v${this.#apiVersion}${path}`;
   }
 
-  /** Asks whether the engine is there, and speaks from then on what both know. */
+  /** Checks that the engine responds, and switches to the newest API version that both sides support. */
   async ping(signal: AbortSignal): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
     const options = {
       path: '/_ping',
       method: 'GET',
       abortSignal: signal,
-      // Only a stream has its headers.
+      // dockerode only exposes response headers for streams.
       isStream: true,
       statusCodes: { 200: true, 500: 'server error' },
     };
@@ -57,7 +58,7 @@ export class EngineClient {
     this.#apiVersion = typeof said === 'string' ? olderApi(said, newestApi) : null;
   }
 
-  // Both take a signal, although the published types do not say so.
+  // dockerode's `version` and `info` accept an abort signal, although its published types omit it.
 
   async version(signal: AbortSignal): Promise<EngineVersion> {
     const { docker } = this;
@@ -75,24 +76,24 @@ export class EngineClient {
 export interface EngineVersion {
   readonly Version: string;
   readonly ApiVersion: string;
-  /** The engine itself comes first. */
+  /** The engine's components. The first one is the engine itself. */
   readonly Components?: readonly { readonly Name: string }[];
 }
 
-/** The part of the engine's description of itself that we use. */
+/** The fields of `docker info` that Trellis uses. */
 export interface EngineInfo {
   readonly CgroupDriver: string;
-  /** Of images and containers. */
+  /** The directory in which the engine stores images and containers. */
   readonly DockerRootDir: string;
-  /** Such as 'name=selinux'. */
+  /** Enabled security features, such as 'name=selinux'. */
   readonly SecurityOptions?: readonly string[] | null;
-  /** Since release 29. */
+  /** Reported by Docker 29 and later. */
   readonly FirewallBackend?: { readonly Driver: string } | null;
 }
 
 /**
- * dockerode copies the body of a `create` request into the URL, and Docker logs the URL of a failed request. The body may hold
- * passwords, in environment variables or mount options.
+ * Removes body fields from the URL of a `create` request. dockerode copies them there, Docker logs the URL of a failed
+ * request, and the body may contain passwords in environment variables or mount options.
  */
 function withoutBodyFields(path: string): string {
   const [, route, query] = /^(\/(?:containers|networks|volumes)\/create)\?(.*)$/s.exec(path) ?? [];
@@ -101,7 +102,7 @@ function withoutBodyFields(path: string): string {
   return kept.length === 0 ? route : `${route}?${kept.join('&')}`;
 }
 
-/** Null where `said` is no version. */
+/** Returns the older of two API versions, or null if the engine's value is not a version number. */
 function olderApi(said: string, known: string): string | null {
   const match = /^(\d+)\.(\d+)$/.exec(said);
   if (match === null) return null;
@@ -112,16 +113,17 @@ function olderApi(said: string, known: string): string | null {
 }
 
 function clientOf(endpoint: string): Docker {
-  // A kept connection to an engine that was restarted fails at its next use, with an error that looks like a refusal.
+  // Disable keep-alive: after an engine restart, a reused connection fails with an error that looks like a rejected
+  // request.
   const agent = new TerseAgent({ keepAlive: false });
   const options = { agent };
   const url = endpoint.includes('://') ? endpoint : `tcp://${endpoint}`;
-  // An empty host, because the library prefers that of DOCKER_HOST to a socket.
+  // Pass an empty host, or dockerode would use the host in DOCKER_HOST instead of the socket.
   if (url.startsWith('unix://')) {
     const socketPath = url.slice('unix://'.length);
     return new Docker({ socketPath, host: '', protocol: 'http', ...options });
   }
-  // dockerode reads DOCKER_CERT_PATH itself, for engines over TLS.
+  // For TLS connections, dockerode reads DOCKER_CERT_PATH itself.
   const { hostname, port, protocol } = new URL(url);
   const isTls = protocol === 'https:' || process.env['DOCKER_TLS_VERIFY'] === '1';
   if (isTls) return new Docker({ host: hostname, port: Number(port || 2376), protocol: 'https' });
@@ -134,8 +136,8 @@ function clientOf(endpoint: string): Docker {
 }
 
 /**
- * The client renders each request with all that hangs on it for a debug log that nobody reads, and the agent with its
- * sockets is nearly all of that: two thirds of the daemon's work while containers start.
+ * An HTTP agent that is cheap to inspect. The Docker client formats every request for an unused debug log, and
+ * formatting a normal agent with its sockets took two thirds of the daemon's CPU time while containers were starting.
  */
 class TerseAgent extends Agent {
   [inspect.custom](): string {

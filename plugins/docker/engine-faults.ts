@@ -1,9 +1,9 @@
-/** Engines that answer, and still cannot do what containers of a cluster need. Pure. */
+/** Detects container engines that respond but lack something that Trellis needs. No side effects. */
 import type { EngineFault } from '../api.ts';
 import type { EngineInfo } from './engine-client.ts';
 
 export interface Product {
-  /** 'Engine' is Docker's; 'Podman Engine'. */
+  /** The product name: 'Engine' for Docker, or 'Podman Engine'. */
   readonly name: string;
   readonly version: string;
 }
@@ -13,7 +13,7 @@ export function engineFaults(
   { FirewallBackend }: Pick<EngineInfo, 'FirewallBackend'>,
 ): readonly EngineFault[] {
   const faults: EngineFault[] = [];
-  // Addresses of instances lie outside the range from which the engine gives addresses to others.
+  // These versions reject instance addresses, which are outside the range that the engine assigns automatically.
   if (name === 'Podman Engine' && Number.parseInt(version, 10) < 4)
     faults.push({
       text: `Podman ${version} refuses the addresses that containers are given`,
@@ -24,7 +24,7 @@ export function engineFaults(
       text: `release ${version} refuses the addresses that containers are given`,
       todo: 'install 25.0.1 or newer',
     });
-  // Also `nftables+firewalld`. Such an engine drops what is let through by rules of iptables.
+  // This also matches `nftables+firewalld`. With that backend, the engine drops traffic that iptables rules allow.
   if (FirewallBackend?.Driver.startsWith('nftables') === true)
     faults.push({
       text: 'its firewall backend is nftables, which keeps other hosts from services here',
