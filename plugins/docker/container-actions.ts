@@ -150,7 +150,7 @@ export class ContainerActions {
       if (!isTaskLeft(error)) throw error;
       await endProcesses(old.id, { graceMs: stopGraceMs });
       await this.#create(instance, view, { old });
-      return `recreated ${containerName} (its engine was killed, and could not start it again)`;
+      return `recreated ${containerName} (the engine could not start it after being killed)`;
     }
     this.#situations.settle(instance.instance, null);
     return `started ${containerName}`;
@@ -203,7 +203,7 @@ export class ContainerActions {
       this.#exclusive.lookAgain();
     this.#situations.settle(
       instance.instance,
-      waits === null ? null : { state: 'waiting', reason: `waits for ${waits}` },
+      waits === null ? null : { state: 'waiting', reason: `is waiting for ${waits}` },
     );
   }
 
@@ -226,7 +226,9 @@ export class ContainerActions {
       joinedServices(instance.settings).length === 0 ? [] : await listContainers(this.#engine);
     const joined = joinedIds(instance, view, listedId(containers));
     if (joined === null)
-      throw new Error(`what ${instance.instance} shares something with has just gone`);
+      throw new Error(
+        `a container whose namespaces or volumes ${instance.instance} shares was just removed`,
+      );
     const isAhead = containers.some(
       ({ id, state }) => state !== 'running' && [...joined.values()].includes(id),
     );

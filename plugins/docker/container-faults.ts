@@ -53,7 +53,7 @@ export class ContainerFaults {
         });
       if (inPlaceOf === null) continue;
       const { instance, containerName } = inPlaceOf.instance;
-      const reason = `container ${name} runs in place of ${containerName} and was renamed by hand, so Trellis leaves it as it is`;
+      const reason = `container ${name} was renamed manually and is running in place of ${containerName}, so Trellis does not modify it`;
       const details = { reason, todo: `stop it, or rename it back to ${containerName}` };
       batch.failures.push(this.toFailure(instance, new PluginError('CONFLICT', details, reason)));
     }

@@ -140,7 +140,7 @@ export class Containers {
     this.#faults = new ContainerFaults({ ...parts, situations });
     this.#tasks = new Tasks({
       toFailure: (item, error) => this.#faults.toFailure(item, error),
-      onLateEnd: (item) => this.#context.requestReconcile(`work on ${item} has ended`),
+      onLateEnd: (item) => this.#context.requestReconcile(`finished work on ${item}`),
     });
     this.#gates = parts.gates;
     this.#forwarding = parts.forwarding;
@@ -464,8 +464,8 @@ export class Containers {
     const name = servingNameOf(nameOf(container));
     const run = async (): Promise<string> => {
       await this.#replacement.finish(container);
-      this.#context.requestReconcile(`${name} has its name`);
-      return `named ${name}`;
+      this.#context.requestReconcile(`renamed the new container to ${name}`);
+      return `renamed the new container to ${name}`;
     };
     void this.#tasks.start({ container: name, item: name, run }, batch);
   }
@@ -476,7 +476,9 @@ export class Containers {
     const isRefused = this.tries.isRefused(instance);
     const refusal = isRefused ? this.tries.refusalOf(instance.instance) : null;
     const reason =
-      refusal === null ? 'waits for its turn' : `the new one did not serve: ${refusal.reason}`;
+      refusal === null
+        ? 'is waiting for its rollout step'
+        : `the new container did not become ready: ${refusal.reason}`;
     this.situations.settle(instance.instance, { state: 'waiting', reason });
   }
 
@@ -521,7 +523,10 @@ export class Containers {
     const waits = this.turns.waitsFor(instance, null, view);
     if (waits === null) return false;
     this.exclusive.lookAgain();
-    this.situations.settle(instance.instance, { state: 'waiting', reason: `waits for ${waits}` });
+    this.situations.settle(instance.instance, {
+      state: 'waiting',
+      reason: `is waiting for ${waits}`,
+    });
     return true;
   }
 
@@ -534,7 +539,10 @@ export class Containers {
     const { joined, awaits, instance } = action.wanted;
     if (joined !== null) return false;
     this.exclusive.lookAgain();
-    this.situations.settle(instance.instance, { state: 'waiting', reason: `waits for ${awaits}` });
+    this.situations.settle(instance.instance, {
+      state: 'waiting',
+      reason: `is waiting for ${awaits}`,
+    });
     return true;
   }
 
@@ -590,8 +598,8 @@ export class Containers {
   async #assertEnded({ id }: Observed): Promise<void> {
     const left = (await listContainers(this.#engine)).find((one) => one.id === id && isActive(one));
     if (left === undefined) return;
-    const reason = `${nameOf(left)} still runs, and writes to the same files`;
-    throw new PluginError('CONFLICT', { reason, todo: 'it is tried again' }, reason);
+    const reason = `${nameOf(left)} is still running and writes to the same files`;
+    throw new PluginError('CONFLICT', { reason, todo: 'Trellis retries automatically' }, reason);
   }
 
   #bindOf(instance: DesiredInstance, view: DesiredView): string {

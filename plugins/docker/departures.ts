@@ -92,7 +92,7 @@ export class Departures {
       // traffic again.
       const isOver = !hasEnded || !this.#wanted.has(instance);
       if (isOver && this.#leaving.get(instance) === departure) this.#leaving.delete(instance);
-      if (hasEnded) this.#parts.context.requestReconcile(`${instance} has left`);
+      if (hasEnded) this.#parts.context.requestReconcile(`${instance} finished draining`);
     });
   }
 
@@ -119,7 +119,8 @@ export class Departures {
       if (signal.aborted) return false;
       context.log.warn('docker.not-left', { instance, reason: reasonOf(error) });
       await pause(retryMs, signal);
-      if (!signal.aborted) setImmediate(() => context.requestReconcile(`${instance} is to leave`));
+      if (!signal.aborted)
+        setImmediate(() => context.requestReconcile(`retrying the drain of ${instance}`));
       return false;
     }
   }

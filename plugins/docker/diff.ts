@@ -416,10 +416,10 @@ function isBehindClosedGate(
   return lease === wanted.instance.exclusive?.lease ? wanted.gate === 'closed' : isClosed(lease);
 }
 
-const changed = 'its description changed';
-const ofAnother = 'it was made for another instance';
+const changed = 'its configuration changed';
+const ofAnother = 'it was created for another instance';
 /** Such a container is attached to a network that no longer exists until it is recreated too. */
-const joinedAnew = 'the container with which it shares something was made anew';
+const joinedAnew = 'a container whose namespaces or volumes it shares was recreated';
 
 /**
  * Whether a second container can run alongside this one. It cannot if both need the same port, address, files or

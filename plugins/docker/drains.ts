@@ -65,6 +65,7 @@ export class Drains {
     const name = nameOf(container);
     context.log.warn('docker.replaced-not-ended', { container: name, reason: reasonOf(error) });
     await pause(retryMs, signal);
-    if (!signal.aborted) setImmediate(() => context.requestReconcile(`${name} is to end`));
+    if (!signal.aborted)
+      setImmediate(() => context.requestReconcile(`retrying the drain of ${name}`));
   }
 }

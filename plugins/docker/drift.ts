@@ -138,7 +138,9 @@ export class Drift {
       if (info === null) return void this.#inspections.delete(id);
       inspection.found = this.#compare(instance, info);
       if (isRepairable(inspection.found) || inspection.found.extraLimits.length > 0)
-        context.requestReconcile(`${instance.containerName} differs from its service`);
+        context.requestReconcile(
+          `${instance.containerName} has drifted from its service's configuration`,
+        );
     } catch (error) {
       this.#inspections.delete(id);
       context.log.debug('docker.drift-not-inspected', { id, reason: reasonOf(error) });

@@ -21,7 +21,7 @@ const startFaultCodes: ReadonlySet<number> = new Set([1, 2, 126, 127, 128, 255])
 const signalNames: Readonly<Record<number, string>> = {
   1: 'SIGHUP',
   2: 'SIGINT',
-  4: 'SIGILL, an instruction that this processor does not know',
+  4: 'SIGILL, an instruction that this CPU does not support',
   6: 'SIGABRT',
   7: 'SIGBUS',
   9: 'SIGKILL',
@@ -41,8 +41,8 @@ export function endOf(how: {
   const { atMs, exitCode } = how;
   if (how.isOutOfMemory) {
     const limit =
-      how.memoryBytes === undefined ? '' : ` (its limit is ${inMiB(how.memoryBytes, Math.round)})`;
-    return { atMs, exitCode, why: 'memory', text: `killed for lack of memory${limit}` };
+      how.memoryBytes === undefined ? '' : ` (limit ${inMiB(how.memoryBytes, Math.round)})`;
+    return { atMs, exitCode, why: 'memory', text: `out of memory${limit}` };
   }
   const fault = maySayWhy(exitCode) ? startFaultIn(how.said) : null;
   if (fault !== null) return { atMs, exitCode, ...fault };
@@ -55,7 +55,7 @@ export function maySayWhy(exitCode: number | null): boolean {
 }
 
 function exitText(exitCode: number | null): string {
-  if (exitCode === null) return 'exit code not known';
+  if (exitCode === null) return 'exit code unknown';
   const signal = signalNames[exitCode - 128];
   return signal === undefined ? `exit code ${exitCode}` : `exit code ${exitCode} (${signal})`;
 }
@@ -71,7 +71,7 @@ export function startFaultIn(said: string): StartFault | null {
 }
 
 function nameOf(program: string): string {
-  return program === 'process' ? 'its program' : program.replaceAll(/^"|"$/g, '');
+  return program === 'process' ? 'the entrypoint' : program.replaceAll(/^"|"$/g, '');
 }
 
 /** The error format of runc before 1.1, which does not name the executable. */
@@ -80,7 +80,7 @@ const older = String.raw`exec user (?<program>process) caused:? "?`;
  * The error formats of runc and Docker's init process: `exec: "/x": stat /x: …`, `exec /x: …` and `exec /x failed: …`.
  */
 const tried = String.raw`exec:? (?<program>"[^"\n]+"|[^\s:]+)(?: failed)?: `;
-const otherProcessor = 'is for another processor, or is no program';
+const otherProcessor = 'was built for a different CPU architecture or is not an executable';
 const phrases: readonly { pattern: RegExp; why?: Why; text: (program: string) => string }[] = [
   {
     pattern: new RegExp(`(?:${tried}|${older})exec format error`, 'i'),
@@ -105,18 +105,18 @@ const phrases: readonly { pattern: RegExp; why?: Why; text: (program: string) =>
     // category is set.
     pattern: /(?:^|\n)(?<program>\/(?![^\s:]*sh:)[^\s:]+): (?:line )?\d+: syntax error/i,
     text: (program) =>
-      `a shell could not read ${program}: it is for another processor, or its script has a fault`,
+      `the shell could not parse ${program}: it was built for a different CPU architecture, or the script has a syntax error`,
   },
   {
     pattern: new RegExp(`${tried}(?:stat \\S+: no such file|executable file not found)`, 'i'),
     why: 'no-program',
-    text: (program) => `program not found: there is no ${program} in the image`,
+    text: (program) => `executable not found: the image does not contain ${program}`,
   },
   {
     pattern: new RegExp(`(?:${tried}|${older})no such file or directory`, 'i'),
     why: 'no-program',
     text: (program) =>
-      `program not found: ${program}, or the interpreter that it names, is not in the image`,
+      `executable not found: the image does not contain ${program} or its interpreter`,
   },
   {
     pattern: new RegExp(`${tried}permission denied`, 'i'),
@@ -126,6 +126,6 @@ const phrases: readonly { pattern: RegExp; why?: Why; text: (program: string) =>
   {
     pattern: /(?:^|\n)[^\n]*sh: (?:(?:line )?\d+: )?(?<program>[^\s:]+): (?:command )?not found/,
     why: 'no-program',
-    text: (program) => `program not found: a script calls ${program}, which is not in the image`,
+    text: (program) => `executable not found: a script calls ${program}, which is not in the image`,
   },
 ];

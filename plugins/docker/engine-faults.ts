@@ -16,19 +16,19 @@ export function engineFaults(
   // These versions reject instance addresses, which are outside the range that the engine assigns automatically.
   if (name === 'Podman Engine' && Number.parseInt(version, 10) < 4)
     faults.push({
-      text: `Podman ${version} refuses the addresses that containers are given`,
-      todo: 'install Docker, or Podman 4.0 or newer with its own network backend, netavark',
+      text: `Podman ${version} rejects the static addresses that Trellis assigns to containers`,
+      todo: 'install Docker, or Podman 4.0 or later with the netavark network backend',
     });
   else if (/^25\.0\.0(?!\d)/.test(version))
     faults.push({
-      text: `release ${version} refuses the addresses that containers are given`,
-      todo: 'install 25.0.1 or newer',
+      text: `Docker ${version} rejects the static addresses that Trellis assigns to containers`,
+      todo: 'install Docker 25.0.1 or later',
     });
   // This also matches `nftables+firewalld`. With that backend, the engine drops traffic that iptables rules allow.
   if (FirewallBackend?.Driver.startsWith('nftables') === true)
     faults.push({
-      text: 'its firewall backend is nftables, which keeps other hosts from services here',
-      todo: 'set `"firewall-backend": "iptables"` in /etc/docker/daemon.json and restart it',
+      text: 'Docker uses the nftables firewall backend, which blocks other hosts from reaching services on this host',
+      todo: 'set `"firewall-backend": "iptables"` in /etc/docker/daemon.json and restart Docker',
     });
   return faults;
 }
