@@ -1,11 +1,11 @@
 /**
- * The connection to the container engine: one place where calls get their time limit and where it is known whether the
- * engine is there.
+ * The connection to the container engine. It applies a timeout to every call and tracks whether the engine is
+ * available.
  *
- * Three states. `ok`: the last call or ping was answered. `absent`: nothing listens (stopped, crashed, being upgraded).
- * `hung`: it accepts connections and says nothing (SIGSTOP, deadlock, a dying disk); only a time limit can see that, so
- * no call is without one. Changes outside are heard from the engine's event stream; whenever that was broken, whoever
- * listens is told to look at everything again, because events of the gap may be lost.
+ * The engine has three states. `ok`: it responded to the last call or ping. `absent`: nothing is listening, because it
+ * is stopped, has crashed or is being upgraded. `hung`: it accepts connections but does not respond (SIGSTOP, a
+ * deadlock, a failing disk), which only a timeout can detect. External changes arrive through the engine's event
+ * stream. After every interruption of the stream, the listener is told to rescan, because events may have been lost.
  */
 import type Docker from 'dockerode';
 import { exactMomentOfSeconds } from '../shared/moments.ts';
@@ -18,24 +18,24 @@ import { reasonOf, refusal, statusOf, unreachable } from './errors.ts';
 
 export type EngineState = 'ok' | 'absent' | 'hung';
 
-/** The part of an engine event that we use. */
+/** The fields of an engine event that Trellis uses. */
 export interface EngineEvent {
   readonly type: string;
   readonly action: string;
   readonly id: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** Exact moment, by the engine's clock. Absent: it did not say. */
+  /** The event's exact timestamp by the engine's clock, if the engine reported one. */
   readonly at?: string;
 }
 
 export interface EngineListener {
   onEvent(event: EngineEvent): void;
-  /** Events may have been missed: look at everything. Also called at the first connection. */
+  /** Called when events may have been missed and a full rescan is needed, including on the first connection. */
   onRelist(): void;
   onState(state: EngineState, reason: string): void;
 }
 
-/** A line of the event stream longer than this is not an event of ours: the stream is torn down and opened again. */
+/** The maximum length of an event line. A longer line is not a valid event, so the stream is reopened. */
 const eventBytesMax = 1 << 20;
 const notAsked = 'not asked yet';
 const retryMsMin = 100;
@@ -53,11 +53,11 @@ export class Engine {
   #reason = notAsked;
   #version: EngineVersion | null = null;
   #info: EngineInfo | null = null;
-  /** Seconds with nanoseconds of the newest event, for `since`. */
+  /** The time of the newest event, in seconds with nanoseconds, used as `since` when reconnecting. */
   #newest: string | null = null;
   #loop: Promise<void> | null = null;
 
-  /** `labels` ('key=value') choose the containers whose events are wanted. */
+  /** `labels` ('key=value') selects the containers whose events are received. */
   constructor(context: PluginContext, config: DockerConfig, labels: readonly string[]) {
     this.#context = context;
     this.#config = config;
@@ -78,7 +78,7 @@ export class Engine {
     return this.#reason;
   }
 
-  /** True once the engine was asked and did not answer. */
+  /** True if the engine has been contacted and did not respond. */
   get isAway(): boolean {
     return this.#state !== 'ok' && this.#reason !== notAsked;
   }
@@ -89,14 +89,14 @@ export class Engine {
     return { version, apiVersion };
   }
 
-  /** Which engine it is; null before it has answered. */
+  /** The engine's product name and version, or null until it has responded. */
   get product(): Product | null {
     if (this.#version === null) return null;
     const { Version: version, Components: parts = [] } = this.#version;
     return { name: parts[0]?.Name ?? '', version };
   }
 
-  /** Begins listening; returns at once. Call once. */
+  /** Starts listening for engine events in the background. Call this only once. */
   listen(listener: EngineListener): void {
     this.#listener = listener;
     this.#loop = this.#run();
@@ -108,10 +108,10 @@ export class Engine {
   }
 
   /**
-   * One engine call with a time limit. Rejects ENGINE_UNREACHABLE or ENGINE_REFUSED (`details.status` has the HTTP status).
-   * `what` completes "refused to ...". The signal given to `call` must be handed on as `abortSignal`. `mayBlock`: on one
-   * container, which its gate may stop at any moment, and which the engine keeps to itself while it starts, stops or removes it.
-   * That such a call hangs says nothing of the engine.
+   * Makes one engine call with a timeout. Rejects with ENGINE_UNREACHABLE or ENGINE_REFUSED (`details.status` is the
+   * HTTP status). `what` completes the phrase "failed to ...". `call` must pass its signal on as `abortSignal`. Set
+   * `mayBlock` for calls on a single container, which its cgroup gate may freeze and which the engine locks while
+   * starting, stopping or removing it. A timeout of such a call does not mark the engine as hung.
    */
   async call<T>(
     what: string,
@@ -135,30 +135,30 @@ export class Engine {
     }
   }
 
-  /** 'cgroupfs' or 'systemd'. Rejects as `call`. */
+  /** Returns the engine's cgroup driver, 'cgroupfs' or 'systemd'. Rejects like `call`. */
   async cgroupDriver(): Promise<string> {
     return (await this.setup()).CgroupDriver;
   }
 
-  /** How the engine is set up, as of its last start. Rejects as `call`. */
+  /** Returns the engine's configuration, cached since the engine last started. Rejects like `call`. */
   async setup(): Promise<EngineInfo> {
     return this.#info ?? (await this.describe());
   }
 
-  /** The same, asked now. */
+  /** Fetches the engine's configuration, bypassing the cache. */
   async describe(): Promise<EngineInfo> {
     this.#info = await this.call('describe itself', (signal) => this.#client.info(signal));
     return this.#info;
   }
 
-  /** Asks now. Never rejects. */
+  /** Pings the engine now and returns its state. Never rejects. */
   async ping(): Promise<EngineState> {
     const timeoutMs = this.#config.pingTimeoutMs;
     const limit = AbortSignal.timeout(timeoutMs);
     const signal = AbortSignal.any([limit, this.#stopping.signal]);
     try {
       await orAbort(this.#client.ping(signal), signal);
-      // The version costs the engine two processes, so it is asked for only when it may be another engine.
+      // A version request makes the engine spawn two processes, so only send one if the engine may have been replaced.
       if (this.#version === null || this.#state !== 'ok') {
         this.#version = await orAbort(this.#client.version(signal), signal);
       }
@@ -178,7 +178,7 @@ export class Engine {
     if (error instanceof PluginError) return error;
     if (limit.aborted) {
       const reason = `no answer within ${timeoutMs} ms to the request to ${what}`;
-      // A slow pull or stop is not a hung engine: only short calls decide, the pings find out the rest.
+      // A slow pull or stop does not mean that the engine is hung. Only short calls and pings decide that.
       if (timeoutMs <= this.#config.callTimeoutMs && !mayBlock) this.#become('hung', reason);
       return unreachable(this.endpoint, reason, error);
     }
@@ -197,13 +197,13 @@ export class Engine {
     this.#state = state;
     this.#reason = reason;
     if (!isNew) return;
-    // The next one that answers may be configured in another way.
+    // Clear the cache, because the engine may come back with a different configuration.
     this.#info = null;
     this.#context.log.info('docker.engine', { state, reason });
     this.#listener?.onState(state, reason);
   }
 
-  /** Until stopped: find the engine, hear its events until the stream breaks, and again. */
+  /** Connects to the engine and reads its events, reconnecting whenever the stream breaks, until stopped. */
   async #run(): Promise<void> {
     const { signal } = this.#stopping;
     let retryMs = retryMsMin;
@@ -211,7 +211,7 @@ export class Engine {
       if ((await this.ping()) === 'ok') {
         retryMs = retryMsMin;
         await this.#hear().catch((error: unknown) => {
-          // Engines come and go; the state is set by the ping that follows.
+          // Engine restarts are normal. The next ping updates the state.
           this.#context.log.debug('docker.events-ended', { reason: reasonOf(error) });
         });
       }
@@ -225,7 +225,7 @@ export class Engine {
     const done = new AbortController();
     const signal = AbortSignal.any([this.#stopping.signal, done.signal]);
     const filters = JSON.stringify({ type: ['container'], label: this.#labels });
-    // The published type knows neither nanoseconds nor the signal.
+    // dockerode's published type supports neither nanoseconds nor the abort signal.
     const options: object = {
       filters,
       abortSignal: signal,
@@ -236,7 +236,8 @@ export class Engine {
       (stream as NodeJS.ReadableStream & { destroy(error?: Error): void }).destroy();
     };
     signal.addEventListener('abort', destroy, { once: true });
-    // A hung engine keeps the stream open and silent: the pings end it, so that the relist happens once it is back.
+    // A hung engine keeps the stream open without sending anything. A failed ping closes it, so that a rescan happens
+    // once the engine recovers.
     const watch = this.#watch(done);
     try {
       this.#listener?.onRelist();
@@ -279,7 +280,7 @@ export class Engine {
     try {
       raw = JSON.parse(line) as typeof raw;
     } catch {
-      // A torn line at the end of a dying engine's stream; the relist that follows makes it good.
+      // A crashing engine may truncate the last line. The rescan that follows makes up for the lost event.
       return;
     }
     const nanoS = typeof raw.timeNano === 'number' ? (raw.timeNano / 1e9).toFixed(9) : null;
@@ -307,10 +308,10 @@ const absentCodes: ReadonlySet<string> = new Set([
   'HPE_INVALID_CONSTANT',
 ]);
 
-/** Rejects when the signal fires, whatever the promise does: dockerode leaves some calls pending for ever. */
+/** Rejects when the signal aborts, even if the promise never settles, as happens with some dockerode calls. */
 export async function orAbort<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   if (signal.aborted) {
-    // The call was begun all the same, and its failure must be caught: otherwise it would end the process.
+    // The call has already started, so its failure must be caught, or the unhandled rejection would crash the process.
     promise.then(discard, () => undefined);
     throw signal.reason as Error;
   }
@@ -325,7 +326,10 @@ export async function orAbort<T>(promise: Promise<T>, signal: AbortSignal): Prom
   }
 }
 
-/** An answer that nobody waits for any more. A stream left alone would end the process with its first error. */
+/**
+ * Discards a response that arrived after its call was aborted. An abandoned stream would crash the process on its first
+ * error.
+ */
 function discard(late: unknown): void {
   const stream = late as {
     destroy?: () => void;
@@ -336,7 +340,7 @@ function discard(late: unknown): void {
   stream.destroy();
 }
 
-/** Resolves after `ms` or when the signal fires, whichever is first. */
+/** Resolves after `ms` or when the signal aborts, whichever comes first. */
 export async function pause(ms: number, signal: AbortSignal): Promise<void> {
   if (signal.aborted) return;
   await new Promise<void>((resolve) => {

@@ -1,8 +1,8 @@
-/** Turns the engine's answers into codes of the error table. */
+/** Converts container engine errors to the daemon's error codes. */
 import { reasonOf as plainReasonOf } from '../shared/reason.ts';
 import { PluginError } from '../api.ts';
 
-/** dockerode's errors carry `statusCode` and `json.message`; socket errors carry `code`. */
+/** dockerode's errors have `statusCode` and `json.message`, while socket errors have `code`. */
 interface EngineError extends Error {
   readonly statusCode?: number;
   readonly json?: { readonly message?: string };
@@ -19,33 +19,33 @@ export function isMissing(error: unknown): boolean {
   );
 }
 
-/** The engine did not answer: see `unreachable`. */
+/** Whether the error means that the engine did not respond. See `unreachable`. */
 export function isUnreachable(error: unknown): boolean {
   return error instanceof PluginError && error.code === 'ENGINE_UNREACHABLE';
 }
 
 /**
- * The runtime below the engine still has what an earlier start of this container has made, as after an engine that was killed: under
- * this identifier nothing starts any more.
+ * Whether the container runtime still has state from an earlier start of this container, as happens after the engine is
+ * killed. The container can then never start again under this ID.
  */
 export function isTaskLeft(error: unknown): boolean {
   return leftTask.test(reasonOf(error));
 }
 
-/** As containerd, runc and the shim between them write it, each in the words of several releases. */
+/** Matches the leftover-task errors of containerd, runc and their shim across several releases. */
 const leftTask =
   /task [0-9a-f]{64}:? already exists|container with (?:given )?id (?:already )?exists|mkdir \S*[0-9a-f]{64}: file exists/i;
 
 /**
- * The port of a host that an engine could not open, by its refusal to start a container; null: it was refused for something else,
- * NaN: for a port that it does not name.
+ * Extracts the host port from an engine's "port in use" start error. Returns null for other errors, and NaN if the
+ * error does not name the port.
  */
 export function takenPortIn(said: string): number | null {
   if (!/port is already allocated|address already in use/i.test(said)) return null;
   return Number(/:(\d+)(?:\/(?:tcp|udp))?(?::| failed)/.exec(said)?.[1]);
 }
 
-/** The same input fails again until somebody changes something on this host. */
+/** Error codes for failures that recur until something is changed on this host. */
 export const lastingCodes: ReadonlySet<string> = new Set([
   'CONTAINER_FOREIGN',
   'PORT_TAKEN',
@@ -53,7 +53,7 @@ export const lastingCodes: ReadonlySet<string> = new Set([
   'START_FAILED',
 ]);
 
-/** The engine answered, and refused. */
+/** Creates the error for a request that the engine received and rejected. */
 export function refusal(action: string, error: unknown): PluginError {
   const reason = reasonOf(error);
   return new PluginError(
@@ -73,7 +73,7 @@ export function unreachable(endpoint: string, reason: string, cause?: unknown): 
   );
 }
 
-/** `said`: by the engine, where `reason` has other words for it. */
+/** Creates an IMAGE_UNAVAILABLE error. `said` is the engine's original message if `reason` rephrases it. */
 export function imageUnavailable(
   image: string,
   reason: string,
@@ -88,17 +88,20 @@ export function imageUnavailable(
   );
 }
 
-/** One line for people, without the HTTP noise that dockerode adds. */
+/** Formats an error as one line for users, without the HTTP details that dockerode adds. */
 export function reasonOf(error: unknown): string {
   const engineError = error as EngineError | null;
   const text = engineError?.json?.message ?? plainReasonOf(error);
   return withoutMountOptions(text).trim().replaceAll(/\s+/g, ' ').slice(0, reasonCharsMax);
 }
 
-/** When a mount fails, Docker quotes its options between `data:` and the kernel's error. They may contain a password. */
+/**
+ * Removes mount options, which may contain a password, from an error. Docker quotes them between `data:` and the
+ * kernel's error.
+ */
 export function withoutMountOptions(text: string): string {
   return text.replace(/, data: .*(?=: [^:]*$)/s, '');
 }
 
-/** Engines explain themselves at length, and what counts often comes last. */
+/** A generous length limit, because engine errors are long and the important part often comes last. */
 const reasonCharsMax = 2_000;

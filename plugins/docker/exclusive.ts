@@ -1,10 +1,10 @@
 /**
- * Containers that run under a lease. They are made beforehand, behind a gate that is closed, and started only while it is
- * open; when it closes, whoever guards it has frozen or killed what is inside, and we only watch.
+ * Manages containers that run under a lease. They are created in advance behind a closed cgroup gate, and started only
+ * while it is open. When the gate closes, the guard process freezes or kills them, and this code only observes.
  *
- * Rules for every call here: none on a container whose gate may be closed, except list, create and the removal of what has
- * never run or has ended; each with a time limit; one at a time per container. A gate may close during a call all the
- * same. The call then hangs in the engine, holds up nothing but this container, and says nothing about the engine.
+ * Rules for engine calls here: if a container's gate may be closed, only list it, create it, or remove it when it is
+ * not running. Every call has a timeout, and there is one call at a time per container. A gate can still close during a
+ * call. The call then hangs, but it blocks only that container and does not mean that the engine is hung.
  */
 import { mkdirSync } from 'node:fs';
 import type { ContainerCreateOptions } from 'dockerode';
@@ -26,41 +26,49 @@ import { cgroupParentOf } from './spec.ts';
 import { type Tasks, newBatch } from './tasks.ts';
 import type { Turns } from './turns.ts';
 
-/** Pause between two looks at work that waits for others, while what is known of those changes. */
+/** The delay between checks of instances that wait for others, while the state of those others is changing. */
 const turnLookMs = 300;
-/** The same while nothing changes: a look asks the engine for all containers. */
+/** The delay between checks while nothing changes. It is longer because each check lists all containers. */
 const idleLookMs = 3_000;
-/** A service without a start period of its own is given this long to come up. */
+/** The minimum time that a service gets to start, also used if it defines no start period. */
 const startPeriodMsMin = 5_000;
 
-/** A container that could not be made for less may be made on another host, and the rest waits for that. */
+/**
+ * How long a container must fail to be created before the rest of its lease runs without it. Until then, another host
+ * may be able to create it.
+ */
 const faultMsMin = 30_000;
-/** The same where no other host can make all of it either: there is nothing to wait for but the next try. */
+/** The shorter wait that applies if no other host can create all the containers either. */
 const sharedFaultMsMin = 1_000;
 
 type AskLater = (leases: ReadonlySet<string>) => ReadonlyMap<string, string>;
 
-/** Requests of the daemon about exclusive containers, besides what the desired view says. */
+/** The daemon's direct controls for exclusive containers, in addition to the desired state. */
 export interface ExclusiveControl {
-  /** All gates that are open now, by lease; from the first call on they count, and not the view's epochs. */
+  /**
+   * Sets the cgroup gates that are currently open, by lease. After the first call, this overrides the epochs in the
+   * desired state.
+   */
   setGates(open: ReadonlyMap<string, OpenGate>): void;
-  /** The gate has just opened: asks the engine to start what is ready at once, without a look at everything. */
+  /**
+   * Starts a lease's prepared containers immediately after its cgroup gate opens, without waiting for a full reconcile.
+   */
   startNow(lease: string): void;
   /**
-   * `ask` says of leases that are not held here which of them this host need not get ready for yet, and why. Asked whenever there is
-   * something to make; without it nothing waits.
+   * Registers a callback that says, for leases held elsewhere, which standby containers need not be created yet and
+   * why. It is called whenever there is something to create. Without it, nothing is deferred.
    */
   askLater(ask: AskLater): void;
-  /** Null: every container of it could be started now. Else what is missing. */
+  /** Returns what is missing before the lease's containers can start, or null if all are ready. */
   unpreparedReason(lease: string): string | null;
   /**
-   * Is what is missing for it only what could not be made here for a while? The rest could run. `isSharedFault`: no other host can make
-   * all of it either.
+   * Whether the lease's containers are ready except for those that have been failing to be created for a while. Set
+   * `isSharedFault` if no other host can create all of them either.
    */
   isReadyButForFaults(lease: string, isSharedFault: boolean): boolean;
   /**
-   * Stops everything of it in order, within the grace periods, with or without the engine. Rejects when an engine that
-   * answers does not get it done.
+   * Stops all of a lease's containers in order and within their grace periods, even if the engine is down. Rejects if a
+   * responding engine fails to stop them.
    */
   stopAll(lease: string, signal: AbortSignal): Promise<void>;
 }
@@ -82,12 +90,12 @@ export class Exclusive {
   readonly #restarts = new Restarts();
   #wakeTimer: NodeJS.Timeout | null = null;
   #wakeAtMs = Number.POSITIVE_INFINITY;
-  /** Something waits for others, and has been looked at since anything changed. */
+  /** True if an instance is waiting for others and has been checked since the last change. */
   #isWaiting = false;
-  /** When a change last made it look. */
+  /** The last time that a change triggered a check. */
   #turnedMs = Number.NEGATIVE_INFINITY;
   #askLater: AskLater = () => new Map();
-  /** As of the last look: leases for which this host gets ready later, and why. */
+  /** The leases whose standby containers were deferred in the last reconcile, with the reason. */
   #later: ReadonlyMap<string, string> = new Map();
 
   constructor(options: Options) {
@@ -98,7 +106,7 @@ export class Exclusive {
     if (this.#wakeTimer !== null) clearTimeout(this.#wakeTimer);
   }
 
-  /** Says whether an instance may be started or touched now. `container` null: it has none. */
+  /** Decides whether an instance may be started or touched now. `container` is null if it has none. */
   gateOf(
     instance: DesiredInstance,
     container: Observed | null,
@@ -114,7 +122,7 @@ export class Exclusive {
     const { turns } = this.#options;
     if (turns.endOf(instance, view) !== null) return 'resting';
     const epoch = String(attempt.epoch);
-    // A daemon that was started anew has not seen it begin, but knows how it has ended.
+    // A restarted daemon did not see the run start, but knows its recorded result.
     const hasBegun =
       this.#restarts.hasBegun(instance.instance, attempt) || turns.hasEndedIn(epoch, instance);
     const run = hasBegun ? epoch : null;
@@ -130,15 +138,20 @@ export class Exclusive {
     return 'resting';
   }
 
-  /** Something waits for another container: asks for a reconcile once more is known, and now and then. */
+  /**
+   * Schedules a reconcile for an instance that is waiting for another container. It runs on the next change, or
+   * periodically.
+   */
   lookAgain(): void {
-    // A change in the middle of the last look may have been missed.
+    // The first check comes sooner, because a change during the last reconcile may have been missed.
     const pauseMs = this.#isWaiting ? idleLookMs : turnLookMs;
     this.#isWaiting = true;
     this.#wakeAt(this.#nowMs() + pauseMs);
   }
 
-  /** Call when facts about this host's containers have changed: an instance that waits for others may be next. */
+  /**
+   * Call this when the state of this host's containers changes, because a waiting instance may now be able to start.
+   */
   factChanged(): void {
     if (!this.#isWaiting) return;
     this.#isWaiting = false;
@@ -148,7 +161,10 @@ export class Exclusive {
     this.#wakeAt(dueMs);
   }
 
-  /** Without what only makes this host ready for work that another one is starting: `onLater` is told of it, and why. */
+  /**
+   * Filters out actions that only prepare standby containers for a lease that another host is starting. Calls `onLater`
+   * with each deferred instance and the reason.
+   */
   dueNow(
     actions: readonly Action[],
     onLater: (instance: DesiredInstance, why: string) => void,
@@ -163,7 +179,7 @@ export class Exclusive {
     });
   }
 
-  /** Instances that do not come up here under the lease that is held now. They are tried again all the same. */
+  /** Reports the instances that fail to start on this host under the current lease. They are still retried. */
   failures(view: DesiredView, containers: readonly Observed[]): ItemFailure[] {
     return view.instances.flatMap((instance) => {
       const why = this.#failureOf(instance);
@@ -190,7 +206,10 @@ export class Exclusive {
     return this.#restarts.failureOf(instance.instance, attempt, this.#nowMs());
   }
 
-  /** Nothing under the lease runs here, or could before what fails does: one that does speaks for this host. */
+  /**
+   * Whether nothing under the lease is running here or could run before the failing instances do. Any running instance
+   * is a reason to keep the lease on this host.
+   */
   #isNoneUp(lease: string, view: DesiredView, containers: readonly Observed[]): boolean {
     const { turns } = this.#options;
     const all = instancesOf(lease, view);
@@ -202,7 +221,7 @@ export class Exclusive {
     });
   }
 
-  /** Makes it; starts it if its gate is open. */
+  /** Creates the container, and starts it if its cgroup gate is open. */
   async create(instance: DesiredInstance, options: ContainerCreateOptions): Promise<void> {
     this.#ensureLeaseDir(instance);
     const { lifecycle } = this.#options;
@@ -210,7 +229,10 @@ export class Exclusive {
     if (this.#isToRun(instance)) await this.start(instance, id);
   }
 
-  /** Runs a step that a start depends on. If the container is due here, a failure counts as a failed start, so another host can try. */
+  /**
+   * Runs a step that a container needs before it starts. If the container should be running here, a failure counts as a
+   * failed start so that another host can try.
+   */
   async beforeStart<T>(instance: DesiredInstance, step: () => Promise<T>): Promise<T> {
     const attempt = this.#isToRun(instance) ? this.#attemptOf(instance) : null;
     try {
@@ -221,7 +243,7 @@ export class Exclusive {
     }
   }
 
-  /** Does nothing when the gate has closed since this was decided. Rejects as the engine does. */
+  /** Starts the container, unless its cgroup gate has closed in the meantime. Rejects if an engine call fails. */
   async start(instance: DesiredInstance, id: string): Promise<void> {
     const attempt = this.#attemptOf(instance);
     if (attempt === null) return;
@@ -230,12 +252,13 @@ export class Exclusive {
     try {
       await this.#assertGate(instance);
       await this.#options.lifecycle.start(instance, id);
-      // Once it has run for long enough it counts as failing no more.
+      // Check again after the start period, when the container no longer counts as failing.
       if (this.#failureOf(instance) !== null) this.#wakeAt(this.#nowMs() + attempt.startPeriodMs);
     } catch (error) {
-      // Killed or frozen in the middle of its start, by a gate that closed: not its fault.
+      // The cgroup gate closed and killed or froze the container during its start, which is not the container's
+      // failure.
       if (this.#attemptOf(instance)?.epoch !== attempt.epoch) return;
-      // An engine that does not answer may be another host's chance, but says nothing about this container.
+      // An unreachable engine may be a reason for another host to take over, but is not this container's failure.
       if (isUnreachable(error)) throw error;
       this.#refused(instance, attempt, error);
       throw error;
@@ -253,14 +276,14 @@ export class Exclusive {
     await this.#options.lifecycle.stopGated(id, instance.stopGraceMs, signal);
   }
 
-  // ---- For the daemon ---------------------------------------------------------------------------------------------
+  // ---- Controls for the daemon ----
 
   control(parts: {
     view: () => DesiredView | null;
     seen: (instance: string) => SeenContainer | null;
-    /** Why its container cannot be made, for people; null: it can, as far as is known. */
+    /** Returns why the instance's container cannot be created, or null if no problem is known. */
     faultOf: (instance: string) => string | null;
-    /** For how long its container could not be made, over all tries; 0: it could, or was not tried. */
+    /** Returns how long creating the container has been failing across all attempts, or 0 if it is not failing. */
     failingMs: (instance: string) => number;
     onGates: () => void;
   }): ExclusiveControl {
@@ -298,7 +321,7 @@ export class Exclusive {
         this.lookAgain();
         continue;
       }
-      // Over before it begins: when it ends, and also when it fails, the reconcile that follows finds out.
+      // The batch is closed from the start, so the task's result is picked up by the next reconcile.
       const batch = { ...newBatch(), isOver: true };
       void this.#options.tasks.start(
         {
@@ -314,7 +337,10 @@ export class Exclusive {
     }
   }
 
-  /** A container that shares the network or processes of another starts when that runs. */
+  /**
+   * Whether all containers whose network or PID namespace this one shares are running, which it needs before it can
+   * start.
+   */
   #isAfterOthers(instance: DesiredInstance, view: DesiredView, known: Known): boolean {
     const running = joinedIds(instance, view, (other) => {
       const container = known.seen(other.instance);
@@ -324,14 +350,14 @@ export class Exclusive {
     return running !== null;
   }
 
-  // ---- Inside -----------------------------------------------------------------------------------------------------
+  // ---- Internal helpers ----
 
   #isToRun({ exclusive, isEnabled, run }: DesiredInstance): boolean {
     const isFree = isEnabled && exclusive?.heldBackBy === undefined && run?.mayStart !== false;
     return isFree && this.#options.gates.stateOf(exclusive?.lease ?? '') === 'open';
   }
 
-  /** Null while the gate is closed. */
+  /** Returns the instance's current start attempt, or null while its cgroup gate is closed. */
   #attemptOf(instance: DesiredInstance): Attempt | null {
     const epoch = this.#options.gates.epochOf(instance.exclusive?.lease ?? '');
     if (epoch === null) return null;
@@ -340,8 +366,8 @@ export class Exclusive {
   }
 
   /**
-   * The gate must be where the engine puts the container: a guard that took the engine for one with another cgroup driver
-   * would watch an empty gate. Rejects GATE_FAULT.
+   * Checks that the cgroup gate exists where the engine will put the container, and rejects with GATE_FAULT otherwise.
+   * A guard process that assumed the wrong cgroup driver would be watching an empty gate.
    */
   async #assertGate({ exclusive }: DesiredInstance): Promise<void> {
     if (exclusive === undefined) return;
@@ -351,7 +377,10 @@ export class Exclusive {
     throw new PluginError('GATE_FAULT', { host: 'this host', reason }, reason);
   }
 
-  /** On a volatile disk: gone after a boot, and the engine refuses to mount what is not there. */
+  /**
+   * Creates the lease directory. It is on a volatile file system that is cleared on reboot, and the engine refuses to
+   * mount a missing path.
+   */
   #ensureLeaseDir({ exclusive }: DesiredInstance): void {
     if (exclusive !== undefined) mkdirSync(exclusive.leaseDir, { recursive: true, mode: 0o755 });
   }
@@ -375,20 +404,23 @@ export class Exclusive {
   }
 }
 
-/** The container of a job has had its run, or is not to have one now. */
+/** Whether a job's container has already run, or must not run now. */
 function isSpent({ run }: DesiredInstance, container: Pick<Observed, 'state'> | null): boolean {
   if (run === undefined) return false;
   return !run.mayStart || (container !== null && container.state !== 'created');
 }
 
-/** The lease for which this host gets ready by it; null: it does something else. */
+/** Returns the lease for which an action prepares a standby container, or null for any other action. */
 function standbyLeaseOf(action: Action): string | null {
   if (action.kind !== 'create' && action.kind !== 'recreate') return null;
   const { gate, instance } = action.wanted;
   return gate === 'closed' ? (instance.exclusive?.lease ?? null) : null;
 }
 
-/** An engine that does not answer says nothing about the container, nor does an older one (409) that still has its name. */
+/**
+ * Whether an error is the container's own failure. An unreachable engine is not, nor is a name conflict (409) with an
+ * older container.
+ */
 function isAboutContainer(error: unknown): boolean {
   return (
     !isUnreachable(error) && !(error instanceof PluginError && error.details['status'] === 409)

@@ -1,10 +1,10 @@
-/** Small files of this plugin: atomic when replaced, tolerant when read. */
+/** Helpers for the plugin's small state files. Writes are atomic, and reads tolerate damage. */
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { mkdir, open, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-/** Temp file, fsync, rename, fsync of the directory. */
+/** Replaces a file atomically and durably: writes a temporary file, syncs it, renames it and syncs the directory. */
 export async function writeFileAtomic(path: string, text: string, mode = 0o600): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   const temp = `${path}.${randomBytes(4).toString('hex')}.tmp`;
@@ -30,8 +30,9 @@ export async function writeFileAtomic(path: string, text: string, mode = 0o600):
 }
 
 /**
- * Temp file and rename alone, for what is written often and missed by nobody: a power cut may take the last half minute of it, and leave
- * a file that `readJson` cannot read. One writer at a time: it writes over what a crash has left of the temp file.
+ * Replaces a file atomically but without fsync, for data that is written often and can be lost. A power failure may
+ * lose the last 30 seconds or leave a file that `readJson` cannot parse. Only one writer may run at a time, because the
+ * temporary file has a fixed name.
  */
 export async function replaceFile(path: string, text: string): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
@@ -45,12 +46,12 @@ export async function replaceFile(path: string, text: string): Promise<void> {
   }
 }
 
-/** Null when the file is missing or is not JSON: both mean "not known", and the caller works it out again. */
+/** Reads a JSON file. Returns null if it is missing or invalid, in which case the caller recomputes the data. */
 export function readJson(path: string): unknown {
   try {
     return JSON.parse(readFileSync(path, 'utf8')) as unknown;
   } catch {
-    // Missing at the first start; damaged by a bad disk. Everything kept here can be found out again.
+    // The file is missing on first start and may be damaged by a bad disk. Everything stored here can be recomputed.
     return null;
   }
 }
@@ -59,7 +60,7 @@ export function ensureDir(path: string): void {
   mkdirSync(path, { recursive: true, mode: 0o700 });
 }
 
-/** At most `max` tasks at a time, in order of arrival. */
+/** Runs at most `max` tasks at a time, in order of arrival. */
 export class Limiter {
   readonly #max: number;
   #running = 0;
@@ -77,7 +78,7 @@ export class Limiter {
       return await task();
     } finally {
       const next = this.#waiting.shift();
-      // The place is handed over, so that nobody can slip in between.
+      // Hand the slot directly to the next waiter, so that a new task cannot jump the queue.
       if (next === undefined) this.#running--;
       else next();
     }

@@ -1,11 +1,12 @@
 /**
- * Containers that this host ran as another member. Whoever loses the state directory loses the identity with it, and joins as a new
- * host, while an engine that was kept runs on: nobody would know of these containers, and what is exclusive might run twice.
+ * Removes containers that this machine ran under a previous host identity. A host that loses its state directory loses
+ * its identity and rejoins as a new host, while its old containers keep running. They would go unnoticed, and an
+ * exclusive service might run twice.
  *
- * Several daemons may share an engine, so that labels of another host are no proof. What each container mounts as its hosts file is:
- * it lies in the state directory of the daemon that made the container, and a state directory belongs to one daemon. In ours, the
- * container is of a former life and is ended and removed; its data stays. Where that file is there, its daemon lives here, running or
- * not. Where it is not, nobody can say, and people are told.
+ * Another host's labels prove nothing, because several daemons may share an engine. The mounted hosts file does,
+ * because it is in the state directory of the daemon that created the container. If that is our state directory, the
+ * container is stopped and removed, and its data is kept. If the file exists elsewhere, the container belongs to
+ * another daemon on this machine. If the file is missing, the owner is unknown and the container is reported to users.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,17 +22,17 @@ import { type Self, isOurs, isOwnName, label } from './labels.ts';
 import { killGate } from './left-processes.ts';
 
 const endsMax = 16;
-/** Longest grace that a program is given; then it is killed. */
+/** The longest grace period that a process gets before it is killed. */
 const stopMsMax = 120_000;
-/** Named in an event; of more, the number. */
+/** The maximum number of container names in an event. The rest are only counted. */
 const namedMax = 20;
 
 interface Listed extends Pick<ContainerInfo, 'Id' | 'Names' | 'Labels' | 'State'> {
-  /** The list of an engine that is starting may lack them. */
+  /** May be missing from the container list while the engine is starting. */
   readonly Mounts?: ContainerInfo['Mounts'];
 }
 
-/** A member that this host was. */
+/** A previous identity of this host. */
 export interface FormerHost {
   readonly clusterId: ClusterId;
   readonly hostId: HostId;
@@ -39,11 +40,14 @@ export interface FormerHost {
 
 export interface Former {
   readonly own: readonly Listed[];
-  /** Run, and nobody on this machine can be found who made them. */
+  /** Running containers whose daemon cannot be found on this machine. */
   readonly doubtful: readonly Listed[];
 }
 
-/** Pure but for `isThere`. */
+/**
+ * Finds the containers of this host's previous identities, and those with an unknown owner. `isThere` is its only file
+ * system access.
+ */
 export function formerOf(
   containers: readonly Listed[],
   { self, stateDir, isThere }: { self: Self; stateDir: string; isThere: (path: string) => boolean },
@@ -54,7 +58,7 @@ export function formerOf(
   for (const container of containers) {
     const { Labels: labels, Names, Mounts = [], State } = container;
     const maker = makerOf(labels);
-    // Labels may have come with an image that somebody made of a container of ours: the name tells.
+    // Check the name as well, because an image committed from a Trellis container inherits its labels.
     if (maker === null || isOurs(labels, self)) continue;
     if (!Names.some((name) => isOwnName(name.slice(1), labels, maker))) continue;
     const file = Mounts.find(({ Destination }) => Destination === '/etc/hosts')?.Source;
@@ -78,33 +82,36 @@ export class FormerLife {
   readonly #places = new Limiter(endsMax);
   readonly #ended: string[] = [];
   readonly #makers = new Map<HostId, FormerHost>();
-  /** Not told of yet. */
+  /** Changes that have not been reported yet. */
   readonly #news: string[] = [];
   #hosts: readonly FormerHost[] = [];
   #doubts: readonly ItemFailure[] = [];
   #isSettled = false;
   #ending: Promise<void> | null = null;
 
-  /** `isBlind`: files of other daemons on this machine are not to be seen, as in a container. */
+  /**
+   * Set `isBlind` if the files of other daemons on this machine are not visible, as when the daemon runs in a
+   * container.
+   */
   constructor(parts: { engine: Engine; context: PluginContext; isBlind?: boolean }) {
     this.#engine = parts.engine;
     this.#context = parts.context;
     this.#isBlind = parts.isBlind ?? isInContainer();
   }
 
-  /** Names of the containers that were ended since this process was started. */
+  /** The names of the containers that were removed since this process started. */
   get ended(): readonly string[] {
     return this.#ended;
   }
 
-  /** Members that this host was: containers of theirs were found, and are gone. */
+  /** This host's previous identities whose containers were found and removed. */
   get hosts(): readonly FormerHost[] {
     return this.#hosts;
   }
 
   /**
-   * Resolves when nothing of a former life runs any more. Calls at the same time share one look, and once there was nothing left there
-   * is none. Rejects as the engine does, and while something cannot be ended.
+   * Resolves once no container of a previous identity is running. Concurrent calls share one scan, and scans stop once
+   * nothing is left. Rejects if an engine call fails or a container cannot be stopped.
    */
   async end(): Promise<void> {
     if (this.#isSettled) return;
@@ -112,7 +119,7 @@ export class FormerLife {
     await this.#ending;
   }
 
-  /** Adds the work done since the last report, and the containers that are in doubt. */
+  /** Adds the changes since the last report, and failures for containers with an unknown owner. */
   report(outcome: { readonly changes: string[]; readonly failures: ItemFailure[] }): void {
     outcome.changes.push(...this.#news.splice(0));
     outcome.failures.push(...this.#doubts);
@@ -120,7 +127,7 @@ export class FormerLife {
 
   async #end(): Promise<void> {
     const { self, stateDir } = this.#context;
-    // Of an engine on another machine nobody can say whose files are whose.
+    // Skip a remote engine, because the ownership of its files cannot be checked from here.
     const isHere = this.#engine.endpoint.startsWith('unix://');
     const containers = isHere ? await this.#list() : [];
     const { own, doubtful } = formerOf(containers, { self, stateDir, isThere: existsSync });
@@ -152,7 +159,10 @@ export class FormerLife {
     );
   }
 
-  /** Frees the address ranges of former networks, which the new ones want. A network that somebody else has joined stays. */
+  /**
+   * Removes the networks of previous identities to free their address ranges for the new ones. A network that another
+   * container has joined is kept.
+   */
   async #removeNetworks(): Promise<void> {
     const { docker } = this.#engine;
     for (const { clusterId, hostId } of this.#hosts) {
@@ -176,7 +186,7 @@ export class FormerLife {
     const { docker } = this.#engine;
     const { Id: id, Labels: labels } = container;
     const name = nameOf(container);
-    // The container's gate may stand closed, with nobody who opens it: the engine could end nothing there.
+    // The container's cgroup gate may be frozen with no guard left to thaw it, and the engine could not stop it there.
     if (labels[label.lease] !== undefined) await killGate(id);
     try {
       await this.#engine.call(
@@ -185,7 +195,7 @@ export class FormerLife {
         { timeoutMs: stopMsMax, mayBlock: true },
       );
     } catch (error) {
-      // Ended already, or killed by its removal.
+      // The container has already exited, or the removal below will kill it.
       this.#context.log.debug('docker.former-life-stop', { name, reason: reasonOf(error) });
     }
     try {

@@ -1,30 +1,33 @@
 /**
- * Processes in a gate, seen and stopped through the kernel alone: for when the engine that put them there does not answer.
- * Nothing is killed here. Processes that outlast their grace are left to the guard of the gate.
+ * Finds and signals the processes in a cgroup gate directly through the kernel, for when the engine is not responding.
+ * Nothing is killed here; processes that outlast their grace period are left to the guard process.
  */
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pause } from './engine.ts';
 import { cgroupParentOf } from './spec.ts';
 
-/** v1, v2. */
+/** The freezer hierarchy's mount point for cgroup v1 and v2. */
 const freezerRoots = ['/sys/fs/cgroup/freezer', '/sys/fs/cgroup'];
 const lookMs = 50;
 
-/** The gate's directory, by its name as the engine's cgroup driver spells it; null: there is none. */
+/**
+ * Returns the directory of a cgroup gate, given its name in the engine's cgroup driver format, or null if it does not
+ * exist.
+ */
 export function gateDirOf(parent: string): string | null {
   return freezerRoots.map((root) => join(root, parent)).find((dir) => existsSync(dir)) ?? null;
 }
 
 /**
- * Asks every container in the gate to end: SIGTERM to its first process, since only the engine knows of another signal that
- * its image may want. Resolves when the gate is empty, when `graceMs` is over or when `signal` fires.
+ * Sends SIGTERM to the main process of every container in the cgroup gate. An image's custom stop signal cannot be
+ * used, because only the engine knows it. Resolves when the gate is empty, `graceMs` has passed or `signal` aborts.
  */
 export async function terminateGate(
   gate: string,
   { graceMs, signal }: { readonly graceMs: number; readonly signal: AbortSignal },
 ): Promise<void> {
-  // The driver is the engine's to tell.
+  // Try both cgroup drivers, because the engine cannot be asked which one it uses.
   const dirs = ['cgroupfs', 'systemd'].flatMap(
     (driver) => gateDirOf(cgroupParentOf(gate, driver)) ?? [],
   );
@@ -49,13 +52,16 @@ export function processesIn(dir: string): number[] {
   ];
 }
 
-/** A container's first process is number 1 in a namespace right below ours; containers inside that container have theirs further down. */
+/**
+ * Whether this is a container's main process, meaning PID 1 in a namespace directly below ours. Nested containers are
+ * further down.
+ */
 export function isFirst(pid: number): boolean {
   const status = unlessGone(() => readFileSync(`/proc/${pid}/status`, 'latin1'), '');
   return /^NSpid:\t\d+\t1$/m.test(status);
 }
 
-/** Processes end, and cgroups go with them, while we look. */
+/** Runs `act`, and returns `gone` if the process or cgroup has disappeared in the meantime. */
 export function unlessGone<T>(act: () => T, gone: T): T {
   try {
     return act();

@@ -1,15 +1,15 @@
 /**
- * Which gates are open: where exclusive containers may be started, and where the engine may be asked about them at all.
+ * Tracks which cgroup gates are open. Only behind an open gate may exclusive containers be started or even queried.
  *
- * Told by whoever guards the leases, or, where nobody tells, read from the desired view. What is not known is closed: a
- * call on a frozen container hangs in the engine, and everything that waits for that container hangs with it.
+ * The state comes from the guard process, or from the desired state if there is no guard. An unknown gate counts as
+ * closed, because a call on a frozen container hangs in the engine and blocks everything that waits for that container.
  */
 import type { DesiredView } from '../api.ts';
 import type { GateState } from './diff.ts';
 
 export interface OpenGate {
   readonly epoch: number;
-  /** False while the workload is being handed over: what runs is left alone and nothing is started. */
+  /** False during a handover, when running containers are left alone and none are started. */
   readonly mayStart: boolean;
 }
 
@@ -17,7 +17,7 @@ export class Gates {
   #open: ReadonlyMap<string, OpenGate> = new Map();
   #isTold = false;
 
-  /** All that are open now, by lease. */
+  /** Sets the gates that are currently open, by lease. */
   set(open: ReadonlyMap<string, OpenGate>): void {
     this.#isTold = true;
     this.#open = open;
@@ -36,7 +36,7 @@ export class Gates {
     return this.#open.has(lease);
   }
 
-  /** Null: closed. */
+  /** Returns the lease's epoch, or null if its gate is closed. */
   epochOf(lease: string): number | null {
     return this.#open.get(lease)?.epoch ?? null;
   }

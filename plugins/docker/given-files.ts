@@ -1,6 +1,7 @@
 /**
- * Files of the section `files` as containers have them. Each description of an instance has a directory of its own, so that an old
- * container keeps its content while the next one proves itself. A record beside the files says which content the program has taken.
+ * Manages the configuration files (the `files` section) that are mounted into containers. Each spec of an instance has
+ * its own directory, so an old container keeps its content while its replacement is being verified. A record next to
+ * the files tracks which content the process has loaded.
  */
 import { chmod, link, mkdir, readdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -22,10 +23,13 @@ export type Described = Pick<DesiredInstance, 'instance' | 'spec'>;
 
 export interface Taken {
   readonly files: readonly MountedFile[];
-  /** See `ContainerFiles`. */
+  /** The hash of the files. See `ContainerFiles`. */
   readonly hash: string;
   readonly revision?: string | undefined;
-  /** Other content is being tried, or was when the daemon ended; `files` is the last that was good. */
+  /**
+   * Set while new content is being tried, or if it was when the daemon exited. `files` is then the last known good
+   * content.
+   */
   readonly isTrying?: true;
 }
 
@@ -34,7 +38,7 @@ export class GivenFiles {
   readonly #dir: string;
   readonly #taken = new Map<string, Taken | null>();
   readonly #verified = new Verified();
-  /** The last piece of work in each directory. */
+  /** The most recently queued task for each directory. */
   readonly #work = new Map<string, Promise<unknown>>();
 
   constructor({ stateDir, blobs }: Pick<PluginContext, 'stateDir' | 'blobs'>) {
@@ -46,7 +50,9 @@ export class GivenFiles {
     return join(this.#dir, `${instance}.${spec}`);
   }
 
-  /** Null: nothing was written for a container of this description. */
+  /**
+   * Returns the record of the content loaded by the container with this spec, or null if no files were written for it.
+   */
   takenBy(of: Described): Taken | null {
     const dir = this.#dirOf(of);
     if (!this.#taken.has(dir)) {
@@ -56,7 +62,7 @@ export class GivenFiles {
     return this.#taken.get(dir) ?? null;
   }
 
-  /** Has the container of this description other content than is wanted? */
+  /** Whether the container with this spec has different file content than desired. */
   isDue(instance: DesiredInstance): boolean {
     if (instance.files === undefined) return false;
     const taken = this.takenBy(instance);
@@ -74,7 +80,7 @@ export class GivenFiles {
       }));
   }
 
-  /** Gets all content to this host and writes nothing. Rejects CONFLICT, BLOB_UNAVAILABLE. */
+  /** Downloads all file content to this host without writing the files. Rejects with CONFLICT or BLOB_UNAVAILABLE. */
   async fetch({ files }: DesiredInstance): Promise<void> {
     if (files?.fault !== undefined) {
       const details = {
@@ -87,7 +93,7 @@ export class GivenFiles {
       if ('blob' in content) await this.#blobs.fetch(content.blob, {});
   }
 
-  /** For a container that does not run: it reads its files when it starts. */
+  /** Writes the files for a stopped container, which reads them when it starts. */
   async give(instance: DesiredInstance): Promise<void> {
     if (instance.files === undefined) return;
     await this.fetch(instance);
@@ -96,7 +102,7 @@ export class GivenFiles {
     await this.note(instance, { files, hash, revision: instance.revision });
   }
 
-  /** On disk when it resolves. */
+  /** Records the loaded content. The record is on disk when the promise resolves. */
   note(of: Described, taken: Taken): Promise<void> {
     const dir = this.#dirOf(of);
     return this.#inTurn(dir, async () => {
@@ -107,7 +113,10 @@ export class GivenFiles {
     });
   }
 
-  /** Changes by hand to a file that is kept stay, unless it has other content than in `before`. */
+  /**
+   * Writes the files. Manual changes to a file marked as kept are preserved, unless its desired content differs from
+   * `before`.
+   */
   write(
     of: Described,
     files: readonly MountedFile[],
@@ -124,7 +133,7 @@ export class GivenFiles {
     });
   }
 
-  /** Undoes changes by hand; returns a sentence for each. */
+  /** Reverts manual changes to the files, and returns a message for each. */
   restore(of: Described): Promise<readonly string[]> {
     const dir = this.#dirOf(of);
     return this.#inTurn(dir, async () => {
@@ -138,7 +147,7 @@ export class GivenFiles {
     });
   }
 
-  /** Returns how the file differed; null: it did not. */
+  /** Repairs a file and returns how it differed, or null if it was intact. */
   #mend(path: string, file: MountedFile): Promise<string | null> {
     return this.#verified.drift(path, file.hash, async () => {
       const wanted = await writableOf(file, this.#blobs);
@@ -147,7 +156,7 @@ export class GivenFiles {
       if (drift === null) return null;
       await mkdir(dirname(dirname(path)), { recursive: true, mode: 0o700 });
       await mkdir(dirname(path), { recursive: true });
-      // Read inside by users that the image chooses, whatever the daemon's umask is.
+      // The directory must be readable by whichever user the image runs as, regardless of the daemon's umask.
       await chmod(dirname(path), 0o755);
       if ((await statOf(path))?.isDirectory() === true) await rm(path, { recursive: true });
       await writeByRename(path, wanted);
@@ -155,7 +164,7 @@ export class GivenFiles {
     });
   }
 
-  /** Removes the files of descriptions that are not wanted and have no container. */
+  /** Removes the files of specs that are no longer desired and have no container. */
   async keepOnly(needed: readonly Described[]): Promise<void> {
     const kept = new Set(needed.map((one) => this.#dirOf(one)));
     for (const dir of this.#taken.keys()) if (!kept.has(dir)) this.#taken.delete(dir);
@@ -189,7 +198,7 @@ function isInDirectory({ mount }: MountedFile): boolean {
   return mount.endsWith('/');
 }
 
-/** By number: no text of a user becomes a part of it. */
+/** Returns the host path of a mount. Mounts are numbered, so that no user input becomes part of the path. */
 function sourceOf(dir: string, { mount }: MountedFile, all: readonly MountedFile[]): string {
   return join(dir, `mount-${all.findIndex((one) => one.mount === mount)}`);
 }
@@ -200,8 +209,8 @@ function pathOf(dir: string, file: MountedFile, all: readonly MountedFile[]): st
 }
 
 /**
- * An editor on the host replaces a file by another one, and the container keeps the first. A second name holds on to that inode, so
- * that new content still arrives inside.
+ * Repairs a single mounted file. An editor on the host replaces the file with a new inode, while the container keeps
+ * the original. A hard link to the original inode lets new content still reach the container.
  */
 async function mendSingle(path: string, wanted: Writable): Promise<string | null> {
   const held = `${path}.inode`;

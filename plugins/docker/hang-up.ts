@@ -1,10 +1,13 @@
-/** A terminal that is gone hangs up on its program, as everywhere. Engines let it run on without one, for as long as the container lives. */
+/**
+ * Sends SIGHUP to an exec command when its terminal disconnects, as a real terminal would. Container engines would let
+ * it run for as long as the container does.
+ */
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Engine } from './engine.ts';
 import { unlessGone } from './gate-processes.ts';
 
-/** A program may speak before the engine knows its number. */
+/** The PID is polled, because a command may produce output before the engine knows its PID. */
 const lookMs = 100;
 const looksMax = 50;
 
@@ -24,7 +27,8 @@ export async function hangUp(engine: Engine, containerId: string, command: Comma
 }
 
 function hangUpOn(pid: number, containerId: string): void {
-  // An engine with processes of its own counts them in its own way: only the kernel can say whose number this is.
+  // Verify through the kernel that the PID belongs to the container, because the engine may run in a different PID
+  // namespace.
   const groups = unlessGone(() => readFileSync(`/proc/${pid}/cgroup`, 'latin1'), '');
   if (groups.includes(containerId)) unlessGone(() => process.kill(pid, 'SIGHUP'), true);
 }

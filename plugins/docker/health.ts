@@ -1,11 +1,11 @@
 /**
- * Checks of kind http and tcp, made from this host against a container's fixed address, because an image need not
- * contain a program that could make them.
+ * Runs HTTP and TCP health checks from the host against a container's fixed address, because an image may not contain a
+ * tool that could run them.
  *
- * Same meaning as the engine's own checks: `retries` failures in a row make it unhealthy, one success makes it healthy,
- * and failures during the start period do not count. While an instance is starting it is asked more often, so that a
- * service that is ready at once counts at once; its failures count as if it was asked at the interval, so that a slow one
- * has its time.
+ * The semantics match Docker's health checks: `retries` consecutive failures make an instance unhealthy, one success
+ * makes it healthy, and failures during the start period do not count. A starting instance is probed more often so that
+ * it is marked healthy quickly, but its failures only count once per interval, so a slow service still gets its full
+ * time.
  */
 import { type ClientRequest, request } from 'node:http';
 import { type Socket, connect, isIP } from 'node:net';
@@ -14,31 +14,31 @@ import type { PluginContext } from '../api.ts';
 import type { SiteRequest } from '../balancer-api.ts';
 import { Limiter } from './files.ts';
 
-/** Probes under way at one time. */
+/** The maximum number of concurrent probes. */
 const probesMax = 16;
 const startingIntervalMs = 200;
 const lateIntervalMs = 1_000;
 const lateMsMax = 600_000;
-/** Spread of the interval, so that the probes of many instances do not fall together. */
+/** Random variation of the interval, so that the probes of many instances do not coincide. */
 const jitter = 0.1;
-/** More of an answer's body than this is not read. */
+/** The maximum number of response body bytes to read. */
 const bodyBytesMax = 64 << 10;
 
 export type ProbeStatus = 'starting' | 'healthy' | 'unhealthy';
 
-/** Null: good. Else what came instead, for people. */
+/** The result of a probe: null on success, or a description of the failure for users. */
 type Answer = string | null;
 
 export interface Target {
-  /** A new container starts from nothing. */
+  /** The container's ID. A new container starts with a fresh health status. */
   readonly containerId: string;
   readonly address: string;
-  /** Port inside the container. */
+  /** The port to probe, as numbered inside the container. */
   readonly port: number;
   readonly check: HealthCheck;
-  /** Absent: no site leads to the port. */
+  /** The site request to imitate. Omitted if no site routes to the port. */
   readonly site?: SiteRequest | undefined;
-  /** Wall clock at which it started, milliseconds. */
+  /** The container's wall-clock start time in milliseconds. */
   readonly startedMs: number;
 }
 
@@ -50,7 +50,7 @@ interface Probe {
   hasPassed: boolean;
   answer: Answer;
   readonly sinceMs: number;
-  /** When the last failure counted. */
+  /** The time of the last failure that counted toward `retries`. */
   countedMs: number;
   timer: NodeJS.Timeout | null;
 }
@@ -70,11 +70,11 @@ export class Prober {
     this.#onChange = options.onChange;
   }
 
-  /** Probes exactly these from now on. Cheap when nothing changed. */
+  /** Sets the complete list of targets to probe. This is cheap if nothing has changed. */
   watch(targets: ReadonlyMap<string, Target>): void {
     for (const [instance, probe] of this.#probes) {
       const target = targets.get(instance);
-      // A change of the site keeps the status, so that a healthy instance keeps its traffic.
+      // A change of the site does not reset the status, so a healthy instance keeps its traffic.
       if (target !== undefined && isSame(target, probe.target)) probe.target = target;
       else this.#drop(instance, probe);
     }
@@ -97,7 +97,9 @@ export class Prober {
     }
   }
 
-  /** `answer`: what it got last, while it is not healthy. Null: not probed. */
+  /**
+   * Returns an instance's health and, unless it is healthy, the last probe failure. Null if the instance is not probed.
+   */
   of(instance: string): { health: ProbeStatus; answer: string | null } | null {
     const probe = this.#probes.get(instance);
     if (probe === undefined) return null;
@@ -105,7 +107,7 @@ export class Prober {
     return { health, answer: health === 'healthy' ? null : answer };
   }
 
-  /** False while some target has not been asked yet. */
+  /** Whether every target has been probed at least once. */
   isSettled(): boolean {
     for (const { hasAnswered } of this.#probes.values()) if (!hasAnswered) return false;
     return true;
@@ -121,7 +123,10 @@ export class Prober {
     this.#probes.delete(instance);
   }
 
-  /** The wall clock knows of the time before this daemon, and may jump; the other one does not. */
+  /**
+   * Whether a failure counts toward `retries`. Uses both clocks: the wall clock covers the time before this daemon
+   * started, and the monotonic clock cannot jump.
+   */
   #isCounted(probe: Probe): boolean {
     const { startedMs, check } = probe.target;
     const nowMs = this.#clock.monotonicMs();
@@ -139,7 +144,10 @@ export class Prober {
     }, delayMs);
   }
 
-  /** A slow program has used up its failures before it listens, and must not wait a whole interval for its traffic then. */
+  /**
+   * Returns the longest delay until the next probe. A slow process may be marked unhealthy before it listens, and
+   * should then not wait a full interval for traffic.
+   */
   #pauseMsMax({ status, hasPassed, sinceMs }: Probe): number {
     if (status === 'starting') return startingIntervalMs;
     const isLate = !hasPassed && this.#clock.monotonicMs() - sinceMs < lateMsMax;
@@ -167,7 +175,7 @@ export class Prober {
   }
 }
 
-/** Asked at the interval, give or take, it would have been asked again by now. */
+/** Whether a full check interval, less jitter, has passed since the last counted failure. */
 function isDue(probe: Probe, nowMs: number): boolean {
   return nowMs - probe.countedMs >= probe.target.check.intervalMs * (1 - jitter);
 }
@@ -182,12 +190,12 @@ function isSame(a: Target, b: Target): boolean {
   );
 }
 
-/** One question with the check's time limit; null: the answer is good, else what came instead. Never rejects. */
+/** Runs one probe with the check's timeout. Returns null on success, or a description of the failure. Never rejects. */
 export async function ask(target: Target): Promise<Answer> {
   try {
     return await (target.check.kind === 'http' ? askHttp(target) : askTcp(target));
   } catch (error) {
-    // A path or port that no request can be made of: the check fails, as it would in a shell.
+    // An invalid path or port fails the check, as it would in a shell.
     return `no request can be made of ${target.check.path ?? '/'}: ${(error as Error).message}`;
   }
 }
@@ -213,7 +221,7 @@ async function askHttp(target: Target): Promise<Answer> {
     port,
     ...(isIP(site.host) === 0 ? { servername: site.host } : {}),
     ALPNProtocols: ['h2', 'http/1.1'],
-    // Like the balancer: instances have no certificates for their addresses.
+    // Skip verification like the load balancer does, because instances have no certificates for their IP addresses.
     rejectUnauthorized: false,
   });
   const failure = await new Promise<Answer>((resolve) => {
@@ -255,7 +263,7 @@ async function askHttp2(target: Target, socket: Socket): Promise<Answer> {
   }
 }
 
-/** `socket`: an established TLS connection. */
+/** Runs an HTTP/1 probe, over `socket` if a TLS connection is already established. */
 function askHttp1(target: Target, socket?: Socket): Promise<Answer> {
   return new Promise((resolve) => {
     const path = target.check.path ?? '/';
@@ -277,7 +285,7 @@ function askHttp1(target: Target, socket?: Socket): Promise<Answer> {
         bytes += chunk.length;
         if (bytes > bodyBytesMax) asking.destroy();
       });
-      // The answer was given with its first line.
+      // The status line has already decided the result, so later errors only close the connection.
       response.on('error', () => asking.destroy());
       resolve(judgeStatus(status, path));
     });
@@ -285,7 +293,7 @@ function askHttp1(target: Target, socket?: Socket): Promise<Answer> {
   });
 }
 
-/** Ends the attempt after the check's time limit; a request that was answered only loses its connection. */
+/** Aborts the probe after the check's timeout. If it has already received a response, only the connection is closed. */
 function limit(
   attempt: Socket | ClientRequest,
   { address, port, check: { timeoutMs } }: Target,
@@ -307,7 +315,7 @@ function failureOf({ code, message }: NodeJS.ErrnoException, at: string): string
   if (code === 'ECONNREFUSED') return `refused at ${at}`;
   if (code === 'ECONNRESET') return `${at} closed the connection without an answer`;
   if (code === 'EHOSTUNREACH' || code === 'ENETUNREACH') return `${at} cannot be reached`;
-  // The parser's codes stand for answers that are no HTTP: another protocol on that port.
+  // An HTTP parser error means that the port speaks a different protocol.
   if (code?.startsWith('HPE_') === true) return `${at} does not speak HTTP`;
   return `${at}: ${message}`;
 }

@@ -1,4 +1,6 @@
-/** Images that the cluster holds: their manifests, and how they compare with what this host has under the same name. */
+/**
+ * Reads the manifests of images stored in the cluster, and compares those images with local images of the same name.
+ */
 import { readFile } from 'node:fs/promises';
 import type { Blobs, ContainerRuntime, PluginContext } from '../api.ts';
 import type { Engine } from './engine.ts';
@@ -9,7 +11,7 @@ import { toUnavailable } from './pull-faults.ts';
 
 export type HeldImage = Parameters<ContainerRuntime['compareImage']>[1];
 
-/** To learn when it was made may take a transfer of some kB. */
+/** The timeout for finding an image's creation time, which may require downloading a few kB. */
 const madeMsMax = 10_000;
 
 interface Here {
@@ -34,7 +36,7 @@ export async function fetchManifest(
   return content;
 }
 
-/** See ContainerRuntime.compareImage. */
+/** Implements `ContainerRuntime.compareImage`. */
 export async function compareWithHeld(
   { engine, context, local }: Here,
   reference: string,
@@ -48,7 +50,7 @@ export async function compareWithHeld(
   return laterMs < 0 ? 'older' : laterMs > 0 ? 'newer' : 'other';
 }
 
-/** NaN: nobody here can tell. */
+/** Returns the creation time of a cluster image, or NaN if it cannot be determined. */
 async function madeMs(
   context: Here['context'],
   reference: string,

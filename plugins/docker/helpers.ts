@@ -1,6 +1,6 @@
 /**
- * Containers that are made to look into an image, and never run. Their names say which process made them: what is left of one that
- * died meanwhile is removed by the next.
+ * Manages helper containers, which are created to inspect an image and never run. Their names identify the daemon
+ * process that created them, so the next process can remove leftovers after a crash.
  */
 import { randomBytes } from 'node:crypto';
 import type { Engine } from './engine.ts';
@@ -10,7 +10,7 @@ import type { Self } from './labels.ts';
 const startOf = ({ clusterId, hostId }: Self): string =>
   `trellis-${clusterId.slice(0, 8)}-${hostId.slice(0, 4)}-`;
 
-/** Not its number: in a container that is the same at every start. */
+/** A random ID for this process. The PID would not do, because in a container it is the same on every start. */
 const thisProcess = randomBytes(4).toString('hex');
 let count = 0;
 
@@ -18,7 +18,10 @@ export function helperName(self: Self, purpose: 'begin' | 'users'): string {
   return `${startOf(self)}${purpose}-${thisProcess}-${++count}`;
 }
 
-/** With their volumes, which have the same names and only lead to directories of ours. `isLeaving`: also those of this process. */
+/**
+ * Removes leftover helper containers and their volumes, which only point to Trellis directories. With `isLeaving`, also
+ * removes those of the current process.
+ */
 export async function removeLeftHelpers(
   engine: Engine,
   self: Self,

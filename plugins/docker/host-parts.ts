@@ -1,6 +1,6 @@
 /**
- * Parts of the host that a container is given: paths, devices, graphics processors. What is missing is said before anything starts,
- * and nothing is made in its place, except directories that are declared local to each host.
+ * Handles the host resources that a container is given: paths, devices and GPUs. Missing ones are reported before the
+ * container starts and are never created, except for directories declared as local to each host.
  */
 import { existsSync } from 'node:fs';
 import type { DeviceRequest, HostConfig } from 'dockerode';
@@ -13,13 +13,13 @@ import { isInContainer } from '../shared/container.ts';
 import { reasonOf } from './errors.ts';
 
 export interface HostMount extends DesiredMount {
-  /** The engine's word, such as 'rslave'. Absent: its own choice. */
+  /** The Docker mount propagation mode, such as 'rslave'. If omitted, the engine's default applies. */
   readonly propagation?: string;
-  /** The engine creates the directory if it is missing. Never among the system's own paths. */
+  /** Set if the engine should create the directory when it is missing. Never set for system paths. */
   readonly isCreated?: true;
 }
 
-/** '/mnt/photos:ro,rslave' is a path and its options. */
+/** Parses host mounts such as '/mnt/photos:ro,rslave', a path followed by options. */
 export function hostMounts({
   hostPaths = {},
   pathScopes = {},
@@ -44,7 +44,7 @@ export function hostMounts({
 
 export function deviceSettings({ devices = [], deviceRules, gpus }: ContainerSettings): HostConfig {
   const own = devices.filter(isPath).map(deviceOf);
-  // Devices of a vendor's list: 'nvidia.com/gpu=0'.
+  // CDI device names, such as 'nvidia.com/gpu=0'.
   const named = devices.filter((text) => !isPath(text));
   const requests: DeviceRequest[] = [
     ...(named.length === 0 ? [] : [{ Driver: 'cdi', DeviceIDs: named }]),
@@ -57,7 +57,7 @@ export function deviceSettings({ devices = [], deviceRules, gpus }: ContainerSet
   };
 }
 
-/** 'all', '2' or 'ids:0,1'. */
+/** Parses a GPU request: 'all', a count such as '2', or 'ids:0,1'. */
 function graphicsOf(text: string): DeviceRequest {
   const Capabilities = [['gpu']];
   if (text.startsWith('ids:')) return { DeviceIDs: text.slice(4).split(','), Capabilities };
@@ -68,7 +68,10 @@ function isPath(device: string): boolean {
   return device.startsWith('/');
 }
 
-/** '/dev/ttyUSB0', '/dev/ttyUSB0:/dev/modem', '/dev/ttyUSB0:/dev/modem:rw' and '/dev/ttyUSB0:rw'. */
+/**
+ * Parses a device in one of the forms '/dev/ttyUSB0', '/dev/ttyUSB0:/dev/modem', '/dev/ttyUSB0:/dev/modem:rw' or
+ * '/dev/ttyUSB0:rw'.
+ */
 function deviceOf(text: string): Record<string, string> {
   const [outside = '', ...more] = text.split(':');
   const inside = more.find(isPath) ?? outside;
@@ -76,12 +79,13 @@ function deviceOf(text: string): Record<string, string> {
   return { PathOnHost: outside, PathInContainer: inside, CgroupPermissions: access };
 }
 
-/** Of graphics processors that engines hand on. */
+/** Device files that indicate a GPU that engines can pass to containers. */
 const graphicsDevices = ['/dev/nvidiactl', '/dev/dxg', '/dev/kfd'];
 
 /**
- * Why this host cannot give a container what it asks for; null: it can, as far as that is seen from here. A daemon in a container
- * has devices of its own, and leaves the answer to the engine.
+ * Returns which requested device this host is missing, or null if none appears to be. A daemon in a container cannot
+ * see the host's devices, so it leaves the check to the engine. Other hosts parse the returned text, so it must not
+ * change.
  */
 export function missingDevice(
   { devices = [], gpus }: ContainerSettings = {},
@@ -97,8 +101,8 @@ export function missingDevice(
 }
 
 /**
- * A link that a container has left in its storage would lead the next one to files of the system, for which somebody has to be an
- * admin. Null: every path is where it says.
+ * Checks mounts for links into system paths, and returns the problem or null. A container could leave such a link in
+ * its storage to give the next container access that requires admin permissions.
  */
 export async function detourIn(mounts: readonly DesiredMount[]): Promise<string | null> {
   for (const { source } of mounts) {
@@ -110,7 +114,7 @@ export async function detourIn(mounts: readonly DesiredMount[]): Promise<string 
   return null;
 }
 
-/** Engines and their runtimes say it in words of their own; null: the text says nothing of a missing part. */
+/** Recognizes engine and runtime errors about a missing path, device or GPU. Returns null for other errors. */
 export function missingPartIn(said: string): string | null {
   for (const pattern of missingPhrases) {
     const path = pattern.exec(said)?.[1];
@@ -127,13 +131,16 @@ const missingPhrases = [
   /adding custom device "([^"]+)": no such file or directory/,
 ];
 
-/** In place of an engine's refusal that says so in its own words. */
+/** Replaces an engine error about a missing path, device or GPU with a clearer one. */
 export function explainMissing(error: unknown, hostName: string): unknown {
   const missing = missingPartIn(reasonOf((error as Error).cause ?? error));
   return missing === null ? error : lacking(`${hostName} ${missing}`, error);
 }
 
-/** Tried again: a disk may be mounted, and a device be plugged in. */
+/**
+ * Creates the error for a missing host resource. It is retried, because a disk may be mounted or a device plugged in
+ * later.
+ */
 export function lacking(reason: string, cause?: unknown): PluginError {
   const todo = 'give it to that host; it is tried again by itself';
   return new PluginError('CONFLICT', { reason, todo }, reason, cause);

@@ -1,7 +1,7 @@
 /**
- * One hosts file per instance, mounted on its /etc/hosts: localhost, the instance itself, and every service of the
- * environment under its names. Rewritten in place when names change, because a mounted single file follows the inode and
- * not the name: a replaced file would never be seen inside.
+ * Maintains one hosts file per instance, mounted at /etc/hosts, with localhost, the instance itself and every service
+ * in the environment. The file is rewritten in place, because a single-file bind mount follows the inode and would
+ * never show a replaced file.
  */
 import { existsSync, rmSync } from 'node:fs';
 import { mkdir, open, readFile, readdir } from 'node:fs/promises';
@@ -12,14 +12,14 @@ import type { OwnHosts } from './own-hosts.ts';
 import { plainNames } from './plain-names.ts';
 import { hostnameOf } from './spec.ts';
 
-/** A file that somebody else changed is put right after this. */
+/** How long a cached file is trusted. External changes are repaired after this time. */
 const trustMs = 30_000;
-/** Names that may be those of directories. */
+/** Matches instance names that are safe to use as directory names. */
 export const instancePattern = /^[a-z0-9][a-z0-9._-]{0,199}$/;
 
 export class HostsFiles {
   readonly dir: string;
-  /** Text of each file as written or found last, and when: most reconciles change no name and should read no file. */
+  /** Caches each file's last known content and when it was checked, so that most reconciles read no files. */
   readonly #known = new Map<string, { text: string; atMs: number }>();
 
   constructor(stateDir: string) {
@@ -31,7 +31,10 @@ export class HostsFiles {
     return join(this.dir, instance, 'hosts');
   }
 
-  /** `of`: the instance; absent: it is only kept. `gateway`: this host's address on the bridge of its containers. */
+  /**
+   * Updates an instance's hosts file. `of` is undefined for an instance that is only kept running. `gateway` is this
+   * host's address on the container bridge.
+   */
   async keep(
     view: DesiredView,
     instance: string,
@@ -42,7 +45,7 @@ export class HostsFiles {
     },
   ): Promise<void> {
     const { of, ...place } = known;
-    // A container that is only kept has the names that it was given: its description, which says what they mean to it, is gone.
+    // A container that is only kept running keeps its existing file, because the spec that defined its names is gone.
     if (of === undefined && existsSync(this.pathOf(instance))) return;
     const hostname = hostnameOf(instance, of?.settings);
     const { virtualAddress } = view;
@@ -51,7 +54,7 @@ export class HostsFiles {
     await this.write(instance, hostsText(view, { ...own, ...names }));
   }
 
-  /** Returns whether the content differed. */
+  /** Writes the file if its content differs, and returns whether it did. */
   async write(instance: string, text: string): Promise<boolean> {
     const path = this.pathOf(instance);
     const known = this.#known.get(instance);
@@ -65,11 +68,11 @@ export class HostsFiles {
       this.#known.set(instance, { text, atMs: performance.now() });
       return false;
     }
-    // Readable inside by users that the image chooses.
+    // The file must be readable by whichever user the image runs as.
     if (before === null) await mkdir(join(this.dir, instance), { recursive: true, mode: 0o755 });
     const file = await open(path, before === null ? 'w' : 'r+', 0o644);
     try {
-      // One write and then the cut, so that a reader in between sees names and at worst an old tail, never an empty file.
+      // Write first and truncate afterward, so that a concurrent reader may see a stale tail but never an empty file.
       const bytes = Buffer.from(text);
       await file.write(bytes, 0, bytes.length, 0);
       await file.truncate(bytes.length);
@@ -82,14 +85,14 @@ export class HostsFiles {
     return true;
   }
 
-  /** Something went wrong that a missing file would explain: read them all again. */
+  /** Clears the cache so that all files are read again. Call this after an error that a missing file could explain. */
   doubt(): void {
     this.#known.clear();
   }
 
   /**
-   * Removes the files of instances that `isNeeded` denies. It is asked at the moment of removal, and the removal is
-   * synchronous, so that an instance that is wanted again meanwhile cannot lose its new file.
+   * Removes the files of instances for which `isNeeded` is false. The check and the removal are synchronous, so an
+   * instance that becomes desired again cannot lose its new file.
    */
   async keepOnly(isNeeded: (instance: string) => boolean): Promise<void> {
     const names = await readdir(this.dir).catch((error: NodeJS.ErrnoException) => {
@@ -104,14 +107,17 @@ export class HostsFiles {
   }
 }
 
-/** Without `networkNames` nobody knows what plain names mean to the container, and it gets none. */
+/**
+ * Renders a hosts file. Short service names are only included if `networkNames` is given, because their meaning for the
+ * container is otherwise unknown.
+ */
 export function hostsText(
   view: Pick<DesiredView, 'routes' | 'virtualAddress' | 'siteNames'>,
   self: Pick<OwnHosts, 'hostname' | 'address'> &
     Partial<OwnHosts> &
     Pick<DesiredInstance, 'networkNames'>,
 ): string {
-  // Names in these lines mean nothing else to the container.
+  // The names in these lines take precedence over service and site names.
   const own = [
     '127.0.0.1\tlocalhost',
     '::1\tlocalhost ip6-localhost ip6-loopback',
