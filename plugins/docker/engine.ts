@@ -37,7 +37,7 @@ export interface EngineListener {
 
 /** The maximum length of an event line. A longer line is not a valid event, so the stream is reopened. */
 const eventBytesMax = 1 << 20;
-const notAsked = 'not asked yet';
+const notAsked = 'not contacted yet';
 const retryMsMin = 100;
 const retryMsMax = 2_000;
 
@@ -147,7 +147,7 @@ export class Engine {
 
   /** Fetches the engine's configuration, bypassing the cache. */
   async describe(): Promise<EngineInfo> {
-    this.#info = await this.call('describe itself', (signal) => this.#client.info(signal));
+    this.#info = await this.call('report its configuration', (signal) => this.#client.info(signal));
     return this.#info;
   }
 
@@ -165,7 +165,7 @@ export class Engine {
       this.#become('ok', '');
     } catch (error) {
       if (!this.#stopping.signal.aborted)
-        this.#judge('say that it lives', error, { limit, timeoutMs, mayBlock: false });
+        this.#judge('respond to a ping', error, { limit, timeoutMs, mayBlock: false });
     }
     return this.#state;
   }
@@ -177,7 +177,7 @@ export class Engine {
   ): PluginError {
     if (error instanceof PluginError) return error;
     if (limit.aborted) {
-      const reason = `no answer within ${timeoutMs} ms to the request to ${what}`;
+      const reason = `the request to ${what} timed out after ${timeoutMs} ms`;
       // A slow pull or stop does not mean that the engine is hung. Only short calls and pings decide that.
       if (timeoutMs <= this.#config.callTimeoutMs && !mayBlock) this.#become('hung', reason);
       return unreachable(this.endpoint, reason, error);
@@ -231,7 +231,7 @@ export class Engine {
       abortSignal: signal,
       ...(this.#newest === null ? {} : { since: this.#newest }),
     };
-    const stream = await this.call('send its events', () => this.docker.getEvents(options));
+    const stream = await this.call('stream events', () => this.docker.getEvents(options));
     const destroy = (): void => {
       (stream as NodeJS.ReadableStream & { destroy(error?: Error): void }).destroy();
     };
@@ -265,7 +265,7 @@ export class Engine {
       rest += String(chunk);
       const lines = rest.split('\n');
       rest = lines.pop() ?? '';
-      if (rest.length > eventBytesMax) throw new Error('an event is too long');
+      if (rest.length > eventBytesMax) throw new Error('an engine event is too large');
       for (const line of lines) if (line.trim() !== '') this.#take(line);
     }
   }

@@ -59,7 +59,7 @@ export function refusal(action: string, error: unknown): PluginError {
   return new PluginError(
     'ENGINE_REFUSED',
     { action, reason, status: statusOf(error) },
-    `engine refused to ${action}: ${reason}`,
+    `the container engine failed to ${action}: ${reason}`,
     error,
   );
 }
@@ -68,7 +68,7 @@ export function unreachable(endpoint: string, reason: string, cause?: unknown): 
   return new PluginError(
     'ENGINE_UNREACHABLE',
     { endpoint, reason },
-    `engine at ${endpoint} does not answer: ${reason}`,
+    `the container engine at ${endpoint} is not responding: ${reason}`,
     cause,
   );
 }
@@ -83,7 +83,7 @@ export function imageUnavailable(
   return new PluginError(
     'IMAGE_UNAVAILABLE',
     { image, reason, ...(said === undefined ? {} : { said }) },
-    `image ${image} is not to be had: ${reason}`,
+    `image ${image} is unavailable: ${reason}`,
     cause,
   );
 }

@@ -373,7 +373,7 @@ export class Exclusive {
     if (exclusive === undefined) return;
     const parent = cgroupParentOf(exclusive.gate, await this.#options.engine.cgroupDriver());
     if (gateDirOf(parent) !== null) return;
-    const reason = `the engine puts containers into ${parent}, and there is no such gate`;
+    const reason = `the container engine places containers in cgroup ${parent}, but no cgroup gate exists there`;
     throw new PluginError('GATE_FAULT', { host: 'this host', reason }, reason);
   }
 
@@ -392,7 +392,7 @@ export class Exclusive {
     this.#wakeTimer = setTimeout(
       () => {
         this.#wakeTimer = null;
-        this.#options.context.requestReconcile('an exclusive container may be started again');
+        this.#options.context.requestReconcile('an exclusive container may be due to start');
       },
       Math.max(0, dueMs - this.#nowMs()),
     );

@@ -211,13 +211,13 @@ export class FormerLife {
 }
 
 function wordsOf(ended: readonly string[]): string {
-  return `ended and removed what this host ran as another member before, and kept its data: ${firstOf(ended, namedMax)}`;
+  return `removed the containers of this host's previous identity and kept their data: ${firstOf(ended, namedMax)}`;
 }
 
 function doubt(container: Listed): ItemFailure {
   const name = nameOf(container);
-  const reason = `container ${name} was made by another Trellis host, of which nothing is left on this machine`;
-  const todo = `if no other host uses this engine, remove it: \`docker rm -f ${name}\``;
+  const reason = `container ${name} was created by another Trellis host whose state no longer exists on this machine`;
+  const todo = `if no other host uses this container engine, remove it with \`docker rm -f ${name}\``;
   const details = { reason, todo };
   return { item: name, code: 'CONFLICT', message: reason, details, isTransient: false };
 }

@@ -85,7 +85,7 @@ export class GivenFiles {
     if (files?.fault !== undefined) {
       const details = {
         reason: files.fault,
-        todo: 'correct the file, or the metadata of the host',
+        todo: "fix the file or the host's metadata",
       };
       throw new PluginError('CONFLICT', details, files.fault);
     }

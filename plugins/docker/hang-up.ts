@@ -17,7 +17,7 @@ interface Command {
 
 export async function hangUp(engine: Engine, containerId: string, command: Command): Promise<void> {
   for (let looks = 0; looks < looksMax; looks++) {
-    const { Running, Pid } = await engine.call('find the program of a terminal', () =>
+    const { Running, Pid } = await engine.call("inspect a terminal session's process", () =>
       command.inspect(),
     );
     if (!Running) return;

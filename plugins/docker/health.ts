@@ -196,7 +196,7 @@ export async function ask(target: Target): Promise<Answer> {
     return await (target.check.kind === 'http' ? askHttp(target) : askTcp(target));
   } catch (error) {
     // An invalid path or port fails the check, as it would in a shell.
-    return `no request can be made of ${target.check.path ?? '/'}: ${(error as Error).message}`;
+    return `cannot build a request for ${target.check.path ?? '/'}: ${(error as Error).message}`;
   }
 }
 
@@ -238,7 +238,7 @@ function headersOf({ site }: Target): Record<string, string> {
 }
 
 function judgeStatus(status: number, path: string): Answer {
-  return status >= 200 && status < 400 ? null : `${status} for ${path}`;
+  return status >= 200 && status < 400 ? null : `HTTP ${status} for ${path}`;
 }
 
 async function askHttp2(target: Target, socket: Socket): Promise<Answer> {
@@ -301,21 +301,21 @@ function limit(
 ): void {
   const at = `${address}:${port}`;
   const timer = setTimeout(() => {
-    resolve(`no answer from ${at} within ${timeoutMs / 1000} s`);
+    resolve(`no response from ${at} within ${timeoutMs / 1000} s`);
     attempt.destroy();
   }, timeoutMs);
   attempt.on('error', (error: NodeJS.ErrnoException) => resolve(failureOf(error, at)));
   attempt.once('close', () => {
     clearTimeout(timer);
-    resolve(`${at} closed the connection without an answer`);
+    resolve(`${at} closed the connection without responding`);
   });
 }
 
 function failureOf({ code, message }: NodeJS.ErrnoException, at: string): string {
-  if (code === 'ECONNREFUSED') return `refused at ${at}`;
-  if (code === 'ECONNRESET') return `${at} closed the connection without an answer`;
+  if (code === 'ECONNREFUSED') return `connection refused at ${at}`;
+  if (code === 'ECONNRESET') return `${at} closed the connection without responding`;
   if (code === 'EHOSTUNREACH' || code === 'ENETUNREACH') return `${at} cannot be reached`;
   // An HTTP parser error means that the port speaks a different protocol.
-  if (code?.startsWith('HPE_') === true) return `${at} does not speak HTTP`;
+  if (code?.startsWith('HPE_') === true) return `${at} did not respond with HTTP`;
   return `${at}: ${message}`;
 }

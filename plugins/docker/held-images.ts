@@ -30,9 +30,9 @@ export async function fetchManifest(
     throw toUnavailable(image, error);
   });
   const content = decodeManifest(await readFile(path));
-  if (content === null) throw imageUnavailable(image, `blob ${manifest} is no image manifest`);
+  if (content === null) throw imageUnavailable(image, `blob ${manifest} is not an image manifest`);
   if (`sha256:${content.config.hash}` !== imageId)
-    throw imageUnavailable(image, `manifest ${manifest} is of another image than ${imageId}`);
+    throw imageUnavailable(image, `manifest ${manifest} does not match image ${imageId}`);
   return content;
 }
 

@@ -109,7 +109,7 @@ export async function detourIn(mounts: readonly DesiredMount[]): Promise<string 
     if (isOfSystem(source)) continue;
     const real = await resolveLinks(source);
     if (isOfSystem(real) || (await escapesThroughLink(source, resolveLinks)))
-      return `does not mount ${source}: it leads to ${real}, which belongs to the system`;
+      return `refuses to mount ${source}: it resolves to ${real}, which belongs to the system`;
   }
   return null;
 }
@@ -142,6 +142,6 @@ export function explainMissing(error: unknown, hostName: string): unknown {
  * later.
  */
 export function lacking(reason: string, cause?: unknown): PluginError {
-  const todo = 'give it to that host; it is tried again by itself';
+  const todo = 'provide it on that host; Trellis retries automatically';
   return new PluginError('CONFLICT', { reason, todo }, reason, cause);
 }

@@ -27,7 +27,8 @@ export class HostsFiles {
   }
 
   pathOf(instance: string): string {
-    if (!instancePattern.test(instance)) throw new Error(`'${instance}' cannot name a directory`);
+    if (!instancePattern.test(instance))
+      throw new Error(`'${instance}' is not a valid directory name`);
     return join(this.dir, instance, 'hosts');
   }
 
