@@ -1,47 +1,50 @@
 /**
- * Shapes of the answers about an edit and the plan that comes of it: types only, shared with the client's views.
- * A contract: add fields, never change or drop one.
+ * Response types for configuration changes and the resulting plans, shared with the CLI's views. These are a stable
+ * API: add fields, but never change or remove one.
  */
 import type { PlanStep, Unplaceable } from '../../crdt/plan.ts';
 import type { PlannedService } from '../plan/planned-services.ts';
 import type { Interruption } from '../plan/interruptions.ts';
 import type { ApplyNotes } from './desired/apply-answers.ts';
 
-/** Every edit answers this. */
+/** The response of every operation that changes the configuration. */
 export interface EditAnswer {
-  /** Null: nothing had to change. */
+  /** The hash of the edit, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
-  /** With `wait`: names of live members that have it. */
+  /** With `wait`, the names of the online members that have received the change. */
   readonly seenBy?: readonly string[];
-  /** With `dryRun`: what it would do, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
   readonly warnings?: readonly string[];
-  /** Plan that comes of the edit, with `dryRun` the one that would; null: nothing was planned. */
+  /** The plan that results from the change or, with `dryRun`, would result from it. Null if no plan was created. */
   readonly planned?: PlanAnswer | null;
-  /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
+  /** Set in a dry run: nothing was written, and `changed` counts the fields that would change. */
   readonly dryRun?: true;
 }
 
-/** The notes are those of the file that the plan was asked for. */
+/** A plan. If it was requested for a file, it also includes the notes about that file. */
 export interface PlanAnswer extends Partial<ApplyNotes> {
-  /** First 12 digits of the hash of the inputs: `plan apply` takes it. */
+  /** The plan ID to pass to `plan apply`: the first 12 digits of the hash of the plan's inputs. */
   readonly id: string;
   readonly inputHash: string;
   readonly steps: readonly PlanStep[];
-  /** The steps as people read them, one entry for each service. Absent: a daemon of an earlier release answers. */
+  /** The steps in readable form, with one entry per service. Omitted by daemons that run an older release. */
   readonly services?: readonly PlannedService[];
-  /** Number of services that stay as they are. Absent: as above. */
+  /** Number of services that the plan does not change. Omitted by daemons that run an older release. */
   readonly unchanged?: number;
-  /** Nothing runs differently, and yet the plan knows more than the one in force. Absent: it has steps, or nothing is new. */
+  /** Set if the plan has no steps but contains newer information than the active plan. */
   readonly isQuiet?: true;
   readonly warnings: readonly string[];
   readonly unplaceable: readonly Unplaceable[];
   readonly recommendations: readonly unknown[];
-  /** Power over hosts that containers have with it and had not before: 'hub uses the network of its host'. Absent: none. */
+  /**
+   * Host privileges that the plan newly grants to containers, such as access to the host's network. Omitted if there
+   * are none.
+   */
   readonly powers?: readonly string[];
-  /** Services of which something stops while the plan is carried out, by name. */
+  /** The services that are interrupted while the plan is carried out, sorted by name. */
   readonly interrupts: readonly Interruption[];
-  /** For people: '2 instances are made anew, 1 is new; db stands still for at least 2 s, nothing else does'. */
+  /** A one-line summary for users: how many instances are created or recreated, and which services have downtime. */
   readonly summary: string;
 }

@@ -1,4 +1,4 @@
-/** Edits of a document as promises. */
+/** Promise-based helpers for editing a replicated document. */
 import type { Edit } from '../../crdt/document/leaves.ts';
 import { ClusterError, reasonOf } from '../errors.ts';
 import type { DocName, EditReceipt } from '../node-api.ts';
@@ -8,8 +8,8 @@ import { unheardWords } from './unheard.ts';
 import { nodeOf, sessionOf, envDoc } from './member-access.ts';
 
 /**
- * Large edits are written in pieces, see `edit-pieces.ts`; `hash` is that of the last. Fails with what `NodeApi.edit` says, and
- * with CONFLICT when a part of it was written before that.
+ * Writes an edit. A large edit is split into parts (see `edit-pieces.ts`), and `hash` is that of the last part. Fails
+ * with the error from `NodeApi.edit`, or with CONFLICT if some parts were already written.
  */
 export async function editDocument(
   context: OperationContext,
@@ -35,7 +35,7 @@ export async function editDocument(
   return done;
 }
 
-/** Answers and fails as `editDocument` would, and writes nothing. */
+/** Validates an edit with the same result and errors as `editDocument`, but writes nothing. */
 export function tryDocument(context: OperationContext, edit: Edit, doc?: DocName): EditReceipt {
   const node = nodeOf(context);
   const session = sessionOf(context, 'editing');

@@ -1,16 +1,16 @@
 /**
- * A large edit is written in pieces: while one is made and applied, a daemon answers nobody, here and on every other host. The
- * piece ends between two objects, so that no host ever sees half of one. Hosts run what the plan says, and a plan is made when
- * all pieces are there.
+ * Splits a large edit into parts, because creating or applying an edit blocks the daemon, both here and on every other
+ * host. A part always ends between two objects, so no host ever sees half of an object. Hosts act only on plans, and
+ * the plan is created after all parts are written.
  */
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 
-/** About 70 ms of a slow processor, here as on those who receive it. */
+/** Writes per part. This takes about 70 ms on a slow CPU, on both the sending and the receiving hosts. */
 export const putsPerPiece = 1_000;
-/** Fields of one object stay together beyond it; nothing has so many. */
+/** Hard limit for a part that is extended to keep one object's fields together. No real object has this many fields. */
 const putsPerPieceMax = 2 * putsPerPiece;
 
-/** In order. One object with its entry in the name index is never divided. */
+/** Splits writes into ordered parts, never separating an object's fields or its name index entry. */
 export function piecesOf(
   puts: readonly LeafPut[],
   size: number = putsPerPiece,
@@ -33,7 +33,7 @@ function mayEndBefore(next: LeafPut, last: LeafPut | undefined): boolean {
   return next.object !== 'names' && next.object !== last?.object;
 }
 
-/** Of the message of a piece; null for an edit that was written at once. */
+/** Parses the part number from an edit's message. Returns null if the edit was not split into parts. */
 export function partOf(
   message: string,
 ): { readonly text: string; readonly number: number; readonly count: number } | null {

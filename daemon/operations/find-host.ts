@@ -1,4 +1,4 @@
-/** Hosts by the names that people type, and operations that run on them. */
+/** Helpers for finding a host by name and running an operation on it. */
 import type { HostView } from '../../crdt/model.ts';
 import { ClusterError } from '../errors.ts';
 import type { NodeApi } from '../node-api.ts';
@@ -7,7 +7,7 @@ import { removedError } from './member-access.ts';
 
 export const idPrefixCharsMin = 6;
 
-/** By name, or by the beginning of its id. A host that left gives its name up to one that has not. */
+/** Finds a host by name or ID prefix. A current member takes precedence over a host of the same name that has left. */
 export function findHost(node: NodeApi, name: string): HostView {
   const hosts = node.hosts();
   const all = hosts.filter((host) => host.name === name);
@@ -30,7 +30,7 @@ export function selfHost(node: NodeApi): HostView {
   throw removedError(node) ?? new ClusterError('DAEMON_STARTING');
 }
 
-/** As `context.remote`, with the host's name in the words when it does not answer. */
+/** Like `context.remote`, but a HOST_UNREACHABLE error shows the host's name. */
 export async function runOn(
   context: OperationContext,
   host: Pick<HostView, 'id' | 'name'>,

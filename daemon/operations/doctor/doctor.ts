@@ -1,6 +1,6 @@
 /**
- * `trellis doctor`: what this host needs to work, each with what to do. Checks look and never change anything; each has a
- * time limit, and one that breaks is a failed check, not a failed doctor.
+ * `trellis doctor`: checks what this host needs in order to work and suggests a fix for each problem. Checks never
+ * change anything. Each has a timeout, and a check that throws is reported as failed without aborting the others.
  */
 import { z } from 'zod';
 import { shortfalls } from '../../../crdt/facts/minimums.ts';
@@ -34,12 +34,14 @@ import type { HostTools } from '../tools.ts';
 const lookAtLog = `look at the log of the daemon: ${logPlace}`;
 const checkTimeoutMs = 5_000;
 const probeTimeoutMs = 1_500;
-/** Members whose ports are tried and who are asked; the rest of a large cluster is not. */
+/** Maximum number of members to probe and query. The rest of a large cluster is skipped. */
 const peersAskedMax = 20;
 const skewMsWarn = 2_000;
 const skewMsFail = 60_000;
 const diskFreeBytesWarn = 2 * 2 ** 30;
-/** Two looks at one disk may differ by what was written in between. */
+/**
+ * Tolerance for deciding that two paths are on the same disk, since data may be written between the two measurements.
+ */
 const sameDiskBytes = 64 * 2 ** 20;
 
 type Check = () => Promise<Found> | Found;
@@ -155,7 +157,7 @@ async function engineCheck(context: OperationContext, tools: HostTools): Promise
   return bad(detail, todo);
 }
 
-/** The daemon itself uses the engine only as a member. */
+/** Checks the engine with the `docker` command, because the daemon connects to it only after joining a cluster. */
 async function engineWithoutCluster(tools: HostTools): Promise<Found> {
   const trouble = await tools.tryProgram('docker', ['version', '--format', '{{.Server.Version}}']);
   if (trouble === null) return good('answers `docker version`');
@@ -172,7 +174,7 @@ async function iptablesCheck(tools: HostTools): Promise<Found> {
   return bad(trouble, `run the daemon as root, with iptables (${how}): service names need it`);
 }
 
-/** The engine may keep its images on another disk. */
+/** Checks free disk space. The container engine may store its images on a different disk than the state directory. */
 async function diskCheck(context: OperationContext, tools: HostTools): Promise<Found> {
   const free = tools.stateDiskFreeBytes();
   const engine = await context.runtime?.engine();
@@ -191,7 +193,10 @@ async function diskCheck(context: OperationContext, tools: HostTools): Promise<F
 
 const noRoom = 'make room: writes are refused';
 
-/** Disks on which services write: what is wrong with them, or what is free where they are others than that of the state. */
+/**
+ * Describes the disks that services write to: their problems, or their free space if they are not the state directory's
+ * disk.
+ */
 async function dataFound(
   tools: HostTools,
 ): Promise<{ readonly said: readonly string[]; readonly todos: readonly string[] }> {
@@ -207,7 +212,10 @@ async function dataFound(
   };
 }
 
-/** Keys of the cluster should not stay on a host: one who reads their file can act as the cluster. */
+/**
+ * Warns if the cluster's recovery key is stored on this host, because anyone who can read the file can act as the
+ * cluster.
+ */
 function keysCheck(tools: HostTools): Found {
   const files = tools.keysFiles();
   if (files.length === 0) return good('kept on no host of the cluster');
@@ -217,7 +225,8 @@ function keysCheck(tools: HostTools): Found {
 async function minimumsCheck(context: OperationContext, node: NodeApi): Promise<Found> {
   const fact = node.fact('inventory', node.self.node)?.value as InventoryFact | undefined;
   if (fact === undefined) return warn('no inventory yet', 'run `trellis host rescan`');
-  // Inventories are taken rarely: an engine may have come or gone since.
+  // Query the engine again, because the inventory is refreshed rarely and the engine may have been installed or removed
+  // since.
   const { state = fact.engine.state, version = fact.engine.version } =
     (await context.runtime?.engine()) ?? {};
   const short = shortfalls({ ...fact, engine: { ...fact.engine, state, version } }).map(
@@ -238,7 +247,7 @@ function stateCheck(node: NodeApi): Found {
     : warn(detail, 'what is missing is fetched from the other hosts; check the disk');
 }
 
-/** By the wall clock in each member's inventory and the age of that fact. */
+/** Estimates clock skew from the timestamp in each member's inventory and the age of that status fact. */
 function clockCheck(context: OperationContext, node: NodeApi): Found {
   const names = new Map(node.hosts().map((host) => [host.node, host]));
   const skews = node.facts('inventory').flatMap((entry) => {
@@ -280,7 +289,10 @@ async function portsCheck(
   return bad(`not reachable: ${closed.join(', ')}`, 'open these ports between the hosts');
 }
 
-/** Asks the others whom they hold for alive; needs a login, as it runs on them. */
+/**
+ * Checks that the other members agree on which hosts are online. This requires a login, because it runs operations on
+ * them.
+ */
 async function membersCheck(context: OperationContext, node: NodeApi): Promise<Found> {
   const mine = liveNames(node.hosts().map(({ name, liveness }) => ({ name, state: liveness })));
   const others = node
@@ -308,7 +320,7 @@ async function membersCheck(context: OperationContext, node: NodeApi): Promise<F
   return warn(detail, 'look again in a few seconds; if it stays, check the links between them');
 }
 
-/** In the words of alerts, and before they are raised. */
+/** Reports the host problems that alerts cover, with the same wording, even before an alert is raised. */
 function surroundingsCheck(tools: HostTools): Found {
   const [first, ...others] = tools.faults();
   if (first === undefined) return good('nothing is in the way');
@@ -318,7 +330,10 @@ function surroundingsCheck(tools: HostTools): Found {
   );
 }
 
-/** In the words of `status`. What a service lacks is no fault of this host, so it is no failure here. */
+/**
+ * Reports service problems with the same wording as `status`. They are only warnings, because they are not problems of
+ * this host.
+ */
 function servicesCheck(context: OperationContext, node: NodeApi): Found {
   const [first, ...others] = serviceTroubles(node, context.leases);
   if (first === undefined) return good('all run as they are wanted, or are about to');

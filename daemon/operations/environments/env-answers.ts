@@ -1,6 +1,6 @@
 /**
- * Shapes of the answers about environments and their voters: types only, shared with the client's views.
- * A contract: add fields, never change or drop one.
+ * Response types for environments and their voters, shared with the CLI's views. These are a stable API: add fields,
+ * but never change or remove one.
  */
 import type { QuorumAnswer } from '../leases/lease-answers.ts';
 
@@ -8,7 +8,7 @@ export interface EnvRow {
   readonly name: string;
   readonly hosts: number;
   readonly live: number;
-  /** Empty where this host does not know: it is in another environment. */
+  /** The environment's voters. Empty for environments other than this host's, whose voters it does not know. */
   readonly voters: readonly string[];
   readonly hasQuorum: boolean | null;
   readonly frozen: boolean | null;
@@ -16,23 +16,30 @@ export interface EnvRow {
 }
 
 export interface EnvDetails extends EnvRow {
-  /** As operators have set it: 'auto' or the names of the voters wanted. */
+  /** The configured voters: 'auto' or a list of host names. */
   readonly votersWanted: 'auto' | readonly string[];
   readonly autoApply: string;
-  /** When steps that cost an outage may be taken, as `Sun 02:00-05:00 Europe/Berlin`. Absent: at any time. */
+  /**
+   * The maintenance window for steps that cause downtime, such as `Sun 02:00-05:00 Europe/Berlin`. If omitted, such
+   * steps may run at any time.
+   */
   readonly window?: string;
-  /** Further settings by their keys, as `env set` takes them. Absent: none is set. */
+  /** Other settings by key, in the form that `env set` accepts. Omitted if none are set. */
   readonly settings?: Readonly<Record<string, string>>;
-  /** Level that a host must have to change anything in the environment. */
+  /** The feature level that a host must support to make changes in the environment. */
   readonly level: number;
-  /** Highest level that all hosts have: `env set level` may raise it that far. */
+  /** The highest feature level that all hosts support, and so the maximum for `env set level`. */
   readonly levelMax: number;
   readonly quorum: QuorumAnswer;
-  /** The host that plans automatically; null: none. */
+  /** The host that creates plans automatically, or null if there is none. */
   readonly planner: { readonly host: string; readonly epoch: number } | null;
-  /** Lines for people about what each choice of voters loses; empty unless there are two hosts. */
+  /**
+   * The trade-offs of each possible voter configuration, as text for users. Empty unless the environment has two hosts.
+   */
   readonly choices: readonly string[];
-  /** Command that makes others the voters when those that do not answer are gone for good. Absent: enough answer. */
+  /**
+   * The command that replaces the voters if the unreachable ones are permanently lost. Omitted while there is a quorum.
+   */
   readonly remedy?: string;
 }
 

@@ -1,4 +1,4 @@
-/** `trellis env …`: environments, their voters and what they survive. */
+/** `trellis env …`: shows and configures environments, their voters and their fault tolerance. */
 import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';
@@ -32,7 +32,7 @@ import { quorumOf, votersOf } from './quorum.ts';
 import { shownSiteSettings, siteSettingPut } from './site-setting.ts';
 import { chooseVoters, twoHostChoices } from './voters.ts';
 
-/** One name, or several with commas. */
+/** One host name, or several separated by commas. */
 const hostsParam = z.string().min(1).max(500);
 const keys = [
   'voters',
@@ -165,7 +165,7 @@ interface SetGiven {
 async function set(context: OperationContext, given: SetGiven): Promise<EditAnswer> {
   const node = nodeOf(context, given);
   const { key, value } = given;
-  // The words for a window say how to write one, and how to have none.
+  // An empty `window` is left to its own parser, whose error explains the syntax and how to turn the window off.
   if (key !== 'window' && value.includes(''))
     throw new ClusterError('INVALID', {
       reason: `${key} needs a value: see \`trellis help env set\``,
@@ -174,10 +174,10 @@ async function set(context: OperationContext, given: SetGiven): Promise<EditAnsw
   const message = `environment ${node.env}: ${key} ${value.join(' ')}`;
   const { put, warnings } = putOf(node, key, value);
   const lost = key === 'voters' ? lostMajority(leaseWorld(context, given), null) : null;
-  // Voters change by their own votes.
+  // Changing the voters requires a quorum of the current voters.
   const without = lost === null ? null : `no majority of the voters answers${whenGone(lost)}`;
   if (without !== null && given.wait && !given.dryRun) throw refused(node.env, without);
-  // Such settings are no part of a plan, and must not commit edits that nobody has applied.
+  // These settings are not part of a plan, so changing them must not commit other edits that have not been applied yet.
   const noPlan = ['frozen', 'window', ...siteSettingKeys].includes(key) && isPlanStale(node);
   const answer = await editAndPlan(context, { ...given, noPlan }, { message, puts: [put] });
   const notes = [
@@ -235,7 +235,7 @@ function putOf(
   }
 }
 
-/** Null: there is none. */
+/** Parses and normalizes a maintenance window. Returns null for 'off'. */
 function windowOf(text: string): string | null {
   if (text === 'off') return null;
   const spans = parseWindows(text);
@@ -253,7 +253,7 @@ export function oneOf(key: string, value: readonly string[], choices: readonly s
   throw new ClusterError('INVALID', { reason });
 }
 
-/** Voters change one at a time: at the end of it the configuration is the wanted one. */
+/** Waits until the voters match the requested set. Voters are added or removed one at a time. */
 async function waitForVoters(
   context: OperationContext,
   wanted: readonly string[],
@@ -288,7 +288,10 @@ interface ForceGiven {
   readonly dryRun: boolean;
 }
 
-/** Runs on one of the survivors: their guards vote, others have no say. */
+/**
+ * Forces a new set of voters. The call is forwarded to a surviving host, because only the survivors' guard processes
+ * can vote.
+ */
 async function forceVoters(
   context: OperationContext,
   given: ForceGiven,
@@ -320,7 +323,7 @@ async function forceVoters(
   const survivor = voters.find((voter) => voter.liveness === 'alive');
   if (!isHere) {
     if (survivor === undefined) throw refused(node.env, 'none of the survivors answers');
-    // Removed hosts count as dead there by themselves.
+    // The survivor automatically treats removed hosts as dead, so they are not passed on.
     const members = dead.filter(({ id }) => !removed.some((one) => one.id === id));
     const call = { voters: answer.voters, dead: members.map(nameOf), confirm: node.env };
     return (await runOn(context, survivor, {
@@ -335,7 +338,10 @@ async function forceVoters(
   return answer;
 }
 
-/** Voters that are members no longer. They stay voters until others are chosen, although no guard speaks with them. */
+/**
+ * Returns the voters that were removed from the cluster. They count as voters until they are replaced, although no
+ * guard communicates with them.
+ */
 function removedVoters(world: LeaseWorld): readonly FormerHost[] {
   return votersOf(world)
     .filter((id) => !world.hosts.has(id))
@@ -355,7 +361,7 @@ function survivorsOf(
   return distinct(hosts);
 }
 
-/** Removed voters too, named or not: taking a host out for good has declared it dead already. */
+/** Returns the hosts declared dead, plus all removed voters, because removing a host already declares it dead. */
 function deadOf(
   node: NodeApi,
   words: readonly string[],
@@ -367,7 +373,7 @@ function deadOf(
   return distinct([...named, ...removed]);
 }
 
-/** By name or the beginning of its id. A member has its name before it. */
+/** Finds a removed host by name or ID prefix. A current member with the same name takes precedence. */
 function removedAs(node: NodeApi, name: string, removed: readonly FormerHost[]): FormerHost | null {
   if (node.hosts().some((host) => host.name === name)) return null;
   const isMeant = (one: FormerHost): boolean =>
@@ -375,7 +381,7 @@ function removedAs(node: NodeApi, name: string, removed: readonly FormerHost[]):
   return removed.find(isMeant) ?? null;
 }
 
-/** By comma or apart. */
+/** Splits host names that are given as separate arguments or separated by commas. */
 function namesIn(words: readonly string[]): readonly string[] {
   return words.flatMap((word) => word.split(',')).filter((name) => name !== '');
 }
@@ -384,7 +390,10 @@ function distinct<T extends { readonly id: HostId }>(hosts: readonly T[]): reado
   return [...new Map(hosts.map((host) => [host.id, host])).values()];
 }
 
-/** Every present voter is a survivor or declared dead: a forgotten one would go on voting in the old configuration. */
+/**
+ * Checks that every current voter is either a survivor or declared dead. An unlisted voter would keep voting in the old
+ * configuration.
+ */
 function assertCovers(world: LeaseWorld, known: readonly HostId[], survivors: number): void {
   const { node } = world;
   const voters = votersOf(world);
@@ -394,7 +403,7 @@ function assertCovers(world: LeaseWorld, known: readonly HostId[], survivors: nu
       node.env,
       `${forgotten.join(', ')} votes now and is neither a survivor nor declared dead`,
     );
-  // A voter that was removed counts as lost here too, whatever this host has heard of it last.
+  // A removed voter also counts as lost here, regardless of its last known status.
   const isLost = lostMajority(world, null) !== null || !quorumOf(world).hasQuorum;
   if (!isLost && voters.length > 0 && survivors >= majorityOf(voters.length)) {
     throw refused(
@@ -404,7 +413,9 @@ function assertCovers(world: LeaseWorld, known: readonly HostId[], survivors: nu
   }
 }
 
-/** Nobody is dead where the only voters that are left have lost memory. */
+/**
+ * Describes the risk of forcing the voters. `dead` is empty if all voters are still present but have lost their state.
+ */
 function forceRisk(dead: readonly string[]): string {
   return dead.length === 0
     ? 'a voter that is neither named nor seen here may go on by itself, and two hosts may run exclusive work at once'

@@ -1,16 +1,21 @@
-/** `trellis env set level`: allows what came with a new release, once every host has it. */
+/**
+ * `trellis env set level`: raises the feature level, which enables a new release's features once every host runs it.
+ */
 import { firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 
-/** Level that every host of the environment has, also one that is off. */
+/** The highest feature level that every host in the environment supports, including offline hosts. */
 export function levelOfAll(node: NodeApi): number {
   return Math.min(knownLevel, ...hostsOf(node).map(({ level }) => level ?? firstLevel));
 }
 
-/** Throws INVALID for what is no level, CONFLICT while a host is older or has not said what it knows. */
+/**
+ * Builds the write that raises the feature level. Throws INVALID for a bad level, or CONFLICT if a host does not
+ * support it or has not reported its level.
+ */
 export function raisedLevel(
   node: NodeApi,
   value: readonly string[],

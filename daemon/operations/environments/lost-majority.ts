@@ -1,6 +1,6 @@
 /**
- * Voters of whom no majority answers, or would answer without one of them, and the command that makes others the voters. A voter
- * that was removed counts as lost, whether it runs or not: no guard speaks with it any more.
+ * Detects that the voters have lost their quorum, or would lose it without a given host, and builds the command that
+ * replaces them. A removed voter counts as lost even if it is still running, because no guard communicates with it.
  */
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';
@@ -11,13 +11,16 @@ import type { LeaseWorld } from '../leases/lease-world.ts';
 import { quorumOf, votersOf } from './quorum.ts';
 
 export interface LostMajority {
-  /** Hosts that answer and can be made the voters. Empty: none does. */
+  /** Reachable hosts that can become the new voters. Empty if there are none. */
   readonly survivors: readonly HostView[];
-  /** Members that vote and do not answer; those that were removed are none. */
+  /** Voters that are cluster members but unreachable. Removed hosts are not included. */
   readonly dead: readonly HostView[];
 }
 
-/** Null: enough voters are left, or none are known. `without`: a host that is taken for lost; null: none is. */
+/**
+ * Returns details of a lost quorum, or null if enough voters remain or none are known. `without` optionally names a
+ * host to treat as lost.
+ */
 export function lostMajority(world: LeaseWorld, without: HostId | null): LostMajority | null {
   const voters = votersOf(world);
   const rows = quorumOf(world).voters;
@@ -35,7 +38,7 @@ export function lostMajority(world: LeaseWorld, without: HostId | null): LostMaj
   };
 }
 
-/** The command for people. */
+/** Formats the `env force-voters` command to suggest to the user. */
 export function forceCommand({ survivors, dead }: LostMajority): string {
   const listed = (hosts: readonly HostView[]): string => hosts.map(({ name }) => name).join(',');
   const voters = survivors.length === 0 ? 'HOST' : listed(survivors);
@@ -43,7 +46,10 @@ export function forceCommand({ survivors, dead }: LostMajority): string {
   return `trellis env force-voters --voters ${voters}${gone}`;
 }
 
-/** Command that takes a dead host out for good: others are made the voters first where it is needed for a majority. */
+/**
+ * Formats the commands that permanently remove a dead host, replacing the voters first if the host is needed for a
+ * quorum.
+ */
 export function removalOf(world: LeaseWorld, name: string): string {
   const remove = `\`trellis host remove ${name}\``;
   const host = [...world.hosts.values()].find((one) => one.name === name);
@@ -51,19 +57,22 @@ export function removalOf(world: LeaseWorld, name: string): string {
   return lost === null ? remove : `first \`${forceCommand(lost)}\`, then ${remove}`;
 }
 
-/** For people, when no majority answers. Null: one does. */
+/** Returns advice for restoring a lost quorum, or null if there is a quorum. */
 export function remedyOf(world: LeaseWorld): string | null {
   const lost = lostMajority(world, null);
   if (lost === null) return null;
   const voters = votersOf(world);
   const members = voters.filter((id) => world.hosts.has(id)).length;
-  // Removed hosts do not come back.
+  // Removed hosts cannot come back, so replacing the voters is the only option.
   if (members < majorityOf(voters.length))
     return `make others the voters: \`${forceCommand(lost)}\``;
   return `bring ${lost.dead.map(({ name }) => name).join(', ')} back; when gone for good: \`${forceCommand(lost)}\``;
 }
 
-/** Where no voter is left, any hosts may follow: this one first, since it is there to be asked. */
+/**
+ * Suggests new voters when none of the old ones remain. Any online host qualifies, and this host comes first because it
+ * is known to be reachable.
+ */
 function freshVoters({ node, hosts }: LeaseWorld, without: HostId | null): readonly HostView[] {
   const alive = [...hosts.values()].filter(
     ({ id, env, liveness }) => id !== without && env === node.env && liveness === 'alive',

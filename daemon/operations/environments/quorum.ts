@@ -1,4 +1,4 @@
-/** Voters of the environment as this host sees them, and what further losses would cost, in words. */
+/** Reports the environment's voters as seen from this host, and describes the effect of further host failures. */
 import type { HostId } from '../../../crdt/ids.ts';
 import { majorityOf } from '../../lease/model.ts';
 import type { VoterConfig } from '../../lease/model.ts';
@@ -12,9 +12,9 @@ export function quorumOf(world: LeaseWorld): QuorumAnswer {
   const size = voters.length;
   const answering = voters.filter((voter) => voter.isReachable && !voter.isSilent);
   const needed = size === 0 ? 0 : majorityOf(size);
-  // Guards hear each other also where a vote is silent.
+  // Guards can reach each other even while one of them is not voting, so reachability alone does not imply a quorum.
   const isEnough = size > 0 && answering.length >= needed;
-  // A guard that has just begun does not know the voters yet, and says nothing of them.
+  // A guard that has just started does not know the voters yet, so its view of the quorum is ignored.
   const isDoubted =
     world.status !== null && world.status.chosen !== null && !world.status.hasQuorum;
   const hasQuorum = isEnough && !isDoubted;
@@ -36,7 +36,7 @@ export function quorumOf(world: LeaseWorld): QuorumAnswer {
   };
 }
 
-/** In the order of `QuorumAnswer.voters`. */
+/** Returns the voters' IDs in the same order as `QuorumAnswer.voters`. */
 export function votersOf(world: LeaseWorld): readonly HostId[] {
   return newestConfig(world)?.voters ?? [];
 }
@@ -60,7 +60,7 @@ function voterRow(world: LeaseWorld, host: HostId): VoterRow {
   };
 }
 
-/** Higher generations replace every lower one, whatever their number. */
+/** Returns the newest known voter configuration. A higher generation always wins, regardless of the sequence number. */
 function newestConfig(world: LeaseWorld): VoterConfig | null {
   const known = [world.status?.chosen, ...world.facts.map(({ fact }) => fact.chosen)];
   const configs = known.flatMap((chosen) => {
@@ -70,7 +70,7 @@ function newestConfig(world: LeaseWorld): VoterConfig | null {
   return configs.toSorted((a, b) => b.generation - a.generation || b.n - a.n)[0] ?? null;
 }
 
-/** Facts come from other hosts: what is not understood is passed over. */
+/** Validates a voter configuration from another host's status fact. Malformed ones are ignored. */
 function isConfig(value: unknown): value is VoterConfig {
   const config = value as Partial<VoterConfig> | null | undefined;
   return (

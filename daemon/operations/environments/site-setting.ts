@@ -1,4 +1,4 @@
-/** `trellis env set acme.… | lb.…`: settings of an environment about its sites. */
+/** `trellis env set acme.… | lb.…`: the environment's certificate and load balancer settings for sites. */
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import {
   settingPointer,
@@ -9,7 +9,7 @@ import type { SiteSettingKey } from '../../../crdt/sites/site-settings.ts';
 import type { SiteSettings } from '../../../crdt/sites/site.ts';
 import { ClusterError } from '../../errors.ts';
 
-/** 'off' takes a setting away. Throws INVALID. */
+/** Builds the write for a site setting. The value 'off' removes the setting. Throws INVALID. */
 export function siteSettingPut(key: SiteSettingKey, words: readonly string[]): LeafPut {
   const isOff = ['off', 'none'].includes(words.join(' '));
   const value = isOff ? null : siteSettings[key].read(words);
@@ -18,7 +18,7 @@ export function siteSettingPut(key: SiteSettingKey, words: readonly string[]): L
   throw new ClusterError('INVALID', { reason });
 }
 
-/** By key, as `env set` takes them. */
+/** Returns the site settings by key, in the form that `env set` accepts. */
 export function shownSiteSettings(settings: SiteSettings = {}): Readonly<Record<string, string>> {
   return Object.fromEntries(
     siteSettingKeys.flatMap((key) => {

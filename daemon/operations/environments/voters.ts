@@ -1,4 +1,4 @@
-/** From what operators type to a list of voters, and what each choice of voters loses, in plain words. */
+/** Parses an operator's choice of voters and explains the trade-offs of each choice. */
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
@@ -8,12 +8,12 @@ import type { NodeApi } from '../../node-api.ts';
 import { findHost } from '../find-host.ts';
 
 export interface VoterChoice {
-  /** Sorted; null: chosen by the planner's holder. */
+  /** Sorted host IDs, or null if the host that holds the planner lease selects the voters automatically. */
   readonly voters: readonly HostId[] | null;
   readonly warnings: readonly string[];
 }
 
-/** 'auto', 'pair', 'witness H', 'h1,h2,h3' or 'h1 h2 h3'. Fails with INVALID, NOT_FOUND, AMBIGUOUS. */
+/** Parses 'auto', 'pair', 'witness H', 'h1,h2,h3' or 'h1 h2 h3'. Throws INVALID, NOT_FOUND or AMBIGUOUS. */
 export function chooseVoters(node: NodeApi, words: readonly string[]): VoterChoice {
   const parts = words.flatMap((word) => word.split(',')).filter((part) => part !== '');
   const [first, ...rest] = parts;
@@ -41,7 +41,7 @@ function pair(node: NodeApi, rest: readonly string[]): VoterChoice {
   return listed(node, hosts);
 }
 
-/** The witness votes and holds nothing: the other two are those that carry roles. */
+/** Selects two regular hosts plus a witness. The witness only votes, and the other two run the services. */
 function witness(node: NodeApi, rest: readonly string[]): VoterChoice {
   if (rest.length !== 1) throw invalid('`witness` is followed by the one host that only votes');
   const third = findHost(node, rest[0] ?? '');
@@ -98,7 +98,10 @@ function membersOf(node: NodeApi): HostView[] {
     .toSorted((a, b) => compareText(a.name, b.name));
 }
 
-/** For two hosts, where no choice is without a price. Empty otherwise. */
+/**
+ * Describes the voter options for a two-host environment, each of which has a drawback. Empty for any other number of
+ * hosts.
+ */
 export function twoHostChoices(node: NodeApi, voters: readonly string[]): string[] {
   const [a, b, ...more] = membersOf(node).filter(
     (host) => host.roles.length > 0 || voters.includes(host.name),

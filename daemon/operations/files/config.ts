@@ -1,4 +1,7 @@
-/** `trellis config …`: the values of this environment, where each comes from, and who set it. */
+/**
+ * `trellis config …`: shows and sets this environment's configuration values, including where each comes from and who
+ * set it.
+ */
 import { z } from 'zod';
 import { textOfValue } from '../../../crdt/files/model.ts';
 import type { ConfigValue } from '../../../crdt/files/model.ts';
@@ -50,7 +53,7 @@ export const configOperations: readonly Operation[] = [
     ...changeCommon,
     command: 'set',
     summary: 'give this environment its own value; services that use it follow',
-    // The audit log leaves out a parameter that is called `text`.
+    // The parameter is named `text` so that the audit log redacts it.
     params: params({ name: nameParam, text: valueParam, ...changeShape, now: nowParam }),
     run: (context, given) => {
       const value = findValue(nodeOf(context, given), given.name);
@@ -108,7 +111,10 @@ function originOf(value: ConfigValue): ValueRow['from'] {
   return textOfValue(value) === null ? 'unset' : 'missing';
 }
 
-/** By id: the newest edit that wrote what counts now. Of two edits side by side that is the one that won. */
+/**
+ * Finds, for each value ID, the newest edit that wrote the current value. For concurrent edits, this is the one that
+ * won.
+ */
 async function settersOf(
   node: NodeApi,
   values: readonly ConfigValue[],

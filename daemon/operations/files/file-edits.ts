@@ -1,4 +1,4 @@
-/** Edits that concern values and files: the checks before them, and the writes that others add to theirs. */
+/** Validation and writes for edits that change configuration values and files. */
 import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
@@ -30,7 +30,7 @@ export const valueParam = z.string().check((context) => {
   if (fault !== null) context.issues.push({ code: 'custom', message: fault, input: context.value });
 });
 
-/** Why some host could not make its files after an edit, and could before it; '' when nothing is against the edit. */
+/** Returns the reasons why an edit would newly prevent some host from rendering its files, or '' if there are none. */
 export function newFileFaults(node: NodeApi, after: EnvView): string {
   const now = node.envView();
   if ([now, after].every((view) => view.values.size + view.configFiles.size === 0)) return '';
@@ -41,7 +41,7 @@ export function newFileFaults(node: NodeApi, after: EnvView): string {
   return withMore(causes, faultsNamedMax).join('; ');
 }
 
-/** Writes for `--set`. `puts`: the edit of the file, which may make the values. */
+/** Builds the writes for `--set`. `puts` is the file's own edit, which may declare the values. */
 export function setPuts(
   node: NodeApi,
   puts: readonly LeafPut[],
@@ -56,13 +56,16 @@ export function setPuts(
   });
 }
 
-/** Services of the plan in force whose copy has something that `isMeant` holds for. */
+/** Returns the services in the active plan whose values and files match `isMeant`. */
 function servicesWith(node: NodeApi, isMeant: (given: Given) => boolean): readonly Service[] {
   const planned = node.committedPlan()?.inputs.services ?? [];
   return planned.filter(({ given }) => given !== undefined && isMeant(given));
 }
 
-/** Names of the services that use a value or a file that an apply names, also of those that other files have made. */
+/**
+ * Returns the names of the services that use a value or file from this apply, including services defined in other
+ * files.
+ */
 export function usersIn(
   node: NodeApi,
   file: Pick<DesiredFile, 'values' | 'configFiles'>,
@@ -78,7 +81,7 @@ export function usersIn(
   ).map(({ name }) => name);
 }
 
-/** One edit of a value or a file; `wait` and `now` are for the services that use it. Fails with INVALID. */
+/** Writes one change to a value or file. `wait` and `now` apply to the services that use it. Fails with INVALID. */
 export async function editGiven(
   context: OperationContext,
   given: Change,
@@ -95,13 +98,13 @@ export async function editGiven(
   const services = usersIn(node, edit.of).flatMap((name) => after.services.get(name) ?? []);
   const change = { services, message: edit.message, also: edit.puts };
   const answer = await changeServices(context, given, change, () => []);
-  // A value may be part of any file.
+  // Any file may use a changed value, so wait for all of them.
   const files = edit.of.configFiles ?? [...after.configFiles.values()];
   if (given.wait && !given.dryRun) await waitForHostFiles(context, files, given.timeoutMs);
   return answer;
 }
 
-/** Writes that make a file say this. */
+/** Builds the writes that make a file object match the given spec. */
 export function filePuts(node: NodeApi, object: ObjectId, said: FileSpec): readonly LeafPut[] {
   const now = node.reader(envDoc(node)).leaves(object);
   const wanted = objectToLeaves('file', said);
@@ -111,13 +114,16 @@ export function filePuts(node: NodeApi, object: ObjectId, said: FileSpec): reado
     .map((pointer) => ({ object, pointer, value: wanted.get(pointer) ?? null }));
 }
 
-/** The service with the values and files that the plan in force gives it. */
+/** Returns the service together with the values and files that it has in the active plan. */
 export function asPlanned(node: NodeApi, service: Service): Service {
   const { given } = node.committedPlan()?.inputs.services.find(({ id }) => id === service.id) ?? {};
   return given === undefined ? service : { ...service, given };
 }
 
-/** Writes that give the values and files of a former description their former content, for all who use them. */
+/**
+ * Builds the writes that restore the values and files of a previous service spec. This affects every service that uses
+ * them.
+ */
 export function formerPuts(node: NodeApi, { given }: Service): readonly LeafPut[] {
   const { values, configFiles } = node.envView();
   const ofValues = (given?.values ?? []).flatMap(([name, text]): LeafPut[] => {

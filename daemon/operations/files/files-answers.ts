@@ -1,32 +1,38 @@
-/** Shapes of the answers about values and files. A contract: add fields, never change or drop one. */
+/**
+ * Response types for configuration values and files. These are a stable API: add fields, but never change or remove
+ * one.
+ */
 import type { EditAnswer } from '../edit-answers.ts';
 
 export interface ValueRow {
   readonly name: string;
-  /** Null: it is not set, and has no default. */
+  /** The current value, or null if it is not set and has no default. */
   readonly value: string | null;
-  /** `missing`: it is required. `unset`: it is optional. */
+  /**
+   * Where the value comes from. `missing` means that a required value is not set, and `unset` that an optional one is
+   * not set.
+   */
   readonly from: 'environment' | 'default' | 'missing' | 'unset';
   readonly default: string | null;
   readonly description: string;
-  /** The edit that wrote the value. Null: there is no value, or this host knows the edit no more. */
+  /** The edit that set the value. Null if there is no value or this host no longer has that edit. */
   readonly setBy: { readonly operator: string; readonly at: string; readonly edit: string } | null;
-  /** Services, and files on hosts as 'file NAME'. */
+  /** The services that use the value, and host files that use it, listed as 'file NAME'. */
   readonly usedBy: readonly string[];
-  /** The file that declares it. */
+  /** The file that declares the value. */
   readonly source: string;
 }
 
 export interface FileText {
   readonly kind: 'template' | 'content';
-  /** Null: it is large, or no text, and travels as a blob. */
+  /** The text, or null if the content is large or binary and is stored as a blob. */
   readonly text: string | null;
   readonly blob: string | null;
 }
 
 export interface FileRow {
   readonly name: string;
-  /** Of its own text; null: it has only variants. */
+  /** The kind of the file's default content, or null if it has only variants. */
   readonly kind: FileText['kind'] | null;
   readonly variants: number;
   readonly onChange: 'restart' | 'reload' | 'none';
@@ -34,17 +40,17 @@ export interface FileRow {
   readonly mode: string;
   readonly owner: string;
   readonly mounts: readonly { readonly service: string; readonly mount: string }[];
-  /** Null: it is only in containers. */
+  /** Where the file is written on hosts, or null if it is only mounted into containers. */
   readonly onHosts: { readonly path: string; readonly role: string } | null;
   readonly source: string;
 }
 
 export interface FileDetails extends FileRow {
-  /** In the order in which they are tried; `when` is null for the file's own text. */
+  /** The file's variants, in the order in which they are matched. `when` is null for the default content. */
   readonly texts: readonly (FileText & {
     readonly when: Readonly<Record<string, string>> | null;
   })[];
-  /** As the host that was named gets it. Absent: none was named. */
+  /** The file as rendered for the requested host. Omitted if no host was requested. */
   readonly filled?: Omit<FileText, 'kind'> & { readonly host: string };
 }
 

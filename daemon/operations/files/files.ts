@@ -1,4 +1,6 @@
-/** `trellis file …`: the files of this environment, each as a host gets it, and new content by command. */
+/**
+ * `trellis file …`: lists this environment's configuration files, renders one for a host, and sets a file's content.
+ */
 import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
@@ -59,12 +61,12 @@ export const filesOperations: readonly Operation[] = [
     params: params({
       name: nameParam,
       text: z.string().optional(),
-      /** In the place of `text`: content that `file/put` has brought into the cluster. */
+      /** An alternative to `text`: the hash of content uploaded with `file/put`. */
       blob: z
         .string()
         .regex(/^[0-9a-f]{64}$/)
         .optional(),
-      /** Absent: as the file is; a new one is `content`. */
+      /** How to treat the content. If omitted, an existing file keeps its kind and a new file is `content`. */
       as: z.enum(['template', 'content']).optional(),
       ...changeShape,
       now: nowParam,
@@ -107,7 +109,7 @@ function textOf({ template, content, blob }: FileBody): FileText {
   return { kind, text: template ?? content ?? null, blob: blob ?? null };
 }
 
-/** Fails with NOT_FOUND, and with CONFLICT where the host could not make it. */
+/** Returns a file's details. Throws NOT_FOUND, or CONFLICT if the file cannot be rendered for the host. */
 function detailsOf(
   node: NodeApi,
   { name, host }: { readonly name: string; readonly host?: string | undefined },
@@ -142,7 +144,7 @@ interface NewBody {
   readonly as?: FileText['kind'] | undefined;
 }
 
-/** Fails with INVALID. */
+/** Validates the new content of a file. Throws INVALID. */
 function bodyOf(node: NodeApi, { name, text, blob, as }: NewBody): FileBody {
   const refuse = (reason: string): never => {
     throw new ClusterError('INVALID', { reason });
@@ -163,7 +165,7 @@ function bodyOf(node: NodeApi, { name, text, blob, as }: NewBody): FileBody {
   return wrong === null ? { template: text } : refuse(`template ${name}, ${wrong}`);
 }
 
-/** Also of a file that nothing uses yet. */
+/** Validates a template's syntax and references, even if nothing uses the file yet. */
 function templateFault(node: NodeApi, template: string): string | null {
   const found = namesIn(template);
   if ('fault' in found) return found.fault;

@@ -1,4 +1,4 @@
-/** Waiting until files with a `path` lie on their hosts. */
+/** Waits until files that have a `path` are written on their hosts. */
 import { filesTopic, readFilesFact } from '../../../crdt/facts/files-fact.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { ClusterError } from '../../errors.ts';
@@ -8,7 +8,7 @@ import type { OperationContext } from '../operation.ts';
 import { roundedSeconds } from '../time-words.ts';
 import { until } from '../until.ts';
 
-/** Hosts that do not answer are not waited for. Throws SERVICE_FAILED, TIMED_OUT. */
+/** Waits for the files on all online hosts; unreachable hosts are skipped. Throws SERVICE_FAILED or TIMED_OUT. */
 export async function waitForHostFiles(
   context: OperationContext,
   files: readonly { readonly name: string }[] | undefined,
@@ -29,7 +29,7 @@ export async function waitForHostFiles(
   });
 }
 
-/** Throws where a host has said that it cannot write one. */
+/** Lists the hosts that have not written the files yet. Throws if a host reports that it cannot write one. */
 function hostsBehind(node: NodeApi, names: ReadonlySet<string>): readonly string[] {
   const committed = node.committedPlan();
   const files = (committed?.inputs.configFiles ?? []).filter(

@@ -1,4 +1,7 @@
-/** Writes settings of the firewall. They are no part of a plan, and must not commit edits that nobody has applied. */
+/**
+ * Writes firewall settings. They are not part of a plan, so changing them must not commit other edits that have not
+ * been applied yet.
+ */
 import type { Edit } from '../../../crdt/document/leaves.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { nodeOf } from '../member-access.ts';
@@ -15,7 +18,7 @@ export async function editFirewall(
   const node = nodeOf(context, options);
   const noPlan = isPlanStale(node);
   const answer = await editAndPlan(context, { ...options, noPlan }, edit);
-  // Hosts touch nothing until there is a plan, be it an empty one.
+  // Hosts do not change their firewall until a plan exists, even an empty one.
   const isFirst = node.committedPlan() === null;
   if (isFirst && !noPlan && options.dryRun !== true) await commit(context, proposePresent(node));
   const waits = isFirst && noPlan ? ['hosts follow after the first `trellis plan apply`'] : [];

@@ -1,15 +1,18 @@
 /**
- * Shapes of the answers about the firewall: types only, shared with the client's views.
- * A contract: add fields, never change or drop one.
+ * Response types for the firewall, shared with the CLI's views. These are a stable API: add fields, but never change or
+ * remove one.
  */
 import type { FirewallReport, Kept } from '../../../plugins/firewall/report-shapes.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 
 export interface FirewallAnswer extends FirewallReport {
   readonly host: string;
-  /** Of the environment; with the state `supposed`, the one that was asked about. */
+  /** The environment's firewall policy or, when the state is `supposed`, the policy being previewed. */
   readonly policy: 'own' | 'declared' | 'closed' | 'off';
-  /** Hosts that count for a service: all that may run it, or those that do. */
+  /**
+   * Which hosts a service's firewall rules cover: all hosts that may run it (`potential`), or only those that do
+   * (`actual`).
+   */
   readonly hosts: 'potential' | 'actual';
 }
 

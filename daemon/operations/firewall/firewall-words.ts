@@ -1,4 +1,4 @@
-/** Words about the firewall that terminal and page share. Pure. */
+/** Pure functions that format firewall information for both the CLI and the web UI. */
 import { firstOf } from '../../../crdt/listed.ts';
 import type { FirewallRow, RefusedRow } from '../../../plugins/firewall/report-shapes.ts';
 import type { FirewallAnswer, FirewallKeptAnswer } from './firewall-answers.ts';
@@ -23,7 +23,10 @@ export function fromWords({ from }: FirewallRow): string {
   return firstOf(from, namesShown) || 'nobody';
 }
 
-/** '12,031 let in; 17 refused, last 198.51.100.9'; '' where nothing was counted. */
+/**
+ * Formats a rule's counters, such as '12,031 allowed; 17 refused, last from 198.51.100.9'. Returns '' if nothing was
+ * counted.
+ */
 export function countWords({
   letIn = 0,
   refused = 0,

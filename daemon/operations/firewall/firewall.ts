@@ -1,4 +1,7 @@
-/** `trellis firewall …`: who is let in where, rules on trial, and ports of other programs. */
+/**
+ * `trellis firewall …`: shows who can reach which ports, confirms rules that are on trial, and opens or closes ports of
+ * programs that Trellis does not manage.
+ */
 import { z } from 'zod';
 import {
   firewallDefaults,
