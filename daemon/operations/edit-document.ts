@@ -26,8 +26,8 @@ export async function editDocument(
       done = { hash: hash ?? done.hash, changed: done.changed + changed };
     } catch (error) {
       if (done.changed === 0) throw error;
-      const reason = `${index} of ${pieces.length} parts were written, then: ${reasonOf(error)}`;
-      throw new ClusterError('CONFLICT', { reason, todo: 'do the same again' }, error);
+      const reason = `${index} of ${pieces.length} parts were written before this error: ${reasonOf(error)}`;
+      throw new ClusterError('CONFLICT', { reason, todo: 'run the command again' }, error);
     }
   }
   const unheard = done.hash === null ? null : unheardWords(nodeOf(context));

@@ -31,7 +31,7 @@ import type { Operation, OperationContext } from '../operation.ts';
 import { serviceTroubles } from '../services/service-troubles.ts';
 import type { HostTools } from '../tools.ts';
 
-const lookAtLog = `look at the log of the daemon: ${logPlace}`;
+const lookAtLog = `check the daemon log: ${logPlace}`;
 const checkTimeoutMs = 5_000;
 const probeTimeoutMs = 1_500;
 /** Maximum number of members to probe and query. The rest of a large cluster is skipped. */
@@ -51,7 +51,7 @@ export function doctorOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'cluster',
       command: 'doctor',
-      summary: 'check what this host needs to work',
+      summary: 'Check this host for configuration and health problems',
       access: 'viewer',
       privilege: 'none',
       isMutation: false,
@@ -122,7 +122,7 @@ function conditionalChecks(node: NodeApi, tools: HostTools): (readonly [string, 
 async function runCheck(context: OperationContext, name: string, check: Check): Promise<CheckRow> {
   const late = Promise.withResolvers<Found>();
   const timer = context.clock.setTimer(checkTimeoutMs, () =>
-    late.resolve(bad(`no answer within ${checkTimeoutMs / 1000} s`, lookAtLog)),
+    late.resolve(bad(`the check timed out after ${checkTimeoutMs / 1000} s`, lookAtLog)),
   );
   try {
     return { name, ...(await Promise.race([check(), late.promise])) };
@@ -140,7 +140,10 @@ function clusterCheck(node: NodeApi | null): Found {
   return bad(removed.message, 'run `trellis leave`, then join with a new invitation');
 }
 
-const notInitialised = warn('this host belongs to none', 'run `trellis init` or `trellis join`');
+const notInitialised = warn(
+  'this host belongs to no cluster',
+  'run `trellis init` or `trellis join`',
+);
 
 async function engineCheck(context: OperationContext, tools: HostTools): Promise<Found> {
   if (context.runtime === null) return engineWithoutCluster(tools);
@@ -153,25 +156,29 @@ async function engineCheck(context: OperationContext, tools: HostTools): Promise
     return bad(`${detail}: ${said}`, faults.map(({ todo }) => todo).join('; '));
   }
   const detail = `${engine.state} at ${engine.endpoint}: ${engine.reason ?? 'no reason given'}`;
-  const todo = 'start the container engine, or set DOCKER_HOST; `npm start` as root installs one';
+  const todo =
+    'start the container engine or set DOCKER_HOST; running `npm start` as root installs one';
   return bad(detail, todo);
 }
 
 /** Checks the engine with the `docker` command, because the daemon connects to it only after joining a cluster. */
 async function engineWithoutCluster(tools: HostTools): Promise<Found> {
   const trouble = await tools.tryProgram('docker', ['version', '--format', '{{.Server.Version}}']);
-  if (trouble === null) return good('answers `docker version`');
+  if (trouble === null) return good('`docker version` works');
   return warn(
     trouble,
-    `${tools.installCommand(['dockerd'])}, unless it is there and only has to be started`,
+    `start the container engine; if it is not installed: ${tools.installCommand(['dockerd'])}`,
   );
 }
 
 async function iptablesCheck(tools: HostTools): Promise<Found> {
   const trouble = await tools.tryProgram('iptables', ['-w', '2', '-t', 'nat', '-S']);
-  if (trouble === null) return good('rules can be read');
+  if (trouble === null) return good('iptables rules are readable');
   const how = tools.installCommand(['iptables']);
-  return bad(trouble, `run the daemon as root, with iptables (${how}): service names need it`);
+  return bad(
+    trouble,
+    `run the daemon as root with iptables installed (${how}): service names do not work without it`,
+  );
 }
 
 /** Checks free disk space. The container engine may store its images on a different disk than the state directory. */
@@ -188,10 +195,10 @@ async function diskCheck(context: OperationContext, tools: HostTools): Promise<F
   const todos = [...(free < defaultConfig.diskFloorBytes ? [noRoom] : []), ...data.todos];
   if (todos.length > 0) return bad(whole, [...new Set(todos)].join('; '));
   const least = Math.min(free, ofImages ?? free);
-  return least < diskFreeBytesWarn ? warn(whole, 'make room for images') : good(whole);
+  return least < diskFreeBytesWarn ? warn(whole, 'free up disk space for images') : good(whole);
 }
 
-const noRoom = 'make room: writes are refused';
+const noRoom = 'free up disk space: writes are being rejected';
 
 /**
  * Describes the disks that services write to: their problems, or their free space if they are not the state directory's
@@ -218,8 +225,11 @@ async function dataFound(
  */
 function keysCheck(tools: HostTools): Found {
   const files = tools.keysFiles();
-  if (files.length === 0) return good('kept on no host of the cluster');
-  return warn(`it lies on this host, in ${files.join(', ')}`, 'move it to a safe place');
+  if (files.length === 0) return good('not stored on this host');
+  return warn(
+    `the key is stored on this host in ${files.join(', ')}`,
+    'move it to a safe place outside the cluster',
+  );
 }
 
 async function minimumsCheck(context: OperationContext, node: NodeApi): Promise<Found> {
@@ -233,8 +243,11 @@ async function minimumsCheck(context: OperationContext, node: NodeApi): Promise<
     (shortfall) => shortfall.text,
   );
   return short.length === 0
-    ? good(`${fact.cpu.count} processors, ${inMiB(fact.memory.totalBytes)}`)
-    : warn(short.join('; '), 'add what is missing, or use another host');
+    ? good(`${fact.cpu.count} CPUs, ${inMiB(fact.memory.totalBytes)}`)
+    : warn(
+        short.join('; '),
+        'upgrade this host to meet the minimum requirements, or use another host',
+      );
 }
 
 function stateCheck(node: NodeApi): Found {
@@ -243,8 +256,11 @@ function stateCheck(node: NodeApi): Found {
   const detail = damages.map((damage) => `${damage.name}: ${damage.detail}`).join('; ');
   const isAlone = node.members().every((member) => member.isSelf);
   return isAlone
-    ? warn(detail, 'no other host has a copy: look at `trellis export`, and check the disk')
-    : warn(detail, 'what is missing is fetched from the other hosts; check the disk');
+    ? warn(
+        detail,
+        'no other host has a copy: review the output of `trellis export` and check the disk',
+      )
+    : warn(detail, 'the missing data will be fetched from other hosts; check the disk');
 }
 
 /** Estimates clock skew from the timestamp in each member's inventory and the age of that status fact. */
@@ -260,8 +276,8 @@ function clockCheck(context: OperationContext, node: NodeApi): Found {
   const worst = skews.toSorted((a, b) => Math.abs(b.ms) - Math.abs(a.ms))[0];
   if (worst === undefined) return good('no other host to compare with');
   const seconds = (Math.abs(worst.ms) / 1000).toFixed(1);
-  const detail = `${worst.name} differs by ${seconds} s`;
-  const todo = 'set the clocks by NTP';
+  const detail = `the clock of ${worst.name} differs by ${seconds} s`;
+  const todo = 'synchronize the clocks with NTP';
   if (Math.abs(worst.ms) >= skewMsFail) return bad(detail, todo);
   return Math.abs(worst.ms) >= skewMsWarn ? warn(detail, todo) : good(detail);
 }
@@ -299,9 +315,9 @@ async function membersCheck(context: OperationContext, node: NodeApi): Promise<F
     .hosts()
     .filter((host) => host.liveness === 'alive' && host.id !== node.self.host)
     .slice(0, peersAskedMax);
-  if (others.length === 0) return good('no other live host');
+  if (others.length === 0) return good('no other host is online');
   if (context.caller.session === null) {
-    return good(`${mine.length} alive as seen from here; log in to ask the others`);
+    return good(`this host sees ${mine.length} online; log in to compare with the other hosts`);
   }
   const call = { group: 'host', command: 'ls', params: {} };
   const differing: string[] = [];
@@ -315,15 +331,18 @@ async function membersCheck(context: OperationContext, node: NodeApi): Promise<F
     }
   };
   await Promise.all(others.map(ask));
-  if (differing.length === 0) return good(`all agree on ${mine.length} live hosts`);
-  const detail = `here ${mine.join(', ')}; ${differing.join('; ')}`;
-  return warn(detail, 'look again in a few seconds; if it stays, check the links between them');
+  if (differing.length === 0) return good(`all hosts agree that ${mine.length} are online`);
+  const detail = `this host sees ${mine.join(', ')}; ${differing.join('; ')}`;
+  return warn(
+    detail,
+    'check again in a few seconds; if the hosts still disagree, check the network between them',
+  );
 }
 
 /** Reports the host problems that alerts cover, with the same wording, even before an alert is raised. */
 function surroundingsCheck(tools: HostTools): Found {
   const [first, ...others] = tools.faults();
-  if (first === undefined) return good('nothing is in the way');
+  if (first === undefined) return good('no problems found');
   return bad(
     [first, ...others].map(({ text }) => text).join('; '),
     [...new Set([first, ...others].map(({ todo }) => todo))].join('; '),
@@ -336,7 +355,7 @@ function surroundingsCheck(tools: HostTools): Found {
  */
 function servicesCheck(context: OperationContext, node: NodeApi): Found {
   const [first, ...others] = serviceTroubles(node, context.leases);
-  if (first === undefined) return good('all run as they are wanted, or are about to');
+  if (first === undefined) return good('all services are in their desired state or are starting');
   const more = others.length === 0 ? '' : `; and ${others.length} more`;
   return warn(`${first.text}${more}`, first.todo);
 }

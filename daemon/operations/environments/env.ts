@@ -49,7 +49,7 @@ export const envOperations: readonly Operation[] = [
   define({
     group: 'env',
     command: 'ls',
-    summary: 'environments of the cluster',
+    summary: "List the cluster's environments",
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -60,7 +60,7 @@ export const envOperations: readonly Operation[] = [
   define({
     group: 'env',
     command: 'show',
-    summary: 'voters of this environment, and what it survives',
+    summary: "Show an environment's voters, settings and fault tolerance",
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -71,7 +71,7 @@ export const envOperations: readonly Operation[] = [
   define({
     group: 'env',
     command: 'set',
-    summary: 'change a setting of the environment',
+    summary: 'Change a setting of the environment',
     access: 'operator',
     privilege: 'none',
     isMutation: true,
@@ -92,7 +92,7 @@ export const envOperations: readonly Operation[] = [
   define({
     group: 'env',
     command: 'force-voters',
-    summary: 'majority lost: make the survivors the voters',
+    summary: 'Recover from a lost quorum by making the surviving hosts the voters',
     access: 'admin',
     privilege: 'none',
     isMutation: true,
@@ -168,33 +168,33 @@ async function set(context: OperationContext, given: SetGiven): Promise<EditAnsw
   // An empty `window` is left to its own parser, whose error explains the syntax and how to turn the window off.
   if (key !== 'window' && value.includes(''))
     throw new ClusterError('INVALID', {
-      reason: `${key} needs a value: see \`trellis help env set\``,
+      reason: `${key} requires a value: see \`trellis help env set\``,
     });
   if (key === 'firewall') return setFirewall(context, given, value);
   const message = `environment ${node.env}: ${key} ${value.join(' ')}`;
   const { put, warnings } = putOf(node, key, value);
   const lost = key === 'voters' ? lostMajority(leaseWorld(context, given), null) : null;
   // Changing the voters requires a quorum of the current voters.
-  const without = lost === null ? null : `no majority of the voters answers${whenGone(lost)}`;
+  const without = lost === null ? null : `there is no quorum${whenGone(lost)}`;
   if (without !== null && given.wait && !given.dryRun) throw refused(node.env, without);
   // These settings are not part of a plan, so changing them must not commit other edits that have not been applied yet.
   const noPlan = ['frozen', 'window', ...siteSettingKeys].includes(key) && isPlanStale(node);
   const answer = await editAndPlan(context, { ...given, noPlan }, { message, puts: [put] });
   const notes = [
-    ...(without === null ? [] : [`the voters stay as they are: ${without}`]),
+    ...(without === null ? [] : [`the voters cannot change yet: ${without}`]),
     ...warnings,
     ...(answer.warnings ?? []),
   ];
   if (given.wait && !given.dryRun && key === 'voters') {
     if (put.value === null)
-      notes.push('which voters come of it is not known beforehand: not waited for');
+      notes.push('not waiting, because automatically selected voters are not known in advance');
     else await waitForVoters(context, put.value as readonly string[], given.timeoutMs);
   }
   return { ...answer, warnings: notes };
 }
 
 function whenGone(lost: LostMajority): string {
-  return `; bring them back, or when they are gone for good: \`${forceCommand(lost)}\``;
+  return `; bring the offline voters back online or, if they are permanently lost, run \`${forceCommand(lost)}\``;
 }
 
 function putOf(
@@ -241,7 +241,7 @@ function windowOf(text: string): string | null {
   const spans = parseWindows(text);
   const strange = zonesOf(text).find((zone) => !isTimeZone(zone));
   if ('fault' in spans)
-    throw new ClusterError('INVALID', { reason: `window ${spans.fault}, and 'off' for none` });
+    throw new ClusterError('INVALID', { reason: `window ${spans.fault}; use 'off' for no window` });
   if (strange !== undefined) throw new ClusterError('INVALID', { reason: noZoneWords(strange) });
   return formatWindows(spans);
 }
@@ -249,7 +249,7 @@ function windowOf(text: string): string | null {
 export function oneOf(key: string, value: readonly string[], choices: readonly string[]): string {
   const [word, ...more] = value;
   if (word !== undefined && more.length === 0 && choices.includes(word)) return word;
-  const reason = `${key} is ${choices.join(' or ')}, not ${JSON.stringify(value.join(' '))}`;
+  const reason = `${key} must be ${choices.join(' or ')}, not ${JSON.stringify(value.join(' '))}`;
   throw new ClusterError('INVALID', { reason });
 }
 
@@ -265,7 +265,7 @@ async function waitForVoters(
     check: () => {
       const world = leaseWorld(context, {});
       const names = quorumOf(world).voters.map(({ host }) => host);
-      const words = `voters are ${names.join(', ')}`;
+      const words = `current voters: ${names.join(', ')}`;
       if (words !== said) context.progress(words);
       said = words;
       const all = wanted.map((id) => hostName(world, id));
@@ -275,7 +275,7 @@ async function waitForVoters(
       new ClusterError('TIMED_OUT', {
         what: 'changing the voters',
         seconds: roundedSeconds(timeoutMs),
-        todo: 'it goes on by itself; look with `trellis env show`',
+        todo: 'the change continues in the background; run `trellis env show` to check its progress',
       }),
   });
 }
@@ -302,7 +302,8 @@ async function forceVoters(
   const voters = survivorsOf(node, given.voters, removed);
   const dead = deadOf(node, given.dead, removed);
   const both = voters.find((voter) => dead.some(({ id }) => id === voter.id));
-  if (both !== undefined) throw refused(node.env, `${both.name} is named as survivor and as dead`);
+  if (both !== undefined)
+    throw refused(node.env, `${both.name} is listed as both a survivor and dead`);
   assertCovers(
     world,
     [...voters, ...dead].map(({ id }) => id),
@@ -322,7 +323,7 @@ async function forceVoters(
   const isHere = voters.some(({ id }) => id === node.self.host);
   const survivor = voters.find((voter) => voter.liveness === 'alive');
   if (!isHere) {
-    if (survivor === undefined) throw refused(node.env, 'none of the survivors answers');
+    if (survivor === undefined) throw refused(node.env, 'none of the surviving hosts is reachable');
     // The survivor automatically treats removed hosts as dead, so they are not passed on.
     const members = dead.filter(({ id }) => !removed.some((one) => one.id === id));
     const call = { voters: answer.voters, dead: members.map(nameOf), confirm: node.env };
@@ -332,7 +333,7 @@ async function forceVoters(
       params: call,
     })) as ForceVotersAnswer;
   }
-  context.progress('waiting until no lease of the old voters can have time left');
+  context.progress('waiting for all leases granted by the old voters to expire');
   const ids = { voters: voters.map(({ id }) => id), assertDead: dead.map(({ id }) => id) };
   await command(context, { kind: 'force-voters', ...ids }, { name: `planner ${node.env}` });
   return answer;
@@ -401,14 +402,14 @@ function assertCovers(world: LeaseWorld, known: readonly HostId[], survivors: nu
   if (forgotten.length > 0)
     throw refused(
       node.env,
-      `${forgotten.join(', ')} votes now and is neither a survivor nor declared dead`,
+      `every current voter must be listed as a survivor or declared dead; missing: ${forgotten.join(', ')}`,
     );
   // A removed voter also counts as lost here, regardless of its last known status.
   const isLost = lostMajority(world, null) !== null || !quorumOf(world).hasQuorum;
   if (!isLost && voters.length > 0 && survivors >= majorityOf(voters.length)) {
     throw refused(
       node.env,
-      'a majority answers; change voters in order with `trellis env set voters`',
+      'the environment still has a quorum; change the voters safely with `trellis env set voters`',
     );
   }
 }
@@ -418,20 +419,20 @@ function assertCovers(world: LeaseWorld, known: readonly HostId[], survivors: nu
  */
 function forceRisk(dead: readonly string[]): string {
   return dead.length === 0
-    ? 'a voter that is neither named nor seen here may go on by itself, and two hosts may run exclusive work at once'
-    : `if one of ${dead.join(', ')} still runs exclusive work, two hosts may run it at once`;
+    ? 'a voter that is not listed and is unknown to this host may keep operating, so two hosts could run an exclusive service at the same time'
+    : `if any of ${dead.join(', ')} is still running an exclusive service, two hosts could run it at the same time`;
 }
 
 function forcePlan(answer: ForceVotersAnswer): string[] {
   const dead = answer.dead.join(', ');
   const aboutDead = [
-    `${dead} is declared dead: if it still runs exclusive work, two hosts may run it at once and data may be lost`,
-    `make sure first that ${dead} is switched off; when it comes back it obeys the new voters`,
+    `declare ${dead} dead: if an exclusive service is still running there, two hosts could run it at the same time and data could be lost`,
+    `first make sure that you have powered off ${dead}; a host that comes back follows the new voters`,
   ];
   return [
-    `${answer.voters.join(', ')} become the only voters of ${answer.env}, in a new generation`,
+    `make ${answer.voters.join(', ')} the only voters of ${answer.env}, starting a new generation`,
     ...(dead === '' ? [forceRisk([])] : aboutDead),
-    'it waits until every lease of the old voters has run out',
+    'wait for all leases granted by the old voters to expire',
   ];
 }
 

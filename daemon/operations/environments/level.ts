@@ -23,11 +23,11 @@ export function raisedLevel(
   const now = node.envView().needs ?? firstLevel;
   const wanted = /^[1-9]\d{0,8}$/.test(value.join(' ')) ? Number(value[0]) : null;
   if (wanted === null || wanted > knownLevel) {
-    const reason = `level is a number up to ${knownLevel}, which is what this release knows, not ${value.join(' ')}`;
+    const reason = `level must be a number up to ${knownLevel}, the highest that this release supports, not ${value.join(' ')}`;
     throw new ClusterError('INVALID', { reason });
   }
   if (wanted < now) {
-    const reason = `environment ${node.env} is at level ${now}, and a level is never lowered`;
+    const reason = `environment ${node.env} is at feature level ${now}, and the level cannot be lowered`;
     throw new ClusterError('INVALID', { reason });
   }
   const behind = hostsOf(node).filter(({ level }) => (level ?? firstLevel) < wanted);
@@ -35,7 +35,9 @@ export function raisedLevel(
   const warnings =
     wanted === now
       ? []
-      : [`from now on no host of ${node.env} can go back to a release that knows less`];
+      : [
+          `hosts in ${node.env} can no longer be downgraded to a release with a lower feature level`,
+        ];
   return { put: levelPut(wanted), warnings };
 }
 
@@ -45,11 +47,11 @@ function hostsOf(node: NodeApi): HostView[] {
 
 function refused(wanted: number, behind: readonly HostView[]): ClusterError {
   const words = behind.map(({ name, level }) =>
-    level === undefined ? `${name} has not said what it knows` : `${name} knows level ${level}`,
+    level === undefined ? `${name} has not reported its level` : `${name} supports level ${level}`,
   );
   return new ClusterError('CONFLICT', {
-    reason: `not every host is ready for level ${wanted}: ${words.join(', ')}`,
-    todo: 'start it with the newer release, or `trellis host remove` it',
+    reason: `not every host supports feature level ${wanted}: ${words.join(', ')}`,
+    todo: 'upgrade and start these hosts, or remove them with `trellis host remove`',
     hosts: behind.map(({ name }) => name),
   });
 }

@@ -65,8 +65,8 @@ export function remedyOf(world: LeaseWorld): string | null {
   const members = voters.filter((id) => world.hosts.has(id)).length;
   // Removed hosts cannot come back, so replacing the voters is the only option.
   if (members < majorityOf(voters.length))
-    return `make others the voters: \`${forceCommand(lost)}\``;
-  return `bring ${lost.dead.map(({ name }) => name).join(', ')} back; when gone for good: \`${forceCommand(lost)}\``;
+    return `replace the voters with \`${forceCommand(lost)}\``;
+  return `bring ${lost.dead.map(({ name }) => name).join(', ')} back online or, if permanently lost, run \`${forceCommand(lost)}\``;
 }
 
 /**

@@ -31,7 +31,7 @@ export function quorumOf(world: LeaseWorld): QuorumAnswer {
     ifOneMoreGoes: whatIsLost({ mode, survives, names: answering.map(({ host }) => host), size }),
     note:
       world.status === null
-        ? 'the guard of this host does not answer: this is what the others say'
+        ? "this host's guard is not responding: the information comes from other hosts"
         : '',
   };
 }
@@ -81,7 +81,7 @@ function isConfig(value: unknown): value is VoterConfig {
   );
 }
 
-const stops = 'nothing exclusive changes hands, and what is held stops when its time is over';
+const stops = 'exclusive services cannot fail over, and they stop when their leases expire';
 
 function whatIsLost(quorum: {
   mode: QuorumAnswer['mode'];
@@ -92,18 +92,18 @@ function whatIsLost(quorum: {
   const { mode, survives, names } = quorum;
   switch (mode) {
     case 'none':
-      return 'no voters are known yet: nothing exclusive starts';
+      return 'no voters are known yet: exclusive services cannot start';
     case 'single':
       return survives < 0
-        ? `the only voter does not answer: ${stops}`
-        : `${names[0]} is the only voter: without it ${stops}`;
+        ? `the only voter is not responding: ${stops}`
+        : `${names[0]} is the only voter: if it fails, ${stops}`;
     case 'pair':
       return survives < 0
-        ? 'one of two voters answers at most: a holder that votes goes on, nobody takes over until both answer or an operator forces it'
-        : 'a holder that votes goes on without the other; nobody takes over from it until both answer or an operator forces it';
+        ? 'at least one of the two voters is unreachable: a voter keeps the leases that it holds, but there is no failover until both are online or an operator forces it'
+        : 'if one of the two voters fails, the other keeps its leases, but there is no failover until both are online or an operator forces it';
     case 'majority':
-      if (survives < 0) return `no majority of ${quorum.size} voters answers: ${stops}`;
-      if (survives === 0) return `if one of ${names.join(', ')} goes too, ${stops}`;
-      return `nothing is lost: ${survives === 1 ? 'one more voter' : `${survives} more voters`} may go`;
+      if (survives < 0) return `no quorum among the ${quorum.size} voters: ${stops}`;
+      if (survives === 0) return `if any of ${names.join(', ')} fails, quorum is lost: ${stops}`;
+      return `quorum OK: tolerates ${survives === 1 ? '1 more voter failure' : `${survives} more voter failures`}`;
   }
 }

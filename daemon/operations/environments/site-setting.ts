@@ -14,7 +14,7 @@ export function siteSettingPut(key: SiteSettingKey, words: readonly string[]): L
   const isOff = ['off', 'none'].includes(words.join(' '));
   const value = isOff ? null : siteSettings[key].read(words);
   if (value !== null || isOff) return { object: 'settings', pointer: settingPointer(key), value };
-  const reason = `${key} must be ${siteSettings[key].words}, or off; not ${JSON.stringify(words.join(' '))}`;
+  const reason = `${key} must be ${siteSettings[key].words}, or off; got ${JSON.stringify(words.join(' '))}`;
   throw new ClusterError('INVALID', { reason });
 }
 

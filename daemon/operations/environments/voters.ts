@@ -18,9 +18,9 @@ export function chooseVoters(node: NodeApi, words: readonly string[]): VoterChoi
   const parts = words.flatMap((word) => word.split(',')).filter((part) => part !== '');
   const [first, ...rest] = parts;
   if (first === undefined)
-    throw invalid('no voters are named; `auto`, `pair`, `witness H` or names');
+    throw invalid('no voters specified; use `auto`, `pair`, `witness H` or a list of hosts');
   if (first === 'auto') {
-    if (rest.length > 0) throw invalid('`auto` stands alone');
+    if (rest.length > 0) throw invalid('`auto` cannot be combined with other values');
     return { voters: null, warnings: [] };
   }
   if (first === 'pair') return pair(node, rest);
@@ -35,7 +35,7 @@ function pair(node: NodeApi, rest: readonly string[]): VoterChoice {
   const hosts = rest.length === 0 ? membersOf(node) : rest.map((name) => findHost(node, name));
   if (hosts.length !== 2) {
     throw invalid(
-      `a pair has two voters, there are ${hosts.length} hosts; name two of them: \`env set voters pair H1 H2\``,
+      `a pair needs exactly two hosts, not ${hosts.length}; specify them with \`env set voters pair H1 H2\``,
     );
   }
   return listed(node, hosts);
@@ -43,24 +43,26 @@ function pair(node: NodeApi, rest: readonly string[]): VoterChoice {
 
 /** Selects two regular hosts plus a witness. The witness only votes, and the other two run the services. */
 function witness(node: NodeApi, rest: readonly string[]): VoterChoice {
-  if (rest.length !== 1) throw invalid('`witness` is followed by the one host that only votes');
+  if (rest.length !== 1) throw invalid('`witness` must be followed by exactly one host name');
   const third = findHost(node, rest[0] ?? '');
   const others = membersOf(node).filter((host) => host.id !== third.id);
   if (others.length !== 2) {
     throw invalid(
-      `a witness helps two hosts, there are ${others.length} besides ${third.name}; name the voters instead`,
+      `a witness needs exactly two other hosts, but the environment has ${others.length} besides ${third.name}; list the voters by name instead`,
     );
   }
   const choice = listed(node, [...others, third]);
   if (third.roles.length === 0) return choice;
-  const warning = `${third.name} carries ${third.roles.join(', ')}: it votes, and may hold leases too`;
+  const warning = `${third.name} has roles (${third.roles.join(', ')}), so it may hold leases in addition to voting`;
   return { ...choice, warnings: [...choice.warnings, warning] };
 }
 
 function listed(node: NodeApi, hosts: readonly HostView[]): VoterChoice {
   const distinct = [...new Map(hosts.map((host) => [host.id, host])).values()];
   if (distinct.length > leaseLimits.votersMax)
-    throw invalid(`at most ${leaseLimits.votersMax} voters, ${distinct.length} are named`);
+    throw invalid(
+      `at most ${leaseLimits.votersMax} voters are allowed, but ${distinct.length} were specified`,
+    );
   for (const host of distinct) {
     if (host.liveness === 'left') throw invalid(`${host.name} has left the cluster`);
     if (host.env !== node.env) throw invalid(`${host.name} is in environment ${host.env}`);
@@ -76,18 +78,20 @@ function warningsOf(voters: readonly HostView[], members: readonly HostView[]): 
   for (const { name, liveness } of voters) {
     if (liveness === 'dead')
       lines.push(
-        `${name} is dead: unless it votes already, the voters stay as they are until it is back`,
+        `${name} is dead: unless it is already a voter, the voters will not change until it is back online`,
       );
   }
   const size = voters.length;
   if (size === 1 && members.length > 1)
     lines.push(
-      `without ${voters[0]?.name} nothing exclusive changes hands, and what others hold stops`,
+      `if ${voters[0]?.name} fails, exclusive services cannot fail over, and those on other hosts stop`,
     );
   if (size === 2)
-    lines.push('two voters: a holder goes on without the other, and nobody takes over by itself');
+    lines.push(
+      'with two voters, a lease holder keeps running if the other voter fails, but there is no automatic failover',
+    );
   if (size > 2 && size % 2 === 0)
-    lines.push(`${size} voters survive no more losses than ${size - 1}`);
+    lines.push(`${size} voters tolerate no more failures than ${size - 1}`);
   return lines;
 }
 
@@ -110,12 +114,12 @@ export function twoHostChoices(node: NodeApi, voters: readonly string[]): string
   const first = voters.length === 1 ? (voters[0] ?? a.name) : a.name;
   const second = first === a.name ? b.name : a.name;
   return [
-    `keep ${first} as the only voter: ${first} survives the loss of ${second} and takes over from it; ` +
-      `if ${first} is lost, what ${second} holds stops within seconds and ${second} takes nothing over until you force it`,
-    `\`env set voters pair\`: whichever holds goes on when the other is lost or cut off; ` +
-      'nobody takes over by itself, and a holder that restarts alone must be forced',
-    '`env set voters witness H` with a third host that only votes: either of the two may be lost, and the other takes over by itself; ' +
-      'if the witness is lost as well, what is held stops',
+    `keep ${first} as the only voter: if ${second} fails, ${first} keeps running and takes over; ` +
+      `if ${first} fails, exclusive services on ${second} stop within seconds, and ${second} does not take over until you force it`,
+    '`env set voters pair`: a lease holder keeps running if the other host fails or is cut off; ' +
+      'there is no automatic failover, and a holder that restarts while the other host is down must be forced active',
+    '`env set voters witness H` with a third host that only votes: if either of the two hosts fails, the other takes over automatically; ' +
+      'if the witness fails as well, exclusive services stop',
   ];
 }
 

@@ -24,7 +24,7 @@ export const configOperations: readonly Operation[] = [
   define({
     group: 'config',
     command: 'ls',
-    summary: 'values, where each comes from, and what uses it',
+    summary: 'List configuration values, their origin and what uses them',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -37,7 +37,7 @@ export const configOperations: readonly Operation[] = [
   define({
     group: 'config',
     command: 'get',
-    summary: "a value, whether it is the environment's or the default, and who set it",
+    summary: 'Show a configuration value, whether it is the default, and who set it',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -52,7 +52,7 @@ export const configOperations: readonly Operation[] = [
     group: 'config',
     ...changeCommon,
     command: 'set',
-    summary: 'give this environment its own value; services that use it follow',
+    summary: 'Set a value for this environment and update the services that use it',
     // The parameter is named `text` so that the audit log redacts it.
     params: params({ name: nameParam, text: valueParam, ...changeShape, now: nowParam }),
     run: (context, given) => {
@@ -67,14 +67,14 @@ export const configOperations: readonly Operation[] = [
     group: 'config',
     ...changeCommon,
     command: 'unset',
-    summary: 'go back to the default of a value',
+    summary: 'Reset a value to its default',
     params: params({ name: nameParam, ...changeShape, now: nowParam }),
     run: (context, given) => {
       const { own, ...value } = findValue(nodeOf(context, given), given.name);
       if (own !== undefined && textOfValue(value) === undefined)
         throw new ClusterError('CONFLICT', {
-          reason: `${value.name} is required, and has no default`,
-          todo: `give it another value with \`trellis config set ${value.name} VALUE\``,
+          reason: `${value.name} is required and has no default`,
+          todo: `set a different value with \`trellis config set ${value.name} VALUE\``,
         });
       const puts =
         own === undefined ? [] : [{ object: value.id, pointer: ownPointer, value: null }];

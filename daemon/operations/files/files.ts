@@ -33,7 +33,7 @@ export const filesOperations: readonly Operation[] = [
   define({
     group: 'file',
     command: 'ls',
-    summary: 'files, and the services and hosts that have them',
+    summary: 'List configuration files and the services and hosts that use them',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -46,7 +46,7 @@ export const filesOperations: readonly Operation[] = [
   define({
     group: 'file',
     command: 'show',
-    summary: 'a file with its texts, and filled in as one host gets it',
+    summary: "Show a file's content, optionally rendered for one host",
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -57,7 +57,7 @@ export const filesOperations: readonly Operation[] = [
     group: 'file',
     ...changeCommon,
     command: 'set',
-    summary: 'give a file new content, or make one; services that use it follow',
+    summary: 'Create or update a file and update the services that use it',
     params: params({
       name: nameParam,
       text: z.string().optional(),
@@ -132,7 +132,7 @@ function detailsOf(
   if ('fault' in content)
     throw new ClusterError('CONFLICT', {
       reason: content.fault,
-      todo: `look at its text with \`trellis file show ${name}\``,
+      todo: `run \`trellis file show ${name}\` to check its content`,
     });
   return { ...details, filled: { host: hostName, text: null, blob: null, ...content } };
 }
@@ -150,13 +150,16 @@ function bodyOf(node: NodeApi, { name, text, blob, as }: NewBody): FileBody {
     throw new ClusterError('INVALID', { reason });
   };
   const nameFault = fileNameFault(name);
-  if (nameFault !== null) refuse(`the name of a file ${nameFault}`);
-  if ((text === undefined) === (blob === undefined)) refuse('either text or blob is needed');
+  if (nameFault !== null) refuse(`a file name ${nameFault}`);
+  if ((text === undefined) === (blob === undefined))
+    refuse('exactly one of text and blob is required');
   const known = node.envView().configFiles.get(name);
   const isTemplate = as === undefined ? known?.template !== undefined : as === 'template';
   if (text === undefined)
     return isTemplate
-      ? refuse(`${name} is a template, which is a text of at most 64 kB; or add --as content`)
+      ? refuse(
+          `${name} is a template, which must be text of at most 64 kB; add --as content to store it as plain content`,
+        )
       : { blob: blob as Hash };
   const fault = inlineFault(text);
   if (fault !== null) refuse(`the text ${fault}`);
@@ -178,7 +181,7 @@ function templateFault(node: NodeApi, template: string): string | null {
   };
   for (const { parts, line } of found.names) {
     const meant = meantBy(parts, known);
-    if ('fault' in meant) return `in its line ${line}: ${meant.fault}`;
+    if ('fault' in meant) return `line ${line}: ${meant.fault}`;
   }
   return null;
 }

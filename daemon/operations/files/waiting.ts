@@ -24,7 +24,7 @@ export async function waitForHostFiles(
       new ClusterError('TIMED_OUT', {
         what: `waiting for files on ${listed(hostsBehind(node, names))}`,
         seconds: roundedSeconds(timeoutMs),
-        todo: 'the change is made; look with `trellis status`',
+        todo: 'the change was saved; run `trellis status` to check its progress',
       }),
   });
 }

@@ -21,6 +21,7 @@ export async function editFirewall(
   // Hosts do not change their firewall until a plan exists, even an empty one.
   const isFirst = node.committedPlan() === null;
   if (isFirst && !noPlan && options.dryRun !== true) await commit(context, proposePresent(node));
-  const waits = isFirst && noPlan ? ['hosts follow after the first `trellis plan apply`'] : [];
+  const waits =
+    isFirst && noPlan ? ['hosts will apply this change after the first `trellis plan apply`'] : [];
   return { ...answer, warnings: [...warnings, ...waits, ...(answer.warnings ?? [])] };
 }

@@ -10,12 +10,12 @@ export function stateWords({
   leftMs = 0,
 }: Pick<FirewallAnswer, 'state' | 'leftMs'>): string {
   return {
-    'in-force': 'in force',
+    'in-force': 'active',
     none: 'no rules',
-    trial: `on trial for ${Math.ceil(leftMs / 1_000)} s more`,
-    'taken-back': 'the former rules are in force',
-    failed: 'not in force',
-    supposed: 'as it would be',
+    trial: `on trial for another ${Math.ceil(leftMs / 1_000)} s`,
+    'taken-back': 'reverted to the previous rules',
+    failed: 'not active',
+    supposed: 'preview',
   }[state];
 }
 
@@ -36,26 +36,28 @@ export function countWords({
   const part = (count: number, what: string, last: string | undefined): string[] =>
     count === 0
       ? []
-      : [`${count.toLocaleString('en-US')} ${what}${last === undefined ? '' : `, last ${last}`}`];
-  return [...part(letIn, 'let in', lastVisitor), ...part(refused, 'refused', lastRefused)].join(
+      : [
+          `${count.toLocaleString('en-US')} ${what}${last === undefined ? '' : `, last from ${last}`}`,
+        ];
+  return [...part(letIn, 'allowed', lastVisitor), ...part(refused, 'refused', lastRefused)].join(
     '; ',
   );
 }
 
 export function refusedWords({ from, to, tries }: RefusedRow): string {
   return tries === undefined
-    ? `${from} has connected to ${to}, and would be refused`
-    : `${from} was kept from ${to} ${tries === 1 ? 'once' : `${tries} times`}: it does not name it in \`dependsOn\``;
+    ? `${from} has connected to ${to} and would be blocked`
+    : `${from} was blocked from reaching ${to} ${tries === 1 ? 'once' : `${tries} times`}: it does not list that service in \`dependsOn\``;
 }
 
 export function otherWords(chain: string): string {
-  return `another firewall drops what it does not accept: ${chain}; its rules for this host do not cover ports of services`;
+  return `another firewall drops traffic by default: ${chain}; its rules for this host do not apply to service ports`;
 }
 
 export function keptWords({ host, outcome }: FirewallKeptAnswer): string {
   return {
-    kept: `the rules of ${host} are kept`,
-    again: `the rules of ${host} had run out, and are on trial again: log in anew, and run \`trellis firewall keep\` in that session`,
-    nothing: `no rules are on trial on ${host}`,
+    kept: `the firewall rules on ${host} are confirmed`,
+    again: `the trial period on ${host} had expired, so the rules are on trial again: open a new SSH session and run \`trellis firewall keep\` in it`,
+    nothing: `no firewall rules are on trial on ${host}`,
   }[outcome];
 }

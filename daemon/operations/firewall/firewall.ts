@@ -42,7 +42,7 @@ export function firewallOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'firewall',
       command: 'show',
-      summary: 'ports of a host, who is let in, and who asked for that',
+      summary: "Show a host's ports, who can reach them, and why",
       access: 'viewer',
       privilege: 'none',
       isMutation: false,
@@ -58,7 +58,7 @@ export function firewallOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'firewall',
       command: 'keep',
-      summary: 'keep firewall rules that are on trial',
+      summary: 'Confirm new firewall rules before they are reverted automatically',
       access: 'local',
       privilege: 'none',
       isMutation: true,
@@ -74,7 +74,7 @@ export function firewallOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'firewall',
       command: 'allow',
-      summary: 'keep a port of another program open on closed hosts',
+      summary: 'Open a port that Trellis does not manage on hosts with the closed policy',
       access: 'operator',
       privilege: 'none',
       isMutation: true,
@@ -87,7 +87,7 @@ export function firewallOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'firewall',
       command: 'strike',
-      summary: 'close a port that was allowed or taken over',
+      summary: 'Close a port that was allowed or automatically left open',
       access: 'operator',
       privilege: 'none',
       isMutation: true,
@@ -114,10 +114,10 @@ function withoutRules(node: NodeApi): FirewallReport {
   const { needs = firstLevel } = node.envView();
   const reason =
     needs < firewallLevel
-      ? `the environment is at level ${needs}; hosts close ports after \`trellis env set level ${firewallLevel}\``
+      ? `the environment is at feature level ${needs}; the firewall is enabled after \`trellis env set level ${firewallLevel}\``
       : node.committedPlan() === null
-        ? 'nothing was applied yet'
-        : 'the daemon has just started, and rules that were kept before count meanwhile; ask again in a moment';
+        ? 'nothing has been applied yet'
+        : 'the daemon has just started and the previously confirmed rules still apply; try again shortly';
   return { state: 'none', reason, rows: [], refused: [], others: [] };
 }
 
