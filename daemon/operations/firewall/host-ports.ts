@@ -1,4 +1,4 @@
-/** `trellis firewall allow | strike`: operators' words on ports that are none of Trellis'. */
+/** `trellis firewall allow | close`: operators' rules for ports that Trellis does not manage. */
 import { networkWords, readNetwork } from '../../../crdt/addresses/networks.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import {
@@ -26,7 +26,10 @@ interface PortGiven extends EditOptions {
   readonly role?: string | undefined;
 }
 
-/** `from`: networks as they were typed, none for everybody; null strikes the port out. Throws INVALID, NOT_FOUND. */
+/**
+ * Allows or closes a port. `from` lists the allowed networks as typed; an empty list allows everyone, and null closes
+ * the port. Throws INVALID or NOT_FOUND.
+ */
 export function setHostPort(
   context: OperationContext,
   given: PortGiven,
@@ -43,7 +46,7 @@ export function setHostPort(
   const { policy, ports } = node.envView().firewall ?? firewallDefaults;
   const text = portRangeText(range);
   const same = ports.filter((one) => portRangeText(one) === text);
-  // The newest word counts for all hosts that it is about.
+  // The new rule replaces narrower rules for the same port on all hosts that it covers.
   const overruled = same.filter((one) => one.scope !== scope && includes(one.scope));
   if (
     ports.length - overruled.length >= portSettingsMax &&
@@ -103,7 +106,7 @@ function networksOf(words: readonly string[]): readonly string[] {
   return [...new Set(networks)];
 }
 
-/** Reasons why a port stays open although the command seems to close it. */
+/** Returns the reasons why a port stays open even though the command appears to close it. */
 function staysOpen(
   node: NodeApi,
   range: PortRange,

@@ -1,11 +1,11 @@
-/** Questions to the firewall of this host, for commands that have to work without it. */
+/** Queries this host's firewall on behalf of commands that must also work without it. */
 import { PluginError } from '../../../plugins/api.ts';
 import { firewallName } from '../../../plugins/firewall/plugin.ts';
 import type { RunningFirewall } from '../../../plugins/firewall/plugin.ts';
 import { ClusterError } from '../../errors.ts';
 import type { HostTools } from '../tools.ts';
 
-/** Empty where the firewall is off or fails, which has an alert of its own. */
+/** Returns an empty list if the firewall is disabled or failing. A failure raises its own alert. */
 export async function askFirewall<T>(
   tools: HostTools,
   ask: (firewall: RunningFirewall) => readonly T[] | Promise<readonly T[]>,

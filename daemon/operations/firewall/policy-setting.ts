@@ -1,4 +1,7 @@
-/** `trellis env set firewall …`, which says beforehand what each host would refuse and take over. */
+/**
+ * `trellis env set firewall …`: sets the firewall policy and previews which connections each host would block and which
+ * ports it would leave open.
+ */
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import {
   countedHostsPointer,
@@ -20,12 +23,15 @@ import { editFirewall } from './edit-firewall.ts';
 import type { FirewallAnswer } from './firewall-answers.ts';
 
 const counted = ['potential', 'actual'] as const;
-/** Hosts that are asked at one time, and at all. */
+/** How many hosts are queried concurrently, and how many in total. */
 const askedAtOnce = 10;
 const askedMax = 50;
 const itemsShown = 10;
 
-/** `words`: a policy, which hosts count, or both. Throws INVALID. */
+/**
+ * Changes the firewall settings. `words` contains a policy, a host selection (potential or actual), or both. Throws
+ * INVALID.
+ */
 export async function setFirewall(
   context: OperationContext,
   options: EditOptions,
@@ -58,7 +64,7 @@ export async function setFirewall(
   return editFirewall(context, options, { message, puts }, warnings);
 }
 
-/** As `env set` takes it; nothing while it is the default. */
+/** Returns the firewall setting in the form that `env set` accepts, or nothing if it has its default value. */
 export function shownFirewall({
   firewall = firewallDefaults,
 }: EnvView): Readonly<Record<string, string>> {

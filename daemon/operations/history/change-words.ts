@@ -1,6 +1,7 @@
 /**
- * Changes of the desired state in words: the one table for the page, the history and undo. Fields are called as in files, with values as
- * people write them there; what a command does is a sentence. Light, since the thin client and the page load it.
+ * Describes changes to the desired state for the web UI, the history and undo. Fields and values are shown as they are
+ * written in files, and changes made by commands are shown as sentences. Keep the imports light, because the CLI and
+ * the web UI load this file.
  */
 import { formatDuration, formatSize } from '../../../crdt/durations.ts';
 import type { LeafValue } from '../../../crdt/document/leaves.ts';
@@ -8,7 +9,7 @@ import type { ValueChange } from './history-answers.ts';
 
 type Words = (object: string, to: LeafValue) => string | null;
 
-/** By field. A stored value of a later release has no words here, and is shown as it is. */
+/** Sentence formatters by field. A value written by a newer release has no formatter and is shown as it is. */
 const deeds: Readonly<Partial<Record<string, Words>>> = {
   deleted: (object, to) => `${object} ${to === true ? 'is removed' : 'is back'}`,
   isEnabled: (object, to) => `${object} is ${to === false ? 'stopped' : 'started'}`,
@@ -35,7 +36,7 @@ const deeds: Readonly<Partial<Record<string, Words>>> = {
 };
 
 const settings: Readonly<Partial<Record<string, (to: LeafValue) => string | null>>> = {
-  // An environment that does not say is at the first level.
+  // An environment without this setting is at feature level 1.
   needs: (to) =>
     `the environment is at level ${String(to ?? 1)}: hosts need a release that knows it`,
   frozen: (to) => `leases are ${to === true ? 'frozen: none moves by itself' : 'no longer frozen'}`,
@@ -53,7 +54,7 @@ const settings: Readonly<Partial<Record<string, (to: LeafValue) => string | null
         : null,
 };
 
-/** Names of fields are the word of whoever wrote them. */
+/** Looks up own properties only, because field names are untrusted input. */
 function known<T>(table: Readonly<Partial<Record<string, T>>>, name: string): T | undefined {
   return Object.hasOwn(table, name) ? table[name] : undefined;
 }
@@ -62,7 +63,7 @@ function isList(value: LeafValue): value is readonly string[] {
   return Array.isArray(value) && value.length > 0;
 }
 
-/** Null: a field has another value, and that is all. */
+/** Describes a change as a sentence, or returns null if it is an ordinary change of a field's value. */
 export function deedWords({ object, field, from, to, isHidden }: ValueChange): string | null {
   if (field === 'kind' && from === null) return `${object} is new`;
   if (isHidden === true) return null;
@@ -79,13 +80,13 @@ export function deedWords({ object, field, from, to, isHidden }: ValueChange): s
   return known(deeds, field)?.(object, to) ?? null;
 }
 
-/** 'service-down:site' is 'site (service down)'. */
+/** Formats an alert ID: 'service-down:site' becomes 'site (service down)'. */
 function alertWords(id: string): string {
   const [, kind = '', subject = ''] = /^([a-z-]+):(.+)$/s.exec(id) ?? [];
   return subject === '' ? id : `${subject} (${kind.replaceAll('-', ' ')})`;
 }
 
-/** Fields that are stored under another name than files have. */
+/** Maps stored field names to their names in files, with an optional value formatter. */
 const fileWords: Readonly<
   Partial<Record<string, readonly [string, ((value: number) => string)?]>>
 > = {
@@ -114,7 +115,7 @@ const fileWords: Readonly<
   'update/drainMs': ['update/drain', formatDuration],
 };
 
-/** The same change with the words of files. */
+/** Converts a change to the field name and value format used in files. */
 export function inFileWords<Change extends ValueChange>(change: Change): Change {
   const { field, from, to } = change;
   const [name, format] = known(fileWords, field) ?? [field];
@@ -123,7 +124,7 @@ export function inFileWords<Change extends ValueChange>(change: Change): Change 
   return { ...change, field: name, from: shown(from), to: shown(to) };
 }
 
-/** 'resources/memoryBytes' is 'resources/memory'. */
+/** Converts a stored field name to its name in files: 'resources/memoryBytes' becomes 'resources/memory'. */
 export function fieldInFile(field: string): string {
   return known(fileWords, field)?.[0] ?? field;
 }

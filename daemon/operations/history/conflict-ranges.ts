@@ -1,16 +1,16 @@
 /**
- * Conflicts about how many instances there are. The fewest and the most are two fields that one command writes together: people choose
- * between numbers, and never the fewest of one edit with the most of another.
+ * Handles conflicts over a service's instance count. One command writes the minimum and the maximum as two fields, so
+ * users choose between complete ranges and never get the minimum of one edit with the maximum of another.
  */
 import { compareText } from '../../../crdt/codec.ts';
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import type { LeafSource } from '../../../crdt/document/leaf-source.ts';
 import type { ConflictEntry } from '../../node-api.ts';
 
-/** As people see it. */
+/** One conflict as it is presented to users. */
 export interface OpenChoice {
   readonly entry: ConflictEntry;
-  /** The fields that it is about: one, or the fewest and the most. */
+  /** The underlying conflicts: a single field, or a minimum and a maximum. */
   readonly fields: readonly ConflictEntry[];
 }
 
@@ -24,7 +24,7 @@ export function openChoices(conflicts: readonly ConflictEntry[]): readonly OpenC
     );
     if (other === undefined || editsOf(other) !== editsOf(entry))
       return [{ entry, fields: [entry] }];
-    // Told once, with the fewest: where the two contradict each other that one counts.
+    // Report the pair once, at the minimum, which takes precedence if the two contradict each other.
     return entry.pointer.endsWith('/min') ? [rangeChoice(entry, other)] : [];
   });
 }
@@ -39,12 +39,12 @@ function rangeChoice(min: ConflictEntry, max: ConflictEntry): OpenChoice {
   return { entry: { ...min, pointer, values }, fields: [min, max] };
 }
 
-/** As `service scale` takes it. */
+/** Formats a range in the form that `service scale` accepts. */
 function rangeText(min: LeafValue, max: LeafValue): LeafValue {
   return min === max ? min : `${String(min ?? '')}-${String(max ?? '')}`;
 }
 
-/** The other end of the range, where the choice was about one end only and leaves the two in contradiction. */
+/** Adjusts the other end of a range if resolving a conflict at one end would leave the minimum above the maximum. */
 export function otherEnd(put: LeafPut, reader: LeafSource): readonly LeafPut[] {
   const pointer = siblingOf(put.pointer);
   if (pointer === null || put.object === 'names' || put.object === 'settings') return [];

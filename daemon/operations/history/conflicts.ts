@@ -1,4 +1,4 @@
-/** `trellis conflicts ls` and `pick`. */
+/** `trellis conflicts ls` and `trellis conflicts pick`: list and resolve conflicts between concurrent edits. */
 import { hideInLeaf } from '../../../crdt/file/hidden-text.ts';
 import { z } from 'zod';
 import { equalLeaves } from '../../../crdt/document/pointer.ts';
@@ -105,7 +105,7 @@ async function pick(
 }
 
 function findChoice(node: NodeApi, id: string): OpenChoice {
-  // Each field has an id, and other releases list every one.
+  // Match the ID of any field in the conflict, because other releases list each field separately.
   const found = openChoices(node.conflicts()).filter(({ fields }) =>
     fields.some((field) => field.id.startsWith(id)),
   );
@@ -117,7 +117,10 @@ function findChoice(node: NodeApi, id: string): OpenChoice {
   throw new ClusterError('NOT_FOUND', { kind: 'conflict', name: id, list: 'trellis conflicts ls' });
 }
 
-/** A number from the list first; else one of the values, as text or JSON. '=5' means the value 5. */
+/**
+ * Resolves the user's choice, first as a position in the list and otherwise as a value in text or JSON. '=5' selects
+ * the value 5.
+ */
 function chosenSide(
   entry: ConflictEntry,
   choice: string | number | boolean,
@@ -147,8 +150,9 @@ function jsonOf(text: string): LeafValue | undefined {
 }
 
 /**
- * Of two objects under one name the one not picked is deleted: nothing leads to it any more. The one picked lives, even
- * when somebody else picked the other one meanwhile, or deleted it.
+ * Resolves a conflict between two objects with the same name. The object that was not chosen is deleted, because
+ * nothing refers to it anymore. The chosen one is kept, even if another operator concurrently deleted it or chose the
+ * other.
  */
 function settleTwins(entry: ConflictEntry, kept: LeafValue): LeafPut[] {
   if (entry.object !== 'names') return [];

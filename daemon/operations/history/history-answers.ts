@@ -1,24 +1,24 @@
 /**
- * Shapes of the answers about edits of the past and conflicts between edits: types only, shared with the client's views.
- * A contract: add fields, never change or drop one.
+ * Response types for the edit history and for conflicts between edits, shared with the CLI's views. These are a stable
+ * API: add fields, but never change or remove one.
  */
 import type { LeafValue } from '../../../crdt/document/leaves.ts';
 import type { EditAnswer, PlanAnswer } from '../edit-answers.ts';
 
 export interface ChangeRow {
-  /** Name of the object and its field. */
+  /** The object's name followed by the field's path. */
   readonly field: string;
   readonly now: string | null;
   readonly before: string | null;
   readonly at: string;
-  /** Of the login that it was signed with. */
+  /** The host of the login that signed the change. */
   readonly host: string;
   readonly login: string;
 }
 
 export interface RevertAnswer extends EditAnswer {
   readonly changes: readonly ChangeRow[];
-  /** Values that stay, since others have worked on the same objects. */
+  /** Number of values that are not reverted because other operators have changed the same objects. */
   readonly kept: number;
 }
 
@@ -45,55 +45,62 @@ export interface HistoryRow {
   readonly session: string;
   readonly at: string;
   readonly message: string;
-  /** With `values`; of the object that was asked for, if one was. */
+  /** With `values`, the edit's changes, limited to the requested object if there is one. */
   readonly changes?: readonly HistoryChange[];
-  /** Changes of this edit that are left out of `changes`: of other objects, or too many. */
+  /**
+   * Number of this edit's changes omitted from `changes`, because they concern other objects or the list is too long.
+   */
   readonly more?: number;
-  /** Fields that still have the value that this edit gave them. 0: there is nothing to undo. */
+  /** Number of fields that still have the value that this edit set. If it is 0, there is nothing to undo. */
   readonly standing?: number;
-  /** With `values`: `history undo` would change something now. Of a restart it would not: that is over. */
+  /**
+   * With `values`, whether `history undo` would currently change anything. A restart, for example, cannot be undone.
+   */
   readonly isUndoable?: boolean;
 }
 
 export interface ValueChange {
-  /** 'service mail', 'host h4', 'setting voters'. */
+  /** The changed object, such as 'service mail', 'host h4' or 'setting voters'. */
   readonly object: string;
-  /** 'image', 'ports/http/container'; '' of a setting. 'kind' from null: the object was made; 'deleted' to true: it was removed. */
+  /**
+   * The field's path, such as 'image' or 'ports/http/container', or '' for a setting. 'kind' changing from null means
+   * that the object was created, and 'deleted' changing to true that it was removed.
+   */
   readonly field: string;
-  /** Null: not set. What is long is cut, and ends with '…'. */
+  /** The previous value, or null if it was not set. Long values are truncated and end with '…'. */
   readonly from: LeafValue;
   readonly to: LeafValue;
-  /** People may have written a password there: the values are not told, only whether there were any. */
+  /** Set if the field may contain a password. The values are then hidden, and only show whether they were set. */
   readonly isHidden?: true;
 }
 
 export interface HistoryChange extends ValueChange {
-  /** The value before is not known any more, and `from` is null. */
+  /** Set if the previous value is no longer known. `from` is then null. */
   readonly isFromLost?: true;
-  /** The field has this value now. */
+  /** Whether the field still has this value. */
   readonly stands: boolean;
 }
 
-/** Of `history undo`. */
+/** Response of `history undo`. */
 export interface UndoAnswer extends EditAnswer {
-  /** The edit that was meant. */
+  /** The edit being undone. */
   readonly of: HistoryRow;
-  /** From the value now to the one before that edit. */
+  /** The changes from the current values to the values before that edit. */
   readonly changes: readonly ValueChange[];
   readonly kept: readonly KeptField[];
-  /** Entries that are left out of `changes` and `kept`, because there are too many. */
+  /** Number of entries omitted from `changes` and `kept` because the lists are too long. */
   readonly more: number;
-  /** Plan that comes of the undo, also with `dryRun`; null: nothing is taken back. */
+  /** The plan that results from the undo, also with `dryRun`. Null if nothing is reverted. */
   readonly planned: PlanAnswer | null;
 }
 
-/** A field that an undo leaves as it is. */
+/** A field that an undo does not revert. */
 export interface KeptField {
   readonly object: string;
-  /** '': all of the object. */
+  /** The field's path, or '' for the entire object. */
   readonly field: string;
-  /** Follows the field in a sentence. */
+  /** Why the field is not reverted, worded to follow the field's name in a sentence. */
   readonly reason: string;
-  /** The edit that gave it the value that it has now, where that is the reason. */
+  /** The later edit that set the field's current value, if that is why it is not reverted. */
   readonly by: { readonly hash: string; readonly operator: string; readonly at: string } | null;
 }

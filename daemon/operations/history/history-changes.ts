@@ -1,4 +1,4 @@
-/** Changes of an edit, for people and programs: object, field, the value before and after. */
+/** Lists the changes that an edit made, each with its object, field, and old and new values. */
 import { pickPointer } from '../../../crdt/document/conflicts.ts';
 import type { LeafPut, LeafReader, LeafValue } from '../../../crdt/document/leaves.ts';
 import { levelPointer } from '../../../crdt/levels.ts';
@@ -8,12 +8,12 @@ import type { HistoryRow, ValueChange } from './history-answers.ts';
 import { isSecret, shownValue } from './shown-value.ts';
 import type { Subjects } from './subjects.ts';
 
-/** Of one edit. */
+/** Maximum number of changes shown per edit. */
 const changesShownMax = 50;
 
 type Values = Required<Pick<HistoryRow, 'changes' | 'more' | 'standing'>>;
 
-/** `concerns`: only fields of what was asked for. */
+/** Returns an edit's changes. `concerns` limits them to the fields that were requested. */
 export function changesOf(
   node: NodeApi,
   subjects: Subjects,
@@ -34,12 +34,12 @@ export function changesOf(
       stands: stands(change),
     })),
     more: all.length - shown.length,
-    // Nobody can take back a level.
+    // The feature level is excluded, because raising it cannot be reverted.
     standing: all.filter((change) => stands(change) && change.pointer !== levelPointer).length,
   };
 }
 
-/** Objects of these changes that another edit has removed. */
+/** Returns the objects in these changes that another edit has since removed. */
 export function removedSince(
   reader: LeafReader,
   changes: readonly PastChange[],
@@ -57,7 +57,7 @@ function isRemoval({ pointer, value }: LeafPut): boolean {
   return pointer === '/deleted' && value === true;
 }
 
-/** A write that says again which object it is, or what was so before, is no change to people. */
+/** Whether a write is shown as a change. Writes that only identify the object or repeat the previous value are not. */
 function isTold({ object, pointer, value, before }: PastChange): boolean {
   if (isInternal({ object, pointer })) return false;
   if (before === null && (pointer === '/name' || pointer === '/source')) return false;
@@ -66,7 +66,10 @@ function isTold({ object, pointer, value, before }: PastChange): boolean {
 
 type Field = Pick<LeafPut, 'object' | 'pointer'>;
 
-/** Kept by commands for themselves: the name index, numbers of ports, addresses, and marks of conflicts that were ended. */
+/**
+ * Whether a field is internal bookkeeping: the name index, port numbers, addresses, or the marker of a resolved
+ * conflict.
+ */
 export function isInternal(field: Field): boolean {
   const { object, pointer } = field;
   const isOwn = object === 'settings' && /^\/(numbers|addresses|exposed)\//.test(pointer);

@@ -1,4 +1,6 @@
-/** `trellis history [OBJECT]`: who changed what, newest first, and with `values` from which value to which. */
+/**
+ * `trellis history [OBJECT]`: lists who changed what, newest first. With `values`, it includes the old and new values.
+ */
 import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { objectKinds, sectionInFile } from '../../../crdt/kinds/kinds.ts';
@@ -19,7 +21,7 @@ import { takeTurns } from '../turns.ts';
 import { undoOperation } from './undo.ts';
 
 const entriesMax = 10_000;
-/** With their values. */
+/** Maximum number of edits listed when their values are included. */
 const valuedEntriesMax = 500;
 
 type Field = Pick<LeafPut, 'object' | 'pointer'>;
@@ -43,11 +45,11 @@ export const historyOperations: readonly Operation[] = [
     params: params({
       ...envParam,
       path: z.string().max(500).optional(),
-      /** 'service mail', 'host h4'. */
+      /** Only list edits of this object, such as 'service mail' or 'host h4'. */
       object: z.string().max(500).optional(),
-      /** Also what each edit changed, from which value to which. */
+      /** Include the old and new values of each change. */
       values: z.boolean().default(false),
-      /** Only what came before this edit, or before this time (ISO 8601). */
+      /** Only list edits made before this edit or this time (ISO 8601). */
       before: z.string().min(hashCharsMin).max(64).optional(),
       max: z.int().min(1).max(entriesMax).default(50),
     }),
@@ -72,7 +74,7 @@ async function list(node: NodeApi, given: Asked): Promise<HistoryRow[]> {
     await turn(subjects === null ? 0 : edit.opCount);
     if (filter?.isMeant(edit) === false) continue;
     const row = rowOf(node, edit);
-    // A viewer of this environment may not see the values of others.
+    // A viewer of this environment is not allowed to see the values of other environments.
     const isValued = values && subjects !== null && edit.doc === envDoc(node);
     if (!isValued) {
       rows.push(row);
@@ -101,7 +103,7 @@ interface Filter {
   readonly concerns: (field: Field) => boolean;
 }
 
-/** Null: everything is meant. */
+/** Builds the filter for the requested object and path, or returns null if neither was given. */
 function filterOf(node: NodeApi, subjects: Subjects, { object, path }: Asked): Filter | null {
   if (object === undefined && path === undefined) return null;
   const subject = object === undefined ? null : subjects.find(object);
@@ -117,7 +119,7 @@ function filterOf(node: NodeApi, subjects: Subjects, { object, path }: Asked): F
   };
 }
 
-/** With the name of its object in front, or without. */
+/** Whether a field's path starts with the prefix, with or without the object's name in front. */
 function isBelow(subjects: Subjects, field: Field, prefix: string): boolean {
   const { object, pointer } = field;
   if (pointer.startsWith(prefix)) return true;
@@ -126,7 +128,10 @@ function isBelow(subjects: Subjects, field: Field, prefix: string): boolean {
   return `/${subject.slice(subject.indexOf(' ') + 1)}${pointer}`.startsWith(prefix);
 }
 
-/** 'services/site/image', 'storage/data/path' and 'site/image' are fields of that object, 'hosts/h1' the settings of that host. */
+/**
+ * Converts a user's path to a pointer prefix. 'services/site/image', 'storage/data/path' and 'site/image' select fields
+ * of an object, and 'hosts/h1' selects a host's settings.
+ */
 function prefixOf(node: NodeApi, path: string): string {
   const [kind = '', name = '', ...rest] = path.replace(/^\//, '').split('/');
   if ((kind === 'hosts' || kind === 'host') && name !== '') {

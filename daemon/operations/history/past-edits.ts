@@ -1,4 +1,4 @@
-/** One edit of the past: found by its hash, shown as a row, and whole where it was written in pieces. */
+/** Helpers for past edits: find one by hash, format it as a row, and collect all parts of an edit that was split. */
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi, PastEdit } from '../../node-api.ts';
 import type { HistoryRow } from './history-answers.ts';
@@ -9,7 +9,7 @@ export const hashCharsMin = 4;
 export const hashPattern = /^[0-9a-f]+$/;
 const choicesMax = 5;
 
-/** By its whole hash or the beginning. Fails with NOT_FOUND, AMBIGUOUS. */
+/** Finds an edit by its hash or a prefix of it. Throws NOT_FOUND or AMBIGUOUS. */
 export function findEdit(node: NodeApi, hash: string): PastEdit {
   const found = node.past.edits().filter((edit) => edit.hash.startsWith(hash));
   const [first] = found;
@@ -26,11 +26,11 @@ export function rowOf(node: NodeApi, edit: PastEdit): HistoryRow {
   return { hash, doc, operator, session, at: isoOf(atWallMs), message };
 }
 
-/** All pieces of the edit that it is one of, in order; itself where it was written at once. */
+/** Returns all parts of the edit in order, or just the edit itself if it was not split. */
 export function piecesWith(node: NodeApi, edit: PastEdit): readonly PastEdit[] {
   const part = partOf(edit.message);
   if (part === null) return [edit];
-  // Everything else that the session wrote between two pieces is left out first, so that they stand side by side.
+  // First filter out anything else that the session wrote between the parts, so that the parts are adjacent.
   const pieces = node.past
     .edits()
     .filter(({ doc, session }) => doc === edit.doc && session === edit.session)

@@ -1,4 +1,4 @@
-/** Taking back what an operator had changed, all of it or what was signed with some of his logins. */
+/** Reverts an operator's changes: either all of them, or only those signed by some of their logins. */
 import { z } from 'zod';
 import { hex } from '../../../crdt/ids.ts';
 import type { HostId, SessionId } from '../../../crdt/ids.ts';
@@ -67,8 +67,9 @@ interface Meant {
 }
 
 /**
- * Sessions of the logins that are meant. A login is of every host on which it was used: whoever copied it may name another. The login
- * that asks is never among them: asked again, the command would take its own work back, and bring back what it had taken away.
+ * Returns the sessions of the selected logins. A login covers every host on which it was used, because an attacker who
+ * copied it can claim another host. The caller's own login is never included: running the command twice would otherwise
+ * revert the revert and restore the unwanted changes.
  */
 function sessionsOf(
   { roster, node }: ClusterAccess,
@@ -110,7 +111,7 @@ function ownLogin(name: string): ClusterError {
   });
 }
 
-/** Hosts of that name or id, removed ones too. */
+/** Finds hosts by name or ID prefix, including removed hosts. */
 function hostsNamed(
   roster: ClusterAccess['roster'],
   node: Pick<NodeApi, 'hosts'>,
@@ -143,7 +144,7 @@ function changeRow(
   };
 }
 
-/** Null: not set. */
+/** Formats a field's value as text, or returns null if it is not set. */
 function textOf(value: LeafValue): string | null {
   return value === null ? null : typeof value === 'string' ? value : JSON.stringify(value);
 }

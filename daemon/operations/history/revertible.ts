@@ -1,7 +1,7 @@
 /**
- * Which of somebody's changes can be taken back without harm to the work of others: an object that others have changed since stays
- * as a whole, with the services, role, storage, image and numbers that it needs; and one that was deleted does not come back beside
- * another of its name.
+ * Decides which of an operator's changes can be reverted without breaking the work of others. An object that others
+ * have changed since is kept entirely, along with the services, role, storage, image and port numbers that it needs. A
+ * deleted object is not restored if another object now has its name.
  */
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { LeafReader } from '../../../crdt/document/leaves.ts';
@@ -14,7 +14,7 @@ import type { ChangeBy } from '../../node-api.ts';
 
 type Work = Pick<EnvView, 'services' | 'storage' | 'roles'>;
 
-/** The leaf that counts restarts: who restarts something has not worked on it. */
+/** The field that counts restarts. Restarting an object does not count as changing it. */
 const restarts = '/restarts';
 
 export function revertible(
@@ -56,7 +56,7 @@ function isRemoval({ pointer, now }: ChangeBy): boolean {
   return pointer === '/deleted' && now === true;
 }
 
-/** The name of a deleted object leads to it again, or still does. */
+/** Whether a deleted object's name will point to it after the revert, so that it can be restored. */
 function isNameFree(
   object: ObjectId,
   own: readonly ChangeBy[],
@@ -70,7 +70,7 @@ function isNameFree(
   return (entry === undefined ? reader.leaf('names', pointer) : entry.before) === object;
 }
 
-/** Somebody else has set a field of it that still stands. */
+/** Whether another operator set a field of the object that is still in effect. */
 function isShared(object: ObjectId, own: readonly ChangeBy[], reader: LeafReader): boolean {
   const theirs = new Set([restarts, ...own.map(({ pointer }) => pointer)]);
   return [...reader.leaves(object)].some(
@@ -78,17 +78,20 @@ function isShared(object: ObjectId, own: readonly ChangeBy[], reader: LeafReader
   );
 }
 
-/** A setting without the host that it is for: a role that is needed stays on all its hosts. */
+/** Strips the host from a setting's pointer, so that a role that is still needed is kept on all of its hosts. */
 function nameOf(pointer: string): string {
   const [group, , ...rest] = segmentsOf(pointer);
   return group === 'hosts' ? pointerOf(...rest) : pointer;
 }
 
-/** Takes out of `goes` what the rest needs, and answers with the settings that it needs, as of `nameOf`. */
+/**
+ * Removes from `goes` every object that the remaining objects need. Returns the settings that they need, in the form
+ * that `nameOf` produces.
+ */
 function keepNeeded(goes: Set<ObjectId>, { services, storage, roles }: Work): ReadonlySet<string> {
   const needed = new Set<string>();
   const staying = [...services.values()].filter(({ id }) => !goes.has(id));
-  // The list grows while it is gone through: what is needed needs others itself.
+  // The list grows during the loop, because dependencies have dependencies of their own.
   for (const service of staying) {
     for (const name of servicesNeededBy(service)) {
       const other = services.get(name);
@@ -121,7 +124,10 @@ function servicesNeededBy({ dependsOn, waitFor, env, command }: Service): readon
   ];
 }
 
-/** Restarts that others asked for: they would be all that is left of the object. */
+/**
+ * Also reverts restarts that other operators requested, because they would be the only remaining field of the removed
+ * object.
+ */
 function restartsOf(
   object: ObjectId,
   byObject: ReadonlyMap<ObjectId, readonly ChangeBy[]>,

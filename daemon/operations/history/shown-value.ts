@@ -1,7 +1,7 @@
 /**
- * Values of fields as the history shows them. Whoever may look at this host reads it, so that it tells nothing into which people
- * write passwords, as the audit log: variables, labels, commands, metadata with a name like that. Nor does it tell fields of a later release,
- * of which nobody here knows what they hold.
+ * Redacts field values for the history. Every viewer of this host can read the history, so like the audit log it hides
+ * anything that may contain passwords: variables, labels, commands, and metadata with a sensitive name. It also hides
+ * fields from newer releases, whose content is unknown.
  */
 import { isShownLeaf } from '../../../crdt/kinds/shown-leaves.ts';
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
@@ -11,7 +11,7 @@ import { auditedParams } from '../audit/audited-params.ts';
 const shownCharsMax = 200;
 const hidden = '(hidden)';
 
-/** Values under names that people choose. */
+/** Matches metadata fields, whose names are chosen by users. */
 const metadata = /^\/(hosts\/[^/]+\/meta|placement\/where)\//;
 const setting =
   /^\/((hosts|images|exposed|numbers|addresses|acks)\/.*|autoApply|voters|frozen|needs|window)$/s;
@@ -19,7 +19,7 @@ const setting =
 export function isSecret({ object, pointer, value }: LeafPut): boolean {
   if (object === 'settings') return !setting.test(pointer) || hasSecretName(pointer);
   if (hasSecretName(pointer)) return true;
-  // A key may stand in the address that is asked.
+  // The query string of a health check URL may contain an API key.
   if (pointer === '/health/path') return String(value).includes('?');
   return !isShownLeaf(pointer);
 }
@@ -30,7 +30,7 @@ function hasSecretName(pointer: string): boolean {
   return auditedParams({ [name]: true })[name] !== true;
 }
 
-/** Null stays null: that nothing was set is no secret. */
+/** Hides or truncates a value for display. Null is returned unchanged, because an unset field is not a secret. */
 export function shownValue(value: LeafValue, isHidden: boolean): LeafValue {
   if (value === null) return null;
   if (isHidden) return hidden;

@@ -1,6 +1,6 @@
 /**
- * Objects that edits were about, named as in the rest of the API: 'service mail', 'host h4', 'setting voters'. Objects that are gone
- * have the name that they had.
+ * Identifies the objects that edits changed, named as in the rest of the API: 'service mail', 'host h4', 'setting
+ * voters'. Removed objects keep their last name.
  */
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { objectKinds } from '../../../crdt/kinds/kinds.ts';
@@ -13,10 +13,10 @@ import { envDoc } from '../member-access.ts';
 import { findHost } from '../find-host.ts';
 import { takeTurns } from '../turns.ts';
 
-/** Hosts are known by their id, which outlives a name. */
+/** An object and one of its fields. Hosts are identified by ID, because their names can change. */
 interface Place {
   readonly subject: string;
-  /** Path below the object. */
+  /** The field's path within the object. */
   readonly field: string;
 }
 
@@ -35,11 +35,11 @@ export class Subjects {
     this.#node = node;
   }
 
-  /** Reads the edits that came since it was last asked. Before anything else is. */
+  /** Indexes the edits made since the last call. Call this before any other method. */
   async learn(): Promise<void> {
     const turn = takeTurns();
     const { past } = this.#node;
-    // The edit that made an object comes first, and says its name.
+    // Go from oldest to newest, because the edit that created an object contains its name.
     for (const edit of past.edits().toReversed()) {
       if (this.#of.has(edit)) continue;
       const puts = past.writes(edit);
@@ -60,7 +60,7 @@ export class Subjects {
     }
   }
 
-  /** A role that a host is given concerns both. */
+  /** Returns the objects that a field concerns. Assigning a role to a host concerns both the host and the role. */
   #subjectsOf(field: Field): readonly string[] {
     const { subject, field: path } = this.placeOf(field);
     const role = subject.startsWith('host ') ? /^roles\/(.+)$/.exec(path)?.[1] : undefined;
@@ -90,28 +90,31 @@ export class Subjects {
     return { subject: `setting ${group}`, field: [name, ...rest].join('/') };
   }
 
-  /** For people. */
+  /** Formats a subject for display, replacing a host ID with the host's name. */
   titleOf(subject: string): string {
     const id = /^host ([0-9a-f]{32})$/.exec(subject)?.[1];
     if (id === undefined) return subject;
     return `host ${hostNames(this.#node).get(id) ?? id.slice(0, idCharsShown)}`;
   }
 
-  /** Lists name hosts by their ids: voters, and where a storage begins. For people they have names. */
+  /** Replaces host IDs with names in list values, such as the voters or the host on which storage is initialized. */
   valueOf(value: LeafValue): LeafValue {
     if (!Array.isArray(value)) return value;
     const names = hostNames(this.#node);
     return (value as readonly string[]).map((one) => names.get(one) ?? one);
   }
 
-  /** Also of one that is a member no more. */
+  /** Resolves a host name to its ID, including hosts that are no longer members. */
   #hostId(name: string): string {
     const { id } = this.#node.formerHosts().find((host) => host.name === name) ?? { id: null };
     const isMember = this.#node.hosts().some((host) => host.name === name);
     return id === null || isMember ? findHost(this.#node, name).id : id;
   }
 
-  /** From 'service mail', 'service/mail' or 'host h4'. Fails with INVALID, NOT_FOUND, AMBIGUOUS. */
+  /**
+   * Resolves text such as 'service mail', 'service/mail' or 'host h4' to a subject. Throws INVALID, NOT_FOUND or
+   * AMBIGUOUS.
+   */
   find(text: string): string {
     const [, kind = '', name = ''] = /^([a-z]+)[ /](.+)$/.exec(text.trim()) ?? [];
     if (!kinds.includes(kind)) {
@@ -128,7 +131,7 @@ export class Subjects {
 
 const known = new WeakMap<NodeApi, Subjects>();
 
-/** Keeps what it has read for as long as the node runs. */
+/** Returns the up-to-date index of subjects, which is cached for the lifetime of the node. */
 export async function subjectsOf(node: NodeApi): Promise<Subjects> {
   const subjects = known.get(node) ?? new Subjects(node);
   known.set(node, subjects);

@@ -1,7 +1,8 @@
 /**
- * Which fields of one edit can be taken back, and why the others stay. A field goes back where it still has the value of the edit; for whole
- * objects the rules are those of `revertible.ts`. What an edit had made is removed as a command removes it, so that its files are
- * found again and the removal can itself be taken back.
+ * Decides which fields of one edit can be reverted, and why the others cannot. A field is reverted if it still has the
+ * value that the edit set, and entire objects follow the rules in `revertible.ts`. An object that the edit created is
+ * removed the same way a command would remove it, so that its files can be found again and the removal can itself be
+ * reverted.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeafPut, LeafReader } from '../../../crdt/document/leaves.ts';
@@ -13,14 +14,14 @@ import { envDoc } from '../member-access.ts';
 import { isInternal, isPick, removedSince } from './history-changes.ts';
 import { revertible } from './revertible.ts';
 
-/** With the edit that made it. */
+/** A change together with the edit that made it. */
 export interface OwnChange extends PastChange {
   readonly edit: PastEdit;
 }
 
 export interface Kept {
   readonly change: OwnChange;
-  /** All of its object stays. */
+  /** Whether the entire object is kept, rather than a single field. */
   readonly isWhole: boolean;
   readonly reason: string;
 }
@@ -30,7 +31,7 @@ export interface TakenBack {
   readonly kept: readonly Kept[];
 }
 
-/** Where the edit that did it is worth naming. */
+/** The reason for which the output also names the edit that changed the field. */
 export const changedSince = 'was changed since';
 const madeStays = 'stays: it was changed since, or something else needs it';
 
@@ -60,13 +61,13 @@ export function takeBack(node: NodeApi, all: readonly OwnChange[]): TakenBack {
   return { puts: putsOf(reader, [...back]), kept: keptOf(reasons, isWhole) };
 }
 
-/** Whether anything goes back. Of an edit in pieces: of this one. */
+/** Whether any part of the edit can be reverted. For an edit that was split, only the given part is checked. */
 export function canTakeBack(node: NodeApi, edit: PastEdit): boolean {
   const own = node.past.changes(edit).map((change) => ({ ...change, edit }));
   return takeBack(node, own).puts.some((put) => !isInternal(put));
 }
 
-/** Null: it has the value of its edit, and no other beside it. */
+/** Returns why a field cannot be reverted, or null if it still has the edit's value and no conflict. */
 function whyItStays(reader: LeafReader, change: OwnChange): string | null {
   const { object, pointer, value, before, now } = change;
   if (now.length > 1)
@@ -75,10 +76,10 @@ function whyItStays(reader: LeafReader, change: OwnChange): string | null {
   return before === undefined ? 'stays: the value before is not known any more' : null;
 }
 
-/** Values that are no mere wish, or that would harm if they came back. */
+/** Returns why a field must not be reverted: it is not ordinary desired state, or restoring it would cause harm. */
 function whyLeftAlone(node: NodeApi, change: OwnChange): string | null {
   if (change.object === 'settings') return whySettingStays(node, change);
-  // The number before would only restart it once more.
+  // Restoring the previous counter would only trigger another restart or run.
   if (change.pointer === '/restarts' || change.pointer === '/runAsked')
     return 'are over, and cannot be taken back';
   return change.pointer === '/begin' ? 'is said with `trellis storage begin`' : null;
@@ -115,8 +116,8 @@ function isMaking({ pointer, before }: OwnChange): boolean {
 }
 
 /**
- * The changes that `revertible` lets go. Taking back all that somebody did leaves a role that others need on all its hosts; here a host
- * loses the role that this edit gave it, unless the edit had made the role as well.
+ * Returns the changes that `revertible` allows. Reverting all of an operator's changes keeps a needed role on all of
+ * its hosts. Here, by contrast, a host loses the role that this edit assigned, unless the edit also created the role.
  */
 function withoutHarm(
   node: NodeApi,
@@ -162,7 +163,7 @@ function removalOf(reader: LeafReader, { object, value }: LeafPut): LeafPut[] {
   ];
 }
 
-/** Of an object that stays whole one entry, not one for each of its fields. */
+/** Lists what is not reverted, with a single entry for an object that is kept entirely. */
 function keptOf(
   reasons: ReadonlyMap<OwnChange, string>,
   isWhole: (change: OwnChange) => boolean,

@@ -1,4 +1,7 @@
-/** Changes that an undo makes, and fields that it leaves, in words. Light, so that the thin client may use it. */
+/**
+ * Formats the changes that an undo makes and the fields that it keeps. Keep the imports light, because the CLI loads
+ * this file.
+ */
 import type { LeafValue } from '../../../crdt/document/leaves.ts';
 import type { KeptField, ValueChange } from './history-answers.ts';
 import { deedWords, fieldName, inFileWords } from './change-words.ts';
@@ -10,7 +13,7 @@ export function changeWords(change: ValueChange): string {
   return deedWords(change) ?? `${fieldName(change)}: ${textOf(before)} -> ${textOf(after)}`;
 }
 
-/** 'service mail image was changed since by ben, 2026-12-20 14:10Z'. */
+/** Formats a kept field, such as 'service mail image was changed later by ben, 2026-12-20 14:10Z'. */
 export function keptWords(kept: KeptField): string {
   const { reason, by } = kept;
   const author = by === null ? '' : ` by ${by.operator}, ${minuteOf(by.at)}`;

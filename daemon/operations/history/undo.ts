@@ -1,4 +1,4 @@
-/** `trellis history undo HASH`: one edit taken back, by an edit that can itself be taken back. */
+/** `trellis history undo HASH`: reverts one edit by writing a new edit, which can itself be undone. */
 import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { ClusterError } from '../../errors.ts';
@@ -21,7 +21,7 @@ import type { Kept, OwnChange } from './take-back.ts';
 import { takeTurns } from '../turns.ts';
 import { changeWords, keptWords } from './undo-words.ts';
 
-/** Of `changes`, and of `kept`. */
+/** Maximum length of each of the `changes` and `kept` lists. */
 const entriesShownMax = 500;
 const reasonsNamedMax = 3;
 const messageCharsMax = 400;
@@ -46,7 +46,7 @@ export const undoOperation: Operation = define({
   timeLimitMs: 3_700_000,
   params: params({
     ...editParams,
-    /** Whole, or a beginning that no other edit has. */
+    /** The edit's hash or a unique prefix of it. */
     hash: z.string().min(hashCharsMin).max(64).regex(hashPattern),
   }),
   run: undo,
@@ -87,7 +87,10 @@ function nothingLeft({ hash }: PastEdit, kept: readonly string[]): ClusterError 
   });
 }
 
-/** The last look comes after the last turn of others. */
+/**
+ * Collects the changes of all parts. It yields to the event loop before reading each part, and never after the last
+ * read.
+ */
 async function ownChanges(
   node: NodeApi,
   pieces: readonly PastEdit[],
@@ -149,7 +152,7 @@ function authorOf(node: NodeApi, edit: PastEdit): KeptField['by'] {
   return { hash: edit.hash, operator: node.past.operatorOf(edit), at: isoOf(edit.atWallMs) };
 }
 
-/** Throws CONFLICT when something could not be used afterwards that can be used now. */
+/** Throws CONFLICT if the undo would make a currently valid object invalid. */
 function refuseProblems(node: NodeApi, puts: readonly LeafPut[]): void {
   const before = new Set(node.envView().problems.map(({ detail }) => detail));
   const fresh = viewAfter(node, puts).problems.filter(({ detail }) => !before.has(detail));

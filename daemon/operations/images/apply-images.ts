@@ -1,6 +1,7 @@
 /**
- * Images that a file names and the cluster does not hold yet. What this host's engine has is put into the cluster; the rest is
- * fetched from its registry, once: a tag means then the same image on every host, also after the tag or the registry has gone.
+ * Finds the images that a file uses and that the cluster does not store yet. Images in this host's engine are pushed to
+ * the cluster, and the rest are fetched once from their registries. A tag then refers to the same image on every host,
+ * even if the tag or the registry later disappears.
  */
 import { z } from 'zod';
 import type { ImageLook } from '../../../crdt/compose/image-build.ts';
@@ -18,8 +19,9 @@ import { imageReference } from './image.ts';
 import type { OperationContext } from '../operation.ts';
 
 /**
- * By image, where one is looked for in another way than usual. `built`: made here for this apply, so that it counts whatever is elsewhere;
- * `later`: that will be so when it is applied, and what has its name now says nothing.
+ * Pull policy overrides by image. `built` means that the image was built on this host for this apply and takes
+ * precedence over any other. `later` means that it will be built at apply time, so the image that currently has its
+ * name is ignored.
  */
 export type ImageLooks = Readonly<Record<string, ImageLook | 'built' | 'later'>>;
 
@@ -29,26 +31,30 @@ export const imageLooks = z
 
 interface LookedFor {
   readonly looks?: ImageLooks | undefined;
-  /** All tags are looked up anew, but for those that a file has another way for. */
+  /** Check the registries again for all tags, except those for which the file sets another pull policy. */
   readonly pull?: boolean;
 }
 
 export interface ImagesOfFile {
-  /** This engine has them, and the cluster has not, or has them as they were before they were built anew. */
+  /** Images in this host's engine that the cluster does not have, or has only in a version from before a rebuild. */
   readonly here: readonly string[];
-  /** Images whose tags are to be looked up anew, although the cluster or this host has them. */
+  /** Images whose tags must be checked in the registry again, although the cluster or this host has them. */
   readonly due: readonly string[];
-  /** Neither has them. */
+  /** Images that neither the cluster nor this host has. */
   readonly far: readonly string[];
-  /** The same, also where every host is to fetch its own. No registry was asked. */
+  /** Like `far`, but also including images that each host will pull itself. No registry was queried. */
   readonly unseen: readonly string[];
-  /** System and processor of each image of the file, as far as the cluster or this host knows. */
+  /** The OS and CPU architecture of each image in the file, if the cluster or this host knows it. */
   readonly platforms: ReadonlyMap<string, string>;
-  /** This host's engine was asked. */
+  /** Whether this host's container engine was queried. */
   readonly isLookedFor: boolean;
 }
 
-/** Throws CONFLICT where no host can run them. What runs already as its hosts have pulled it is left at that: to carry it would make its containers anew. */
+/**
+ * Classifies a file's images by where they are available. Throws CONFLICT if no host can run one of them. Images that
+ * hosts already pulled themselves and are running are left alone, because storing them in the cluster would recreate
+ * their containers.
+ */
 export async function imagesOf(
   context: OperationContext,
   node: NodeApi,
@@ -101,7 +107,7 @@ export async function imagesOf(
       else if (entry === undefined && !isPulled) far.push(image);
     }
   } catch (error) {
-    // A host without an engine can still say what others shall run.
+    // A host without a container engine can still apply files for other hosts to run.
     if (asClusterError(error).code !== 'ENGINE_UNREACHABLE') throw error;
     context.progress('this host has no engine that answers; no local images are looked for');
     isLookedFor = false;
@@ -124,7 +130,7 @@ function nowhere(image: string): ClusterError {
   });
 }
 
-/** Also where nobody knows when it was looked up. */
+/** Whether an image's tag is due to be checked again. Also true if the time of the last check is unknown. */
 async function isDue(
   { runtime, clock }: OperationContext,
   everyMs: number,
@@ -134,7 +140,7 @@ async function isDue(
   return sinceMs == null || clock.wallMs() - sinceMs >= everyMs;
 }
 
-/** For a plan: what stands still until somebody has found them. */
+/** Lists, for a plan, the images that were not found and the services that cannot start without them. */
 export function unseenOf(
   { services }: EnvView,
   { unseen, isLookedFor }: ImagesOfFile,
@@ -163,7 +169,7 @@ async function isNews(
     readonly id: string;
     readonly entry: ImageEntry | undefined;
     readonly look: ImageLooks[string] | undefined;
-    /** A service had this host's image before its last change. */
+    /** Whether a service used this host's version of the image before its last rollout. */
     readonly isFormer: boolean;
   },
 ): Promise<boolean> {
@@ -171,14 +177,15 @@ async function isNews(
   if (id === entry.imageId) return false;
   const how = await runtime.compareImage(image, entry);
   if (how === 'same') return false;
-  // Two hosts whose images differ would otherwise take turns, and an apply of one project set back another.
+  // Otherwise two hosts with different versions would keep overwriting each other, and applying one project could
+  // downgrade another.
   if (how === 'older' && look !== 'built') {
     context.progress(
       `${image} of this host is older than the cluster's, which stays; \`trellis image push ${image}\` puts this one in its place`,
     );
     return false;
   }
-  // The cluster went from this image to an older one.
+  // The cluster was rolled back from this image to an older one.
   if (how === 'newer' && isFormer) {
     context.progress(
       `${image} of this host is the one that was rolled back, and the cluster's stays; \`trellis image push ${image}\` brings it back`,

@@ -1,4 +1,4 @@
-/** Stand-ins for the entries of images that are about to be pushed, so that a plan can be made before the push. */
+/** Placeholder entries for images that are about to be pushed, so that a plan can be computed before the push. */
 import { hasImagePorts } from '../../../crdt/addresses/host-claims.ts';
 import type { Claimant } from '../../../crdt/addresses/host-claims.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
@@ -7,14 +7,20 @@ import { nodeOf } from '../member-access.ts';
 import { declaredPorts } from './image-ports.ts';
 import type { OperationContext } from '../operation.ts';
 
-/** As `pushImage` will say it, before anything was pushed: a plan made with it shows what is made anew. */
+/**
+ * A placeholder for the entry that `pushImage` will write. A plan computed with it shows which instances will be
+ * recreated.
+ */
 export function expectedImage(reference: string): LeafPut {
   const notKnown = '0'.repeat(64);
   const value = [notKnown, `sha256:${notKnown}`, 0];
   return { object: 'settings', pointer: pointerOf('images', reference), value };
 }
 
-/** The same of all these, with the ports of those that run in the network of their host, by which a plan keeps others away. */
+/**
+ * Returns placeholders for all of these images. For images that run on the host network, it adds their exposed ports so
+ * that the planner can avoid port conflicts.
+ */
 export async function expectedImages(
   context: OperationContext,
   images: readonly string[],
