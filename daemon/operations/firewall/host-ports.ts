@@ -40,7 +40,7 @@ export function setHostPort(
   const range = readPortRange(given.port);
   if (range === null)
     throw invalid(
-      `PORT is written as 8080, 53/udp or 60000-61000/udp, not ${JSON.stringify(given.port)}`,
+      `PORT must look like 8080, 53/udp or 60000-61000/udp, not ${JSON.stringify(given.port)}`,
     );
   const { scope, words, includes } = scopeOf(node, given);
   const { policy, ports } = node.envView().firewall ?? firewallDefaults;
@@ -53,7 +53,7 @@ export function setHostPort(
     !same.some((one) => one.scope === scope)
   )
     throw invalid(
-      `an environment has at most ${portSettingsMax} such ports; name a range, or a role in place of hosts`,
+      `an environment can have at most ${portSettingsMax} port rules; use a port range, or a role instead of individual hosts`,
     );
   const value = from !== null && (from.length === 0 || networksOf(from));
   const puts = [
@@ -65,11 +65,13 @@ export function setHostPort(
     { object: 'settings', pointer: portPointer(scope, range), value } as const,
   ];
   const who = typeof value === 'boolean' ? '' : ` from ${value.join(', ')}`;
-  const message = `firewall: ${text} is ${from === null ? 'struck out' : `allowed${who}`} on ${words}`;
+  const message = `firewall: ${text} is ${from === null ? 'closed' : `allowed${who}`} on ${words}`;
   const warnings = [
     ...(policy === 'closed'
       ? []
-      : [`the policy is ${policy}, so this counts only after \`trellis env set firewall closed\``]),
+      : [
+          `the firewall policy is ${policy}, so this rule takes effect only after \`trellis env set firewall closed\``,
+        ]),
     ...(value === true ? [] : staysOpen(node, range, ports, neverClosed)),
   ];
   return editFirewall(context, given, { message, puts }, warnings);
@@ -79,10 +81,14 @@ function scopeOf(
   node: NodeApi,
   { host, role }: PortGiven,
 ): { scope: string; words: string; includes: (scope: string) => boolean } {
-  if (host !== undefined && role !== undefined) throw invalid('name a host or a role, not both');
+  if (host !== undefined && role !== undefined)
+    throw invalid('specify either a host or a role, not both');
   if (host !== undefined) {
     const { id, name, env } = findHost(node, host);
-    if (env !== node.env) throw invalid(`${name} is in environment ${env}; ask a host of that one`);
+    if (env !== node.env)
+      throw invalid(
+        `${name} is in environment ${env}; run the command on a host in that environment`,
+      );
     return { scope: `host ${id}`, words: name, includes: () => false };
   }
   if (role === undefined) return { scope: 'all', words: 'all hosts', includes: () => true };
@@ -98,11 +104,11 @@ function networksOf(words: readonly string[]): readonly string[] {
   const networks = typed.map((word) => {
     const network = readNetwork(word);
     if (network === null)
-      throw invalid(`--from takes ${networkWords}, not ${JSON.stringify(word)}`);
+      throw invalid(`--from must be ${networkWords}, not ${JSON.stringify(word)}`);
     return network;
   });
   if (networks.length > portNetworksMax)
-    throw invalid(`--from takes at most ${portNetworksMax} networks`);
+    throw invalid(`--from accepts at most ${portNetworksMax} networks`);
   return [...new Set(networks)];
 }
 
@@ -128,14 +134,14 @@ function staysOpen(
   );
   return [
     ...([22, ...usualPorts, ...neverClosed].some((port) => has('tcp', port))
-      ? ['ports of SSH and of Trellis itself are never closed']
+      ? ['the ports of SSH and of Trellis itself are never closed']
       : []),
     ...wider.map(
-      (one) => `${portRangeText(one)} is allowed too, and stays so until it is struck out`,
+      (one) => `${portRangeText(one)} is also allowed, and stays open until you close it`,
     ),
     ...services.map(
       ({ name }) =>
-        `where the port leads to service ${name} this has no effect: \`allow\` of that service says who is let in, in a Compose file under \`x-trellis\``,
+        `this rule has no effect where the port is published by service ${name}: use that service's \`allow\` setting instead (under \`x-trellis\` in a Compose file)`,
     ),
   ];
 }

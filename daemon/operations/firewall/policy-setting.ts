@@ -42,7 +42,7 @@ export async function setFirewall(
   const hosts = counted.find((one) => words.includes(one));
   if ([policy, hosts].filter((one) => one !== undefined).length !== words.length)
     throw new ClusterError('INVALID', {
-      reason: `firewall is own, declared, closed or off, and potential or actual; not ${JSON.stringify(words.join(' '))}`,
+      reason: `firewall takes a policy (own, declared, closed or off), a host selection (potential or actual), or both; got ${JSON.stringify(words.join(' '))}`,
     });
   const put = (pointer: string, word: string | undefined, usual: string): LeafPut[] =>
     word === undefined
@@ -56,7 +56,7 @@ export async function setFirewall(
   const isNew = policy !== undefined && policy !== (view.firewall ?? firewallDefaults).policy;
   const warnings =
     (view.needs ?? firstLevel) < firewallLevel
-      ? [`hosts close ports only after \`trellis env set level ${firewallLevel}\``]
+      ? [`the firewall is enabled only after \`trellis env set level ${firewallLevel}\``]
       : isNew
         ? await consequencesOf(context, policy)
         : [];
@@ -80,7 +80,7 @@ async function consequencesOf(
   if (policy === 'own') return [];
   if (policy === 'off')
     return [
-      'everybody who reaches a host reaches its services then, also those with `allow`; sites keep theirs',
+      'anyone who can reach a host can then reach its services, including those with `allow`; sites keep their own allowlists',
     ];
   const all = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
   const lines: string[] = [];
@@ -90,11 +90,11 @@ async function consequencesOf(
   }
   if (policy === 'closed')
     lines.push(
-      'a host on which somebody could be locked out takes the rules back after a minute: log in anew, and if `trellis firewall show` says "on trial", run `trellis firewall keep`',
+      'if the new rules could lock you out of a host, that host reverts them after one minute: open a new SSH session and, if `trellis firewall show` reports "on trial", run `trellis firewall keep`',
     );
-  const look = `look with \`trellis firewall show --as ${policy} --host H\``;
+  const look = `check them with \`trellis firewall show --as ${policy} --host H\``;
   return all.length > askedMax
-    ? [...lines, `${all.length - askedMax} more hosts were not asked; ${look}`]
+    ? [...lines, `${all.length - askedMax} more hosts were not checked; ${look}`]
     : lines;
 }
 
@@ -104,13 +104,13 @@ async function linesOf(
   policy: FirewallPolicy,
 ): Promise<readonly string[]> {
   if (host.liveness === 'dead')
-    return [`${host.name} does not answer, and follows when it is back`];
+    return [`${host.name} is not responding and will apply the policy when it is back online`];
   let answer: FirewallAnswer;
   try {
     const call = { group: 'firewall', command: 'show', params: { as: policy } };
     answer = (await runOn(context, host, call)) as FirewallAnswer;
   } catch (error) {
-    return [`${host.name} cannot say what it would refuse: ${reasonOf(error)}`];
+    return [`could not check which connections ${host.name} would block: ${reasonOf(error)}`];
   }
   const refused = answer.refused.map(({ from, to }) => `${from} to ${to}`);
   const taken = answer.rows
@@ -120,12 +120,12 @@ async function linesOf(
     ...(refused.length === 0
       ? []
       : [
-          `${host.name} has seen connections that it refuses then: ${firstOf(refused, itemsShown)}; a service's callers name it in \`dependsOn\`, and others get in by \`trellis firewall allow PORT\` or the service's \`allow\``,
+          `${host.name} has seen connections that it would block: ${firstOf(refused, itemsShown)}; list a service in its clients' \`dependsOn\`, and admit other clients with \`trellis firewall allow PORT\` or the service's \`allow\` setting`,
         ]),
     ...(taken.length === 0
       ? []
       : [
-          `${host.name} leaves open what listens now: ${firstOf(taken, itemsShown)}; \`trellis firewall strike PORT\` closes one`,
+          `${host.name} will leave these listening ports open: ${firstOf(taken, itemsShown)}; close one with \`trellis firewall close PORT\``,
         ]),
   ];
 }

@@ -11,44 +11,50 @@ type Words = (object: string, to: LeafValue) => string | null;
 
 /** Sentence formatters by field. A value written by a newer release has no formatter and is shown as it is. */
 const deeds: Readonly<Partial<Record<string, Words>>> = {
-  deleted: (object, to) => `${object} ${to === true ? 'is removed' : 'is back'}`,
+  deleted: (object, to) => `${object} ${to === true ? 'is removed' : 'is restored'}`,
   isEnabled: (object, to) => `${object} is ${to === false ? 'stopped' : 'started'}`,
   restarts: (object) => `${object} is restarted`,
-  runAsked: (object, to) => `${object} is ${to === null ? 'no longer to be run' : 'run'} by hand`,
-  runSince: (object) => `runs of ${object} count anew`,
+  runAsked: (object, to) =>
+    `a manual run of ${object} is ${to === null ? 'no longer requested' : 'requested'}`,
+  runSince: (object) => `the run count of ${object} is reset`,
   drained: (object, to) => `${object} is ${to === true ? '' : 'no longer '}drained`,
   'drain/boot': (object, to) =>
     to === null
-      ? `no drain of ${object} ends with its next start`
-      : `${object} is drained until it has started again`,
+      ? `a reboot no longer ends the drain of ${object}`
+      : `${object} is drained until its next boot`,
   'drain/now': (object, to) =>
     to === null
-      ? `no drain of ${object} is hurried`
+      ? `a drain of ${object} no longer skips the maintenance window`
       : `${object} is drained without waiting for a maintenance window`,
-  'drain/sinceMs': (object, to) => `the drain of ${object} ${to === null ? 'ends' : 'begins'}`,
+  'drain/sinceMs': (object, to) => `the drain of ${object} ${to === null ? 'ends' : 'starts'}`,
   frozen: (object, to) => `${object} is ${to === true ? '' : 'no longer '}frozen`,
-  'lease/frozen': (object, to) => `lease of ${object} is ${to === true ? '' : 'no longer '}frozen`,
+  'lease/frozen': (object, to) =>
+    `the lease of ${object} is ${to === true ? '' : 'no longer '}frozen`,
   source: (object, to) => (typeof to === 'string' ? `${object} belongs to ${to}` : null),
   rolledBack: (object, to) =>
-    isList(to) ? `${object} goes back to its former version` : `${object} follows its file again`,
-  begin: (object, to) => (isList(to) ? `${object} begins with what ${to[0]} has` : null),
+    isList(to)
+      ? `${object} is rolled back to its previous version`
+      : `${object} matches its file again`,
+  begin: (object, to) =>
+    isList(to) ? `${object} is initialized from the files on ${to[0]}` : null,
   origin: (object, to) => (isList(to) ? `${object} is applied from ${to[1]} on ${to[0]}` : null),
 };
 
 const settings: Readonly<Partial<Record<string, (to: LeafValue) => string | null>>> = {
   // An environment without this setting is at feature level 1.
   needs: (to) =>
-    `the environment is at level ${String(to ?? 1)}: hosts need a release that knows it`,
-  frozen: (to) => `leases are ${to === true ? 'frozen: none moves by itself' : 'no longer frozen'}`,
+    `the environment is at feature level ${String(to ?? 1)}: hosts must run a release that supports it`,
+  frozen: (to) =>
+    `leases are ${to === true ? 'frozen: automatic failover is disabled' : 'no longer frozen'}`,
   autoApply: (to) =>
-    to === 'off' ? 'every plan waits for people' : 'plans that are safe are applied by themselves',
+    to === 'off' ? 'all plans must be applied manually' : 'safe plans are applied automatically',
   window: (to) =>
     to === null
-      ? 'steps that cost an outage are taken at any time'
-      : `steps that cost an outage wait for ${String(to)}`,
+      ? 'steps that cause downtime may run at any time'
+      : `steps that cause downtime wait for the maintenance window ${String(to)}`,
   voters: (to) =>
     to === null
-      ? 'voters are chosen by themselves'
+      ? 'voters are selected automatically'
       : isList(to)
         ? `voters are ${to.join(', ')}`
         : null,
@@ -65,14 +71,14 @@ function isList(value: LeafValue): value is readonly string[] {
 
 /** Describes a change as a sentence, or returns null if it is an ordinary change of a field's value. */
 export function deedWords({ object, field, from, to, isHidden }: ValueChange): string | null {
-  if (field === 'kind' && from === null) return `${object} is new`;
+  if (field === 'kind' && from === null) return `${object} is created`;
   if (isHidden === true) return null;
   if (object === 'setting acks')
-    return `${alertWords(field)} is ${to === null ? 'new again' : 'seen'}`;
+    return `${alertWords(field)} is ${to === null ? 'no longer acknowledged' : 'acknowledged'}`;
   if (object.startsWith('setting '))
     return known(settings, object.slice('setting '.length))?.(to) ?? null;
   if (field === 'content' && object.startsWith('image '))
-    return `${object} ${from === null ? 'is new' : 'has new content'}`;
+    return `${object} ${from === null ? 'is added' : 'is updated'}`;
   const [, group, name] = /^(roles|dependsOn)\/([^/]+)$/.exec(field) ?? [];
   if (group === 'roles') return `${object} ${to === true ? 'gets' : 'loses'} role ${name}`;
   if (group === 'dependsOn')

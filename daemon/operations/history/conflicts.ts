@@ -21,7 +21,7 @@ export const conflictsOperations: readonly Operation[] = [
   define({
     group: 'conflicts',
     command: 'ls',
-    summary: 'fields that were set differently at the same time',
+    summary: 'List fields that were set to different values concurrently',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -34,7 +34,7 @@ export const conflictsOperations: readonly Operation[] = [
   define({
     group: 'conflicts',
     command: 'pick',
-    summary: 'end a conflict',
+    summary: 'Resolve a conflict by choosing one of its values',
     access: 'operator',
     privilege: 'none',
     isMutation: true,
@@ -136,7 +136,7 @@ function chosenSide(
   if (byValue !== undefined) return byValue;
   const choices = entry.values.map(({ value }, i) => `${i + 1}: ${JSON.stringify(value)}`);
   throw new ClusterError('INVALID', {
-    reason: `${JSON.stringify(text)} is none of the values: ${choices.join(', ')}`,
+    reason: `${JSON.stringify(text)} is not one of the conflicting values: ${choices.join(', ')}`,
   });
 }
 

@@ -38,7 +38,7 @@ export const historyOperations: readonly Operation[] = [
   define({
     group: 'history',
     command: 'ls',
-    summary: 'who changed what, newest first',
+    summary: 'List configuration changes and who made them, newest first',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -62,7 +62,7 @@ async function list(node: NodeApi, given: Asked): Promise<HistoryRow[]> {
   const { values, max } = given;
   if (values && max > valuedEntriesMax)
     throw new ClusterError('INVALID', {
-      reason: `max is ${max}, and with values at most ${valuedEntriesMax} edits are listed at once; \`before\` goes on from there`,
+      reason: `max is ${max}, but at most ${valuedEntriesMax} edits can be listed with values; use \`before\` to get the next page`,
     });
   const isPlain = !values && given.object === undefined && given.path === undefined;
   const subjects = isPlain ? null : await subjectsOf(node);
@@ -93,7 +93,7 @@ function editsBefore(node: NodeApi, before: string | undefined): readonly PastEd
   const atWallMs = Date.parse(before);
   if (Number.isNaN(atWallMs))
     throw new ClusterError('INVALID', {
-      reason: `before is ${JSON.stringify(before)}: the hash of an edit, or a time such as 2026-12-20T14:00:00Z, is expected`,
+      reason: `before must be an edit hash or a time such as 2026-12-20T14:00:00Z, not ${JSON.stringify(before)}`,
     });
   return edits.filter((edit) => edit.atWallMs < atWallMs);
 }

@@ -24,7 +24,7 @@ export function revertOperation(lifecycle: Lifecycle): Operation {
   return define({
     group: 'operator',
     command: 'revert',
-    summary: 'take back what an operator had changed, where nobody has changed it since',
+    summary: "Revert an operator's changes, except for values that were changed again since",
     access: 'operator',
     privilege: 'none',
     isMutation: true,
@@ -51,7 +51,7 @@ export function revertOperation(lifecycle: Lifecycle): Operation {
       const told = request.dryRun ? { dryRun: true as const } : {};
       if (changes.length === 0) return { hash: null, changed: 0, changes: rows, kept, ...told };
       const answer = await editAndPlan(context, request, {
-        message: `take back what ${request.name} had changed`,
+        message: `revert changes by ${request.name}`,
         puts: changes.map(({ object, pointer, before }) => ({ object, pointer, value: before })),
       });
       return { ...answer, changes: rows, kept };
@@ -106,8 +106,8 @@ function sessionsOf(
 
 function ownLogin(name: string): ClusterError {
   return new ClusterError('CONFLICT', {
-    reason: 'this would take back what you do now, too',
-    todo: `name another host with --host, or another login with --login; \`trellis operator revert ${name} --dry-run\` lists both`,
+    reason: 'this would also revert the changes made by your current login',
+    todo: `select another host with --host or another login with --login; \`trellis operator revert ${name} --dry-run\` lists both`,
   });
 }
 

@@ -118,7 +118,7 @@ export class Subjects {
   find(text: string): string {
     const [, kind = '', name = ''] = /^([a-z]+)[ /](.+)$/.exec(text.trim()) ?? [];
     if (!kinds.includes(kind)) {
-      const reason = `${JSON.stringify(text)} is no object: a kind and a name, such as 'service mail'; kinds are ${kinds.join(', ')}`;
+      const reason = `${JSON.stringify(text)} is not a valid object: specify a kind and a name, such as 'service mail'; the kinds are ${kinds.join(', ')}`;
       throw new ClusterError('INVALID', { reason });
     }
     const isHost = kind === 'host' && !hostIdPattern.test(name);

@@ -32,8 +32,8 @@ export interface TakenBack {
 }
 
 /** The reason for which the output also names the edit that changed the field. */
-export const changedSince = 'was changed since';
-const madeStays = 'stays: it was changed since, or something else needs it';
+export const changedSince = 'was changed later';
+const madeStays = 'is kept: it was changed later, or another object needs it';
 
 export function takeBack(node: NodeApi, all: readonly OwnChange[]): TakenBack {
   const reader = node.reader(envDoc(node));
@@ -46,7 +46,7 @@ export function takeBack(node: NodeApi, all: readonly OwnChange[]): TakenBack {
   const reasons = new Map<OwnChange, string>();
   for (const change of changes) {
     const reason = gone.has(change.object)
-      ? 'was removed since'
+      ? 'was removed later'
       : (whyItStays(reader, change) ??
         (made.has(change.object) ? null : whyLeftAlone(node, change)));
     if (reason !== null) reasons.set(change, reason);
@@ -71,9 +71,9 @@ export function canTakeBack(node: NodeApi, edit: PastEdit): boolean {
 function whyItStays(reader: LeafReader, change: OwnChange): string | null {
   const { object, pointer, value, before, now } = change;
   if (now.length > 1)
-    return 'was set differently at the same time: choose with `trellis conflicts pick`';
+    return 'has conflicting values: resolve the conflict with `trellis conflicts pick`';
   if (!equalLeaves(reader.leaf(object, pointer), value)) return changedSince;
-  return before === undefined ? 'stays: the value before is not known any more' : null;
+  return before === undefined ? 'is kept: its previous value is no longer known' : null;
 }
 
 /** Returns why a field must not be reverted: it is not ordinary desired state, or restoring it would cause harm. */
@@ -81,34 +81,34 @@ function whyLeftAlone(node: NodeApi, change: OwnChange): string | null {
   if (change.object === 'settings') return whySettingStays(node, change);
   // Restoring the previous counter would only trigger another restart or run.
   if (change.pointer === '/restarts' || change.pointer === '/runAsked')
-    return 'are over, and cannot be taken back';
-  return change.pointer === '/begin' ? 'is said with `trellis storage begin`' : null;
+    return 'already happened and cannot be reverted';
+  return change.pointer === '/begin' ? 'can only be changed with `trellis storage init`' : null;
 }
 
 function whySettingStays(node: NodeApi, { pointer, value, before }: OwnChange): string | null {
   const [group, name = '', field, role] = segmentsOf(pointer);
-  if (pointer === levelPointer) return 'is never lowered';
+  if (pointer === levelPointer) return 'cannot be lowered';
   const isUnused = (): boolean =>
     [...node.envView().services.values()].every(({ image }) => image !== name);
   if (group === 'images' && value === null && isUnused())
-    return 'stays removed, since its layers may be deleted; push it again with `trellis image push`';
+    return 'is not restored, because its layers may have been deleted; push it again with `trellis image push`';
   if (group === 'numbers' && [...node.envView().numbers.values()].includes(before as number))
-    return 'stays: another service has the number now';
+    return 'is kept: another service now uses the previous port number';
   const members = new Set<unknown>(node.hosts().map(({ id }) => id));
   if (group === 'voters' && Array.isArray(before) && !before.every((id) => members.has(id)))
-    return 'stays: one of the voters before is no member any more';
+    return 'is kept: one of the previous voters is no longer a member';
   if (group !== 'hosts') return null;
-  if (!members.has(name)) return 'stays: the host is no member any more';
+  if (!members.has(name)) return 'is kept: the host is no longer a member';
   if (field !== 'roles' || value !== true) return null;
   const bound = boundWorkOn(node, name as HostId).find((work) => work.role === role);
   return bound === undefined
     ? null
-    : `stays: ${bound.services.join(', ')} runs there, and its files are in ${bound.place} there alone`;
+    : `is kept: that host runs ${bound.services.join(', ')} and has the only copy of the files in ${bound.place}`;
 }
 
 function whyOthersMind({ object, pointer }: OwnChange): string {
-  if (pointer === '/deleted') return 'stays removed: there is another of this name now';
-  return object === 'settings' ? 'stays: others need it' : madeStays;
+  if (pointer === '/deleted') return 'is not restored: another object now has this name';
+  return object === 'settings' ? 'is kept: other objects need it' : madeStays;
 }
 
 function isMaking({ pointer, before }: OwnChange): boolean {

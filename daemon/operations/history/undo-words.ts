@@ -8,7 +8,7 @@ import { deedWords, fieldName, inFileWords } from './change-words.ts';
 
 export function changeWords(change: ValueChange): string {
   const { object, field, to } = change;
-  if (field === 'deleted') return `${to === true ? 'remove' : 'bring back'} ${object}`;
+  if (field === 'deleted') return `${to === true ? 'remove' : 'restore'} ${object}`;
   const { from: before, to: after } = inFileWords(change);
   return deedWords(change) ?? `${fieldName(change)}: ${textOf(before)} -> ${textOf(after)}`;
 }

@@ -39,7 +39,7 @@ interface Asked {
 export const undoOperation: Operation = define({
   group: 'history',
   command: 'undo',
-  summary: 'take back one edit, where nobody has changed it since',
+  summary: 'Undo one edit, except for values that were changed again since',
   access: 'operator',
   privilege: 'none',
   isMutation: true,
@@ -82,8 +82,8 @@ async function undo(context: OperationContext, given: Asked): Promise<UndoAnswer
 function nothingLeft({ hash }: PastEdit, kept: readonly string[]): ClusterError {
   const named = kept.slice(0, reasonsNamedMax).join('; ');
   return new ClusterError('CONFLICT', {
-    reason: `nothing of edit ${hash.slice(0, hashCharsShown)} can be taken back: ${named || 'it changed no value'}`,
-    todo: 'look with `trellis history --values`',
+    reason: `nothing in edit ${hash.slice(0, hashCharsShown)} can be reverted: ${named || 'it did not change any value'}`,
+    todo: 'run `trellis history --values` for details',
   });
 }
 
@@ -107,8 +107,8 @@ async function ownChanges(
 function refuseOther(node: NodeApi, { doc, hash }: PastEdit): void {
   if (doc === envDoc(node)) return;
   throw new ClusterError('CONFLICT', {
-    reason: `edit ${hash.slice(0, hashCharsShown)} is of ${doc.replace('env/', 'environment ')}, and this host is in ${node.env}`,
-    todo: 'ask a host of that environment',
+    reason: `edit ${hash.slice(0, hashCharsShown)} was made in ${doc.replace('env/', 'environment ')}, but this host is in ${node.env}`,
+    todo: 'run the command on a host in that environment',
   });
 }
 
@@ -158,16 +158,16 @@ function refuseProblems(node: NodeApi, puts: readonly LeafPut[]): void {
   const fresh = viewAfter(node, puts).problems.filter(({ detail }) => !before.has(detail));
   if (fresh.length === 0) return;
   throw new ClusterError('CONFLICT', {
-    reason: `with the values from before, ${fresh
+    reason: `restoring the previous values would cause a problem: ${fresh
       .slice(0, reasonsNamedMax)
       .map(({ detail }) => detail)
       .join('; ')}`,
-    todo: 'change that first, or set the fields one by one',
+    todo: 'fix that first, or set the fields individually',
   });
 }
 
 function messageOf(node: NodeApi, edit: PastEdit, isPart: boolean): string {
   const { text } = partOf(edit.message) ?? { text: edit.message };
   const name = `${isPart ? 'part of ' : ''}${edit.hash.slice(0, hashCharsShown)}`;
-  return `take back ${name} of ${node.past.operatorOf(edit)}: ${text}`.slice(0, messageCharsMax);
+  return `revert ${name} by ${node.past.operatorOf(edit)}: ${text}`.slice(0, messageCharsMax);
 }

@@ -109,24 +109,28 @@ export async function imagesOf(
   } catch (error) {
     // A host without a container engine can still apply files for other hosts to run.
     if (asClusterError(error).code !== 'ENGINE_UNREACHABLE') throw error;
-    context.progress('this host has no engine that answers; no local images are looked for');
+    context.progress(
+      'the container engine on this host is not responding; skipping the check for local images',
+    );
     isLookedFor = false;
   }
   refuseUnfit(node, file.services, platforms);
   for (const words of leftOut(node, file.services, platforms))
-    context.progress(`${words}; with \`--pull\` \`trellis apply\` asks its registry for both`);
+    context.progress(
+      `${words}; run \`trellis apply\` with \`--pull\` to fetch both platforms from the registry`,
+    );
   return { ...all, unseen: unseen(), isLookedFor };
 }
 
 function notHere(image: string): ClusterError {
-  const reason = 'it was built, and the engine of this host does not have it';
+  const reason = "the image was built, but this host's container engine does not have it";
   return new ClusterError('IMAGE_UNAVAILABLE', { image, reason });
 }
 
 function nowhere(image: string): ClusterError {
   return new ClusterError('CONFLICT', {
     reason: `neither this host nor the cluster has image ${image}, and its pull_policy is never`,
-    todo: 'apply on the host that has it, or build or load it here first',
+    todo: 'run the apply on a host that has the image, or build or load it here first',
   });
 }
 
@@ -181,18 +185,18 @@ async function isNews(
   // downgrade another.
   if (how === 'older' && look !== 'built') {
     context.progress(
-      `${image} of this host is older than the cluster's, which stays; \`trellis image push ${image}\` puts this one in its place`,
+      `this host's ${image} is older than the cluster's version, which is kept; run \`trellis image push ${image}\` to replace it`,
     );
     return false;
   }
   // The cluster was rolled back from this image to an older one.
   if (how === 'newer' && isFormer) {
     context.progress(
-      `${image} of this host is the one that was rolled back, and the cluster's stays; \`trellis image push ${image}\` brings it back`,
+      `this host's ${image} is the version that was rolled back, so the cluster's version is kept; run \`trellis image push ${image}\` to deploy it again`,
     );
     return false;
   }
-  context.progress(`${image} was built anew: ${shortId(entry.imageId)} becomes ${shortId(id)}`);
+  context.progress(`${image} was rebuilt: ${shortId(id)} replaces ${shortId(entry.imageId)}`);
   return true;
 }
 
