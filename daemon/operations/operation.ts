@@ -1,7 +1,6 @@
 /**
- * One uniform operation behind CLI, HTTPS API and web page: validated, authorised, audited, logged in one place.
- *
- * A file per group registers its operations in a list; `bus.ts` runs them. Nothing here knows HTTP or terminals.
+ * Defines an operation, the unit behind every CLI command, API route and web UI action. `bus.ts` validates, authorizes,
+ * audits and logs all operations in one place. Operations know nothing about HTTP or terminals.
  */
 import type { ZodType } from 'zod';
 import type { HostId } from '../../crdt/ids.ts';
@@ -12,21 +11,23 @@ import type { Clock, Log } from '../ports.ts';
 import type { Display } from '../trust/displays.ts';
 import type { PlanRows } from './wire.ts';
 
-/** The one who asks. Local root reads everything local and acts on this host alone; everything else needs an operator. */
+/** The caller of an operation. Without a login, the local root user can read everything and act on this host only. */
 export interface Caller {
   readonly via: 'socket' | 'https' | 'peer';
-  /** The unlocked session, or null for local root that has not logged in. */
+  /** The operator's session, or null for a local root user who has not logged in. */
   readonly session: EditSession | null;
-  /** A display on a wall, which is shown the cluster without a session. The API lets it ask for nothing else. */
+  /** Set for a wall display, which can view the cluster's status without a session and call nothing else. */
   readonly display?: Display;
-  /** Remote address over HTTPS, for throttling and audit. */
+  /** The client's address for HTTPS calls, used for rate limiting and the audit log. */
   readonly address?: string;
 }
 
 /**
- * `public`: anyone who reaches the socket, also before there is a cluster. `viewer`: over HTTPS a session is needed, on the
- * socket none. `local`: acts on this host alone: none on the socket, from elsewhere as `operator`. `operator`, `admin`: a
- * session whose operator has the right in this environment.
+ * Who may call an operation.
+ * - `public`: anyone who can reach the socket, even before a cluster exists.
+ * - `viewer`: any logged-in operator, or anyone on the local socket.
+ * - `local`: acts on this host only; open on the local socket, and otherwise like `operator`.
+ * - `operator`, `admin`: a logged-in operator with that permission in the environment.
  */
 export type Access = 'public' | 'viewer' | 'local' | 'operator' | 'admin';
 
@@ -36,52 +37,59 @@ export interface Operation<Params = unknown, Data = unknown> {
   readonly summary: string;
   readonly access: Access;
   /**
-   * Whether the command makes a host read, write or run something of the caller's choice as root. A function completes 'may not …' for
-   * parameters that do, and the call then needs an admin and is audited. Edits need no declaration here: each field has its own.
+   * Whether the command lets the caller choose something that a host reads, writes or runs as root. For such parameters
+   * the function returns a phrase that completes 'may not ...'; the call then requires an admin and is audited.
+   * Configuration fields declare their privileges separately.
    */
   readonly privilege: 'none' | { of(params: Params): string | null };
-  /** Changes something: audited. */
+  /** Whether the operation changes anything. Such calls are recorded in the audit log. */
   readonly isMutation: boolean;
   readonly params: ZodType<Params>;
-  /** Events, logs, exec: also uses `io`. */
+  /** Whether the operation streams data through `io`, as events, logs and exec do. */
   readonly isStream?: boolean;
-  /** Only on the unix socket of this host (init, join). */
+  /** Whether the operation is available only on this host's Unix socket, as init and join are. */
   readonly isSocketOnly?: boolean;
-  /** An operation that may end the login that asks for it, and answers all the same. */
+  /** Whether the operation may revoke the caller's own login and must still return its response. */
   readonly endsLogin?: boolean;
-  /** Default: `operationTimeLimitMs` of the bus; streams have none unless said here. */
+  /** The timeout of the operation. Defaults to `operationTimeLimitMs`, or to no timeout for streams. */
   readonly timeLimitMs?: number;
   run(context: OperationContext, params: Params): Promise<Data>;
 }
 
-/** Two-way bytes and messages of a streaming call. On HTTP: newline-delimited JSON; exec upgrades the connection. */
+/**
+ * The two-way message channel of a streaming call. Over HTTP it is newline-delimited JSON, and exec upgrades the
+ * connection.
+ */
 export interface StreamIo {
-  /** One JSON value to the caller. Resolves when there is room for more. */
+  /** Sends one JSON value to the caller. Resolves when the stream can accept more. */
   send(message: unknown): Promise<void>;
-  /** Messages from the caller, until it half-closes. */
+  /** The messages from the caller, until it closes its side of the stream. */
   readonly input: AsyncIterable<unknown>;
 }
 
 export interface OperationContext {
-  /** Null before init or join. */
+  /** The local cluster node, or null until this host has created or joined a cluster. */
   readonly node: NodeApi | null;
   readonly caller: Caller;
-  /** The caller may only look, and must not see text that may hold passwords. */
+  /** Whether the caller has read-only access, so that values that may contain passwords must be hidden. */
   readonly isViewer?: boolean;
   readonly clock: Clock;
   readonly log: Log;
-  /** Aborted when the caller goes away or the daemon stops. */
+  /** Aborted when the caller disconnects or the daemon stops. */
   readonly signal: AbortSignal;
-  /** Anything over a second says what it does: shown on stderr by the CLI. `plan`: the plan that the following progress belongs to. */
+  /**
+   * Reports progress, which the CLI prints on stderr. Any step that takes over a second should call it. `plan` is the
+   * plan being applied.
+   */
   progress(text: string, plan?: PlanRows): void;
   readonly io: StreamIo | null;
   readonly runtime: ContainerRuntime | null;
   readonly blobs: Blobs;
-  /** Null before init or join. What this host's guard and those of the others say. */
+  /** Access to the leases known to the guard processes, or null until this host is in a cluster. */
   readonly leases: LeaseApi | null;
   /**
-   * Runs an operation on another host under the caller's session, signed for that host; itself when `host` is self.
-   * Fails with HOST_UNREACHABLE.
+   * Runs an operation on the given host, which may be the local one, using the caller's session. Throws
+   * HOST_UNREACHABLE if the host does not respond.
    */
   remote(
     host: HostId,

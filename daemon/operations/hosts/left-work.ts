@@ -1,4 +1,7 @@
-/** Work that is still on a drained host: each instance with the reason, for the command that drains and for `status`. */
+/**
+ * Lists the instances that remain on a drained host, each with the reason, for `trellis host drain` and `trellis
+ * status`.
+ */
 import { compareText } from '../../../crdt/codec.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import { andMore } from '../../../crdt/listed.ts';
@@ -14,7 +17,7 @@ import type { LeftWork } from './host-answers.ts';
 import { exclusiveServices, hostState, instancesOf } from './host-rows.ts';
 import { successorTodo, successorWords } from './successors.ts';
 
-/** After so long a drain may have been forgotten. */
+/** After this long, `status` reminds the operator that the host is still drained. */
 const forgottenMs = 24 * 3_600_000;
 const namedMax = 3;
 
@@ -24,17 +27,17 @@ const frozen = 'stays while';
 const hurry = '(--now)';
 const finishing = 'goes on until its run is over, which --now ends';
 const ending = 'ends with its last connection';
-/** Of a successor: a large image, and a program that takes long to start, say nothing new for minutes. */
+/** States in which a replacement instance can stay for minutes: pulling a large image, or starting slowly. */
 const comingWords = ['(pulling)', '(starting)'] as const;
 
-/** Will the instance end by itself, though nothing new may be heard of it for long? */
+/** Whether the instance is expected to stop without help, even if its status does not change for a long time. */
 export function isUnderWay({ reason }: LeftWork): boolean {
   return (
     reason === ending || reason === finishing || comingWords.some((words) => reason.endsWith(words))
   );
 }
 
-/** By name; nothing of what has ended. */
+/** Returns the instances on the host that have not exited, sorted by name. */
 export function leftWorkOn(node: NodeApi, host: HostView, time: WallTime): readonly LeftWork[] {
   const exclusive = exclusiveServices(node);
   return instancesOf(node, host)
@@ -68,7 +71,7 @@ function reasonOf(
   const title = (move === null ? null : subjectOf(move))?.title;
   if (place?.host === host.id && title !== undefined && !isHeld && fact.state !== 'running')
     return { stays: true, reason: 'stays as a standby' };
-  // A lease may be held elsewhere than the plan has it, and has no other host to go to all the same.
+  // The lease may be held by a different host than planned, and still have no other host to move to.
   const why =
     place?.host === host.id
       ? whyItStays(plan, `${title ?? fact.service} stays on ${host.name}`)
@@ -99,7 +102,7 @@ function reasonOf(
   return { stays: false, reason, ...(todo === null ? {} : { todo }) };
 }
 
-/** Null: neither a freeze nor a window holds the move. */
+/** Explains the freeze or maintenance window that blocks a move, or returns null if nothing blocks it. */
 function holdOf(move: Move, time: WallTime): Omit<LeftWork, 'instance'> | null {
   const freeze = freezeOf(move);
   if (freeze !== null)
@@ -112,7 +115,10 @@ function holdOf(move: Move, time: WallTime): Omit<LeftWork, 'instance'> | null {
   return opens === undefined ? null : { stays: true, reason: `waits for ${opens} ${hurry}` };
 }
 
-/** Of a warning of the plan, such as 'db stays on h1 although the host is drained: it may not be moved'. */
+/**
+ * Extracts the reason from a plan warning of the form 'db stays on h1 ...: REASON'. Plans from older releases use the
+ * same form.
+ */
 function whyItStays(plan: Plan | undefined, begin: string): string | null {
   const warning = plan?.warnings.find(
     (text) => text.startsWith(`${begin}:`) || text.startsWith(`${begin} `),
@@ -120,19 +126,19 @@ function whyItStays(plan: Plan | undefined, begin: string): string | null {
   return warning === undefined ? null : warning.slice(warning.indexOf(': ') + 2);
 }
 
-/** Why an instance stays of which the plan does not warn. */
+/** Explains why an instance stays when the plan has no warning about it. */
 function unplanned(inputs: PlanInputs | undefined, { id }: HostView): string {
   return inputs?.hosts.find((host) => host.id === id)?.isDrained === true
     ? 'it is bound to this host'
     : 'no plan knows of the drain yet, see `trellis plan`';
 }
 
-/** Should the instance leave, and has no host to go to? */
+/** Whether the instance should move but no other host can run it. */
 export function isHomeless({ reason }: LeftWork): boolean {
   return reason === homeless;
 }
 
-/** Is the instance to leave, and does a window, a freeze or its run keep it? */
+/** Whether the instance's move is delayed by a maintenance window, a freeze or a running job. */
 export function isHeldUp(one: LeftWork): boolean {
   return waitsForWindow(one) || one.reason === finishing || one.reason.startsWith(frozen);
 }
@@ -141,25 +147,25 @@ export function waitsForWindow({ reason }: LeftWork): boolean {
   return reason.endsWith(hurry);
 }
 
-/** The next steps for all of them, each once. */
+/** Returns the distinct next steps for the remaining instances. */
 export function todosOf(left: readonly LeftWork[]): readonly string[] {
   return [...new Set(left.flatMap(({ todo }) => todo ?? []))].slice(0, namedMax);
 }
 
-/** 'site-0 serves until h3 does, db-0 stays: its files are there and 4 more'. */
+/** Summarizes the first few remaining instances and their reasons in one line. */
 export function leftWords(left: readonly LeftWork[]): string {
   const named = left.slice(0, namedMax).map(({ instance, reason }) => `${instance} ${reason}`);
   return `${named.join(', ')}${andMore(left.length - namedMax)}`;
 }
 
-/** A host that answers, and that an operator has drained. */
+/** A reachable host that an operator has drained. */
 export interface DrainedHost {
   readonly host: HostView;
-  /** False: work that is to leave is still there. */
+  /** Whether every instance that should move has left the host. */
   readonly isDone: boolean;
-  /** Null: its terms do not say. */
+  /** When the drain began, or null if that was not recorded. */
   readonly sinceMs: number | null;
-  /** The drain ends by itself when the host has started again. */
+  /** Whether the drain ends automatically when the host reboots. */
   readonly endsWithBoot: boolean;
   readonly left: readonly LeftWork[];
 }
@@ -181,7 +187,7 @@ export function drainedHosts(node: NodeApi, time: WallTime): readonly DrainedHos
   });
 }
 
-/** One line for each on which something stays, or whose drain may have been forgotten. */
+/** Returns a status line for each drained host that still runs instances or has been drained for a long time. */
 export function drainRemarks(drained: readonly DrainedHost[], wallMs: number): readonly string[] {
   return drained.flatMap(({ host: { name }, isDone, sinceMs, left }) => {
     const stays = left.filter((one) => one.stays);

@@ -1,4 +1,4 @@
-/** Instances by the word of the hosts that answer. */
+/** Lists the instances reported by reachable hosts. */
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -16,7 +16,7 @@ export function liveInstances(node: NodeApi): readonly LiveInstance[] {
     .flatMap((host) => instancesOf(node, host).instances.map((fact) => ({ host, fact })));
 }
 
-/** Does the instance take traffic? */
+/** Whether the instance is ready to receive traffic. */
 export function serves({ state, health, isLeaving }: InstanceFact): boolean {
   return state === 'running' && (health === 'none' || health === 'healthy') && isLeaving !== true;
 }

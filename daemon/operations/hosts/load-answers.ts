@@ -1,24 +1,27 @@
-/** Shapes of the answers about load: types only. */
+/** Response types for resource usage. */
 import type { UnheardHost } from '../unheard-host.ts';
 
-/** One value for each step, oldest first, for the last hour. Null: not measured, as before the start of the host's daemon. */
+/**
+ * One value for each time step of the last hour, oldest first. Null marks a missing sample, such as one from before the
+ * host's daemon started.
+ */
 export type LoadSeries = readonly (number | null)[];
 
 interface LoadTimes {
   readonly host: string;
-  /** Beginning of the first step by the clock of that host, ISO 8601. */
+  /** The start of the first time step (ISO 8601), according to the host's clock. */
   readonly start: string;
   readonly stepMs: number;
 }
 
 export interface HostLoadAnswer extends LoadTimes {
-  /** Processors in use, on average over the step: 1.5 is one and a half. */
+  /** Average CPU usage in each time step, in cores. For example, 1.5 means one and a half cores. */
   readonly cores: LoadSeries;
-  /** At the end of the step. */
+  /** Memory usage at the end of each time step. */
   readonly memoryBytes: LoadSeries;
-  /** Of the file system with the state directory. */
+  /** Disk usage of the file system that contains the state directory. */
   readonly diskBytes: LoadSeries;
-  /** All that the host has. */
+  /** The host's total capacity. */
   readonly total: {
     readonly cores: number;
     readonly memoryBytes: number;
@@ -27,7 +30,7 @@ export interface HostLoadAnswer extends LoadTimes {
 }
 
 export interface InstanceLoad extends LoadTimes {
-  /** '<service>-<slot>'. */
+  /** The instance name, in the form '<service>-<slot>'. */
   readonly instance: string;
   readonly cores: LoadSeries;
   readonly memoryBytes: LoadSeries;
@@ -36,6 +39,6 @@ export interface InstanceLoad extends LoadTimes {
 export interface ServiceLoadAnswer {
   readonly service: string;
   readonly instances: readonly InstanceLoad[];
-  /** Hosts that run it and told nothing. */
+  /** Hosts that run the service but did not respond. */
   readonly unheard: readonly UnheardHost[];
 }

@@ -1,4 +1,4 @@
-/** Load of the last hour, as each host keeps it of itself (`load/load-history.ts`). */
+/** `trellis host load` and `service load`: fetch the last hour of resource usage, which each host records locally. */
 import { z } from 'zod';
 import { ClusterError } from '../../errors.ts';
 import type { LoadHistory } from '../../load/load-history.ts';
@@ -113,7 +113,7 @@ function nameOf({ instance, host }: InstanceLoad): string {
   return `${instance} ${host}`;
 }
 
-/** A thousandth of a processor is enough. */
+/** Rounds CPU usage to a thousandth of a core. */
 function rounded(series: LoadSeries): LoadSeries {
   return series.map((value) => (value === null ? null : Math.round(value * 1_000) / 1_000));
 }

@@ -1,4 +1,4 @@
-/** `trellis role …`. */
+/** The operations behind the `trellis role` commands. */
 import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
 import { nameSchema } from '../../../crdt/records.ts';
@@ -93,7 +93,7 @@ export const roleOperations: readonly Operation[] = [
   }),
 ];
 
-/** Created roles, and names that hosts carry or services use without one. */
+/** Returns all roles, including those that hosts or services refer to but that were never created. */
 export function roleRows(node: NodeApi): RoleRow[] {
   const view = node.envView();
   const hosts = node.hosts().filter((host) => host.liveness !== 'left');
@@ -175,7 +175,7 @@ function chosenRoles(node: NodeApi, given: Change, command: string): readonly st
   const known = roleRows(node).map((row) => row.name);
   const named = given.allBut ?? given.roles;
   if (given.hosts === undefined) refuseHostNames(node, given.roles, { known, command });
-  // A host may be given a role before the file that makes it is applied; everything else must exist.
+  // A role can be added to a host before the file that creates it is applied. In all other cases the role must exist.
   const isNewAllowed = command === 'role add' && given.allBut === undefined;
   for (const name of named) {
     if (isNewAllowed || known.includes(name)) continue;
@@ -186,7 +186,10 @@ function chosenRoles(node: NodeApi, given: Change, command: string): readonly st
     : known.filter((name) => !named.includes(name));
 }
 
-/** `role add h2 web` would give two roles to this host. A role may have the name of a host once it exists, or with `--host`. */
+/**
+ * Catches the mistake `role add h2 web`, which would add the roles h2 and web to the local host. A role can still share
+ * a host's name if it already exists or `--host` is given.
+ */
 function refuseHostNames(
   node: NodeApi,
   named: readonly string[],
@@ -201,7 +204,7 @@ function refuseHostNames(
   throw new ClusterError('USAGE', { reason, command });
 }
 
-/** Without its role it would end, and begin nowhere else. */
+/** Refuses to remove a role if that would stop a service whose only copy of its data is on this host. */
 function refuseBound(node: NodeApi, host: HostView, taken: readonly string[]): void {
   const bound = boundWorkOn(node, host.id).find(({ role }) => taken.includes(role));
   if (bound === undefined) return;
@@ -212,7 +215,7 @@ function refuseBound(node: NodeApi, host: HostView, taken: readonly string[]): v
   });
 }
 
-/** A dedicated role stands alone on its host. */
+/** Refuses to combine a dedicated role with other roles on the same host. */
 function refuseDedicated(node: NodeApi, host: HostView, added: readonly string[]): void {
   const { roles } = node.envView();
   const all = [...new Set([...host.roles, ...added])];

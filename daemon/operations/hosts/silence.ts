@@ -1,20 +1,26 @@
-/** Since when hosts are not heard: a time that stays the same for as long as they are silent, although only ages are known. */
+/**
+ * Computes when each host became unreachable. The result stays stable between polls, although it is derived from an
+ * age.
+ */
 import { isoOf } from '../time-words.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { EventRow } from '../overview/overview-answers.ts';
 import type { HostRow } from './host-answers.ts';
 
-/** Of alerts about hosts whose daemons do not answer while their guards do. */
+/** The alert kind for a host whose daemon is not responding while its guard process is. */
 export const silentAlertKind = 'daemon-down';
 
-/** Two looks at one silence come to times that differ by what the looks themselves took. A host that was heard meanwhile is silent since later. */
+/**
+ * Two computed times within this tolerance describe the same outage. A larger difference means that the host was back
+ * in between.
+ */
 const sameMs = 2_000;
 
 const known = new WeakMap<NodeApi, Map<string, number>>();
 
 /**
- * By name, ISO 8601; those that are heard, or of which nobody knows, are left out. `events`: of all hosts, oldest first. `quiet`: names of
- * hosts that do not answer, and do not count as dead or suspect yet.
+ * Returns the time (ISO 8601) at which each unreachable host was last seen, by host name. `events` are the events of
+ * all hosts, oldest first. `quiet` names hosts that are not responding but are not yet suspect or dead.
  */
 export function silentSince(
   node: NodeApi,
@@ -30,7 +36,7 @@ export function silentSince(
   for (const { id, name, state, lastSeenMs } of now.hosts) {
     if (state !== 'dead' && state !== 'suspect' && !now.quiet.has(name)) continue;
     const was = before.get(id) ?? null;
-    // Events are kept for a while only.
+    // Fall back to the remembered time, because events expire.
     const atMs = lastSeenMs === null ? (toldAt(name, now.events) ?? was) : now.wallMs - lastSeenMs;
     if (atMs === null) continue;
     found.set(id, was !== null && Math.abs(was - atMs) < sameMs ? was : Math.round(atMs));
@@ -44,7 +50,10 @@ export function silentSince(
   );
 }
 
-/** A daemon that has started since has never heard it: the first of the others that found it dead tells. */
+/**
+ * Finds the event in which the host was first declared dead. This is needed when the local daemon started after the
+ * outage began.
+ */
 function toldAt(name: string, events: readonly EventRow[]): number | null {
   const last = events.findLastIndex(
     ({ kind, text }) => kind === 'host.alive' && text === `host ${name} is alive`,

@@ -1,8 +1,11 @@
-/** The instance that is to take over from another one on a new host, and whether it will. */
+/** Describes the replacement of an instance that is moving to another host. */
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 
-/** ' (pulling)', ' (unhealthy: 404 for /)'; empty while the successor serves, or nothing is known of it. */
+/**
+ * Formats the state of the replacement instance, such as ' (pulling)' or ' (unhealthy: 404 for /)'. Empty if it is
+ * ready or unknown.
+ */
 export function successorWords(next: InstanceFact | undefined): string {
   if (next === undefined) return '';
   const { state, health, reason, healthAnswer } = next;
@@ -13,7 +16,7 @@ export function successorWords(next: InstanceFact | undefined): string {
     : ` (${health})`;
 }
 
-/** The next step for a person; null: the successor serves, or is on its way. */
+/** Returns the operator's next step if the replacement instance is failing, and null otherwise. */
 export function successorTodo(next: InstanceFact | undefined, from: HostView): string | null {
   if (next === undefined) return null;
   const { state, health, reason = '', service } = next;

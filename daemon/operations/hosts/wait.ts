@@ -1,4 +1,4 @@
-/** Waiting until a host is in a state: `trellis host wait`, and `--wait` of commands about one host. */
+/** Waits until a host reaches a state, for `trellis host wait` and for `--wait` on host commands. */
 import type { HostState, WaitedAnswer } from './host-answers.ts';
 import { hostState } from './host-rows.ts';
 import { drainedHosts, leftWords, todosOf } from './left-work.ts';
@@ -12,7 +12,10 @@ import { until } from '../until.ts';
 
 const unknownHost = 'not known';
 
-/** A host that is not known yet may still come: it is waited for, and refused only when the time is over. */
+/**
+ * Waits for a host to reach a state. An unknown host may still join, so it is reported as not found only after the
+ * timeout.
+ */
 export async function waitForHost(
   context: OperationContext,
   given: { env?: string | undefined; host: string; state: HostState; timeoutMs: number },
@@ -48,7 +51,10 @@ export async function waitForHost(
   return { host: given.host, state: given.state, waitedMs };
 }
 
-/** A host that is being drained is well as a rule: its work says what it waits for. */
+/**
+ * Returns the next step after a timeout. For a host that is being drained, lists the instances that are delaying the
+ * drain.
+ */
 function hindrance({ clock }: OperationContext, node: NodeApi, wanted: string): string {
   const { left = [] } =
     drainedHosts(node, { wallMs: clock.wallMs(), offsetOf: zoneOffset }).find(

@@ -1,4 +1,7 @@
-/** Instances that serve on although the plan has them on another host: their successor does not serve, or their window is closed. */
+/**
+ * Finds instances that still run on their old host, because their replacement is not ready or their maintenance window
+ * is closed.
+ */
 import type { NodeApi } from '../../node-api.ts';
 import { carefulIn, subjectOf } from '../../plan/move-holds.ts';
 import { waitWords } from '../../plan/windows.ts';
@@ -9,12 +12,12 @@ import { successorTodo, successorWords } from './successors.ts';
 export interface WaitingMove {
   readonly instance: string;
   readonly service: string;
-  /** Name of the host on which it still serves. */
+  /** The name of the host on which the instance is still running. */
   readonly host: string;
   readonly waitsFor: 'window' | 'successor';
-  /** 'site-0 on h3 serves until h2 does (unhealthy)'. */
+  /** A sentence that explains what the move is waiting for. */
   readonly text: string;
-  /** Null: no person is needed. */
+  /** The operator's next step, or null if no action is needed. */
   readonly todo: string | null;
 }
 
@@ -40,7 +43,7 @@ export function waitingMoves(node: NodeApi, time: WallTime): readonly WaitingMov
   const view = node.envView();
   return away.flatMap(({ host, fact: { instance, service: name } }): WaitingMove[] => {
     const [service, home] = [services.get(name), homes.get(instance)];
-    // An instance that stands in for a dead host is on no way to it.
+    // An instance that replaces one on a dead host is not waiting to move back.
     const to = home === undefined ? undefined : alive.get(home);
     if (service === undefined || to === undefined || subjectOf({ service, inputs }) !== null)
       return [];

@@ -1,27 +1,30 @@
-/** Shapes of the answers about jobs. A contract: add fields, never change or drop one. */
+/** Response types for jobs. These types are public API: add fields, but never change or remove one. */
 
 export interface RunRow {
-  /** Names the run for `job/wait`. */
+  /** The run number, which `job/wait` accepts. */
   readonly number: number;
-  /** For which it was due, or asked for: ISO 8601, as all times here. */
+  /** The time for which the run was scheduled or requested. All times are ISO 8601. */
   readonly due: string;
-  /** An operator asked for it. */
+  /** Whether an operator started the run manually. */
   readonly isAsked: boolean;
   readonly host: string;
-  /** `stopped`: an operator stopped the service, which is no failure. `lost`: nobody can say whether it has ended, or even begun. */
+  /**
+   * The state of the run. `stopped` means that an operator stopped the job, which is not a failure. `lost` means that
+   * the outcome is unknown.
+   */
   readonly state: 'running' | 'done' | 'failed' | 'stopped' | 'lost';
   readonly started: string;
-  /** Null: it runs. */
+  /** When the run ended, or null while it is running. */
   readonly ended: string | null;
-  /** Null: it runs, or there is none. */
+  /** The exit code, or null if the run is still going or has no exit code. */
   readonly exitCode: number | null;
-  /** Milliseconds; so far, while it runs. */
+  /** The duration in milliseconds, or the elapsed time while the run is in progress. */
   readonly durationMs: number;
-  /** Why the run did not end well, for people. Null: it did, or it runs. */
+  /** Why the run failed, or null if it succeeded or is still running. */
   readonly why: string | null;
-  /** Last lines of the newest run that failed. Absent: none are kept. */
+  /** The last lines of output. Kept only for the most recent failed run. */
   readonly output?: readonly string[];
-  /** Scheduled runs that were skipped because this one was still running. Absent: none. */
+  /** The number of scheduled runs that were skipped because this one was still running. Omitted if none were. */
   readonly skipped?: number;
 }
 
@@ -29,16 +32,16 @@ export interface JobRow {
   readonly name: string;
   readonly role: string;
   readonly enabled: boolean;
-  /** `once`, or its schedule. */
+  /** The job's schedule, or `once`. */
   readonly run: string;
   readonly timeZone: string;
-  /** Null: at no time that is known. */
+  /** The time of the next run, or null if none is scheduled. */
   readonly next: string | null;
-  /** Null: it has not run yet, as far as any host knows. */
+  /** The most recent run, or null if the job has never run. */
   readonly last: RunRow | null;
 }
 
 export interface JobHistory extends JobRow {
-  /** Newest first, ten at most. */
+  /** The last ten runs, newest first. */
   readonly runs: readonly RunRow[];
 }

@@ -1,10 +1,13 @@
-/** The container of a job as `ps` and the page show it. Most of the time it is only made ready, which is neither "done" nor "starting". Pure. */
+/**
+ * Adjusts how a job's container is shown in `ps` and the web UI. Between runs it is created but not started, which is
+ * shown as standby.
+ */
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { InstanceRow } from '../services/service-answers.ts';
 
 type Shown = Pick<InstanceRow, 'state' | 'isDue' | 'epoch'>;
 
-/** The row, and what there is to say of it where nothing is wrong. */
+/** Returns the adjusted row, with an optional remark for a job that has no problem. */
 export function asJobInstance<Row extends Shown>(
   row: Row,
   fact: Pick<InstanceFact, 'instance' | 'state' | 'isDue'>,

@@ -1,4 +1,4 @@
-/** Jobs with their runs and their next time, for people and for programs. */
+/** Builds the job rows of API responses, with past runs and the next scheduled time. */
 import { compareText } from '../../../crdt/codec.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { hostNames } from '../../host-names.ts';
@@ -18,12 +18,12 @@ export function jobsOf(node: NodeApi, wallMs: number): readonly JobHistory[] {
     .toSorted((a, b) => compareText(a.name, b.name));
 }
 
-/** Without the runs before the last one. */
+/** Removes the run history from a job row. */
 export function briefly({ runs: _runs, ...row }: JobHistory): JobRow {
   return row;
 }
 
-/** Why the run with this number has not begun yet. */
+/** Explains why the run with this number has not started yet. */
 export function waitingWords(
   { name, runs }: Pick<JobHistory, 'name' | 'runs'>,
   number: number,

@@ -1,6 +1,6 @@
 /**
- * A job as `status`, alerts and waiting commands see it: by its last run, wherever that was. Its containers rest most of the time, and say
- * nothing of runs on other hosts. Pure.
+ * Derives a job's status from its last run on any host, for `status`, alerts and `--wait`. The state of its containers
+ * is not enough, because they are idle between runs and know nothing about runs on other hosts.
  */
 import { runOnce } from '../../../crdt/kinds/run.ts';
 import type { Service } from '../../../crdt/objects.ts';
@@ -11,7 +11,7 @@ import type { ServiceStanding } from '../services/service-standing.ts';
 import type { Judgement } from '../services/work-state.ts';
 import { formatSkipped } from './skipped-runs.ts';
 
-/** Conditions that its containers have between runs and after them. */
+/** The normal conditions of a job's containers during and between runs. */
 const ofRuns: readonly Judgement['state'][] = ['done', 'running', 'standby', 'starting', 'failing'];
 
 type Job = Pick<Service, 'name' | 'run' | 'runSince'>;
@@ -19,7 +19,7 @@ type Verdict = Pick<Judgement, 'state' | 'cause' | 'todo' | 'isLasting' | 'isOfP
 
 const fine: Verdict = { state: 'done', cause: null, todo: null, isLasting: false };
 
-/** `runs`: newest first. `hosts`: names by id. */
+/** Returns the job's status based on its runs. `runs` is sorted newest first, and `hosts` maps host IDs to names. */
 export function jobStanding(
   job: Job,
   standing: ServiceStanding,
@@ -29,13 +29,13 @@ export function jobStanding(
   }: { readonly runs: readonly RunRecord[]; readonly hosts: ReadonlyMap<string, string> },
 ): ServiceStanding {
   const { row, judged } = standing;
-  // A container that cannot be made is told of before the next run needs it.
+  // Report a container that cannot be created right away, before the next run needs it.
   const isRefused = judged.cause?.includes(' cannot ') === true;
   if (!row.enabled || !ofRuns.includes(judged.state) || isRefused) return standing;
   const verdict = verdictOn(job, runs, hosts);
   const { state: condition, cause, todo } = verdict;
   const isFine = condition === 'done' || condition === 'running';
-  // A container that rests says nothing of the last run, which may have been on another host.
+  // Take the instance counts from the last run, because an idle container says nothing about it.
   const count = isFine || runUnderWay(runs) !== null ? row.desired : 0;
   const counts = { running: count, healthy: count };
   return {
@@ -57,7 +57,7 @@ function verdictOn(
     const cause = `${name} has not ${wanted === undefined ? 'begun' : 'ended'} yet`;
     return { ...fine, state: 'starting', cause };
   }
-  // Failures of a job that runs once belong to the change that they were for.
+  // For a one-time job, ignore failures from before its latest deployment.
   const [last] = failuresIn(
     isOnce ? runs.filter(({ number }) => number >= (wanted?.number ?? 0)) : runs,
   );
@@ -73,7 +73,7 @@ function verdictOn(
   };
 }
 
-/** Null: no run is in progress, or it has not blocked a scheduled one. */
+/** Describes a run that is so long that scheduled runs were skipped, or returns null if there is none. */
 function overrunOf(
   name: string,
   runs: readonly RunRecord[],
@@ -97,7 +97,7 @@ function withoutFailure(name: string, runs: readonly RunRecord[]): Verdict {
     : fine;
 }
 
-/** A job that lacks nothing and has no success to show: it has not run yet, or its last run was stopped. */
+/** Whether a job has neither failed nor succeeded, because it has not run yet or its last run was stopped. */
 export function isWithoutResult({
   condition,
   cause,
@@ -105,7 +105,7 @@ export function isWithoutResult({
   return condition === 'done' && cause !== null;
 }
 
-/** For whoever waits for a change: a run before it says nothing of what comes now. */
+/** Ignores the failures of earlier runs, which should not fail a command that is waiting for a new deployment. */
 export function withoutPastRuns(standing: ServiceStanding): ServiceStanding {
   const { row, judged } = standing;
   if (judged.isOfPast !== true) return standing;

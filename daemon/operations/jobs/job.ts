@@ -1,4 +1,4 @@
-/** `trellis job …`: services that run at their times, and what became of it. */
+/** The operations behind the `trellis job` commands, which list, start and wait for scheduled jobs. */
 import { z } from 'zod';
 import type { Service } from '../../../crdt/objects.ts';
 import { ClusterError } from '../../errors.ts';
@@ -80,7 +80,7 @@ export const jobOperations: readonly Operation[] = [
   }),
 ];
 
-/** Throws NOT_FOUND, and CONFLICT for a service that is no job. */
+/** Looks up a job by name. Throws NOT_FOUND if it does not exist, and CONFLICT if it is an ordinary service. */
 function findJob(node: NodeApi, name: string): Service {
   const service = findService(node, name);
   if (service.run !== undefined) return service;
@@ -97,7 +97,7 @@ function historyOf(node: NodeApi, { name, id }: Service, wallMs: number): JobHis
   return job;
 }
 
-/** The run once a host has begun it, or once it is over. Throws TIMED_OUT. */
+/** Waits until a run has started or, with `isOver`, until it has finished. Throws TIMED_OUT. */
 function untilRun(
   context: OperationContext,
   job: Service,

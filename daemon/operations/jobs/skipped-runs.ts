@@ -1,6 +1,6 @@
-/** Skipped runs of a job, as the CLI, findings and the web UI report them. Pure. */
+/** Formats a job's skipped runs for the CLI, findings and the web UI. */
 
-/** '18 scheduled runs skipped'. */
+/** Formats a count such as '18 scheduled runs skipped'. */
 export function formatSkipped(count: number): string {
   return `${count} scheduled ${count === 1 ? 'run' : 'runs'} skipped`;
 }

@@ -1,4 +1,4 @@
-/** Alerts of all hosts as answers show them. */
+/** Merges the alerts of all hosts into the rows of API responses. */
 import { compareText } from '../../../crdt/codec.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { alertsOfAll } from '../../alerts/watch.ts';
@@ -14,21 +14,21 @@ import type { ServiceTrouble } from '../services/service-troubles.ts';
 import type { AlertRow } from './overview-answers.ts';
 
 /**
- * Of all hosts, one row for each alert, oldest first. An alert that comes back is a new one, whoever saw the last. Services
- * are judged now: whoever has just been told by `apply` that one fails finds it here, and what is mended is gone.
+ * Returns one row per active alert, oldest first. An alert that recurs needs a new acknowledgement. Service alerts are
+ * evaluated at call time, so a failure that `apply` just reported is listed, and a fixed one is not.
  */
 export function alertRows(node: NodeApi, leases: LeaseApi | null, nowWallMs: number): AlertRow[] {
   return alertsNow(node, leases, { nowWallMs, services: watchedServices(node, leases) }).rows;
 }
 
-/** The same with the troubles of services as they are known already. */
+/** Like `alertRows`, but uses service problems that the caller has already computed. */
 export function alertsNow(
   node: NodeApi,
   leases: LeaseApi | null,
   { nowWallMs, services }: { nowWallMs: number; services: readonly ServiceTrouble[] },
 ): {
   readonly rows: AlertRow[];
-  /** Ids of those that no host has raised yet: they are as old as this look. */
+  /** The IDs of alerts that were computed for this call and that no host has raised yet. */
   readonly unraised: ReadonlySet<string>;
 } {
   const troubles = new Map(services.map((one) => [`${serviceAlertKind}:${one.service}`, one]));
@@ -67,12 +67,15 @@ export function alertsNow(
   return { rows, unraised: new Set(fresh.map(({ alert }) => alert.id)) };
 }
 
-/** An alert outlasts the next start of its service. One that advises a forced takeover must not, since that has happened. */
+/**
+ * Whether the alert recommends a forced takeover that has already happened. Such an alert is hidden as soon as the
+ * service restarts.
+ */
 function isForced({ todo }: Report['alert'], now: ServiceTrouble | undefined): boolean {
   return now?.isTrying === true && todo.includes('trellis lease force-active');
 }
 
-/** Ids of alerts that are over: others may still report them, since they were cut off or have not looked again. */
+/** Returns the IDs of alerts that this host knows to be resolved, although other hosts may still report them. */
 function overHere(node: NodeApi, leases: LeaseApi | null): ReadonlySet<string> {
   const names = new Map(node.hosts().map(({ id, name }) => [id, name]));
   const hosts = node.members().map((one) => ({ ...one, name: names.get(one.host) ?? '' }));
@@ -80,7 +83,7 @@ function overHere(node: NodeApi, leases: LeaseApi | null): ReadonlySet<string> {
   return new Set([...overIn({ hosts }), ...(hasQuorum ? [`no-quorum:${node.env}`] : [])]);
 }
 
-/** Of exclusive work that no host takes the alert of its lease tells. */
+/** Returns a test for services whose failure is already reported by an alert about their lease. */
 function hushedBy(alerts: readonly Report['alert'][]): (service: string) => boolean {
   const titles = new Set(alerts.flatMap((one) => (one.kind === 'all-failed' ? [one.subject] : [])));
   return (service) => titles.has(`service ${service}`);
@@ -116,11 +119,11 @@ function rowOf(
 export interface Acknowledgement {
   readonly atWallMs: number;
   readonly operator: string | null;
-  /** Of the words that were seen, see `hash32`; null: an earlier release, or `trellis alert ack` for an alert alone. */
+  /** The hash of the finding's text when it was acknowledged. Null for a plain alert, and from the first release. */
   readonly words: number | null;
 }
 
-/** The newest of an alert or finding, whether it is about the present one or one of before. */
+/** Returns the latest acknowledgement of an alert or finding, which may refer to an earlier occurrence. */
 export function acknowledgementOf(
   reader: ReturnType<NodeApi['reader']>,
   id: string,

@@ -1,4 +1,4 @@
-/** `trellis alert …`: what needs a person, by the word of all hosts, and that somebody has seen it. */
+/** The operations behind `trellis alert`, which list the alerts of all hosts and acknowledge them. */
 import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
@@ -45,19 +45,19 @@ export const alertOperations: readonly Operation[] = [
   }),
 ];
 
-/** An alert or a finding, as an acknowledgement needs it. */
+/** An alert or finding that can be acknowledged. */
 interface Seeable {
   readonly id: string;
   readonly isSeen: boolean;
-  /** Of the newest that it tells of; 0: nobody knows. */
+  /** The start time of the newest problem that it covers, or 0 if unknown. */
   readonly newestMs: number;
-  /** See `Acknowledgement`; null: it is an alert alone. */
+  /** The hash of the finding's text, or null for a plain alert. */
   readonly words: number | null;
-  /** Ids of alerts that a finding tells of. */
+  /** The IDs of the alerts that the finding covers. */
   readonly alerts: readonly string[];
 }
 
-/** An operator's edit, so that everybody sees who has seen it. */
+/** Stores an acknowledgement as a configuration change, so that all hosts show who acknowledged it. */
 async function acknowledge(
   context: OperationContext,
   given: { env?: string | undefined; id?: string | undefined; all: boolean },
@@ -81,7 +81,7 @@ async function acknowledge(
     .map(({ id, newestMs, words }): LeafPut => ({
       object: 'settings',
       pointer: pointerOf('acks', id),
-      // Clocks of hosts differ: never earlier than what it acknowledges.
+      // Host clocks can differ, so never date the acknowledgement before the alert.
       value: [Math.max(at, newestMs), session.operator, ...(words === null ? [] : [words])],
     }));
   const acknowledged = chosen.map(({ id }) => id);
@@ -90,7 +90,7 @@ async function acknowledge(
   return { ...(await editDocument(context, { message, puts })), acknowledged };
 }
 
-/** By id. What goes on by itself needs nobody who has seen it. */
+/** Returns all alerts and findings that can be acknowledged, by ID. Informational findings are left out. */
 function seeables(
   rows: readonly AlertRow[],
   findings: readonly Finding[],
@@ -121,7 +121,7 @@ function withAlerts(all: ReadonlyMap<string, Seeable>, one: Seeable): readonly S
   return [one, ...others.flatMap((id) => all.get(id) ?? [])];
 }
 
-/** By id, or by the beginning of an id. */
+/** Looks up an alert or finding by its ID or a unique prefix. */
 function chosenOne(all: ReadonlyMap<string, Seeable>, id: string): Seeable {
   const exact = all.get(id);
   if (exact !== undefined) return exact;

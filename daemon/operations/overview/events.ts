@@ -1,4 +1,4 @@
-/** `trellis events [-f]`: what happened on all hosts, oldest first. */
+/** `trellis events [-f]`: lists and follows the events of all hosts, oldest first. */
 import { z } from 'zod';
 import { ClusterError } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
@@ -27,9 +27,9 @@ export const eventsOperations: readonly Operation[] = [
       ...envParam,
       follow: z.boolean().default(false),
       max: z.int().min(0).max(eventsMax).default(eventsDefault),
-      /** Not before this moment. */
+      /** List only events at or after this time. */
       from: momentParam.optional(),
-      /** Before this moment. */
+      /** List only events before this time. */
       until: momentParam.optional(),
     }),
     run: listEvents,
@@ -80,12 +80,15 @@ async function listEvents(
   return (messages as EventRow[] | undefined) ?? null;
 }
 
-/** Null: none is given. */
+/** Converts a time parameter to milliseconds, or returns null if it was not given. */
 function msOf(moment: string | undefined, nowMs: number): number | null {
   return moment === undefined ? null : Date.parse(readMoment(moment, nowMs) ?? '');
 }
 
-/** Until the caller goes away. One sender, so that order holds and a slow reader slows only itself. */
+/**
+ * Streams new events until the caller disconnects. A single send loop keeps them in order, and a slow reader delays
+ * only its own stream.
+ */
 function follow(
   context: OperationContext,
   node: NodeApi,

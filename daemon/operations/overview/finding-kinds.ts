@@ -1,4 +1,4 @@
-/** Kinds of findings that only inform. They need no acknowledgement, and do not count for the exit code. */
+/** Kinds of findings that are informational. They need no acknowledgement and do not affect the exit code. */
 
 export const underWayKind = 'under-way';
 export const noteKind = 'note';

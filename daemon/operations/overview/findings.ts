@@ -1,4 +1,7 @@
-/** `trellis findings`: what needs a person, by its cause. Asks nobody, as `status`. */
+/**
+ * `trellis findings`: lists the problems that need attention, grouped by cause. Like `status`, it uses only local
+ * state.
+ */
 import type { LeaseApi } from '../../exclusive/api.ts';
 import { findingsIn } from '../../live/findings.ts';
 import type { Finding } from '../../live/topics.ts';

@@ -1,4 +1,6 @@
-/** `trellis live`: the cluster as it is and every change of it, for the web page and whoever else wants to follow. */
+/**
+ * `trellis live`: streams the current state of the cluster and then every change, for the web UI and other API clients.
+ */
 import { z } from 'zod';
 import { ClusterError } from '../../errors.ts';
 import { LiveTable } from '../../live/live-table.ts';
@@ -19,11 +21,11 @@ import { RowMemory } from '../row-memory.ts';
 import { situationOf } from './situation.ts';
 import type { Situation } from './situation.ts';
 
-/** Followers at once; more are refused. */
+/** The maximum number of concurrent subscribers. */
 const followersMax = 64;
-/** A follower that hears nothing for three times as long knows that this host is gone. */
+/** The heartbeat interval. A subscriber that misses three heartbeats considers this host down. */
 const beatMs = 3_000;
-/** Of the one service or host that is open, more is told than its row says. */
+/** How often to poll the instances of the service or host that a subscriber has open. */
 const instancesLookMs = 1_000;
 
 const sharedTopics = [
@@ -36,16 +38,16 @@ const sharedTopics = [
   'events',
 ] as const;
 
-/** A display on a wall shows no more: its address may hang there for everybody to read. */
+/** The topics that a wall display may receive. They are limited because its URL may be visible to anyone. */
 const displayTopics = ['cluster', 'findings', 'services', 'hosts'] as const;
 
 const liveParams = params({
   ...envParam,
   topics: z.array(z.enum(sharedTopics)).max(sharedTopics.length).optional(),
-  /** Instances of these come along. */
+  /** Also stream the instances of this service or host. */
   service: z.string().max(63).optional(),
   host: z.string().max(64).optional(),
-  /** The `mark` of the last message that arrived. */
+  /** Resume after the message with this `mark`. */
   after: z.string().max(64).optional(),
 });
 
@@ -65,9 +67,9 @@ export const liveOperations: readonly Operation[] = [
 
 interface Shared {
   readonly table: LiveTable;
-  /** The table was made of this last. */
+  /** The cluster state from which the table was last built. */
   seen: Pick<Situation, 'everywhere'>;
-  /** Marks of another run of the daemon say nothing here. */
+  /** A random ID of this daemon run. Cursors from an earlier run are not valid. */
   readonly run: string;
 }
 
@@ -138,13 +140,13 @@ async function follow(context: OperationContext, given: z.infer<typeof liveParam
   }
 }
 
-/** Null: from the beginning. */
+/** Parses a cursor into a sequence number, or returns null if the stream must start with a full snapshot. */
 function changeOf(mark: string | undefined, run: string): number | null {
   const [of, change] = mark?.split('.') ?? [];
   return of === run && /^\d{1,15}$/.test(change ?? '') ? Number(change) : null;
 }
 
-/** Instances of the one service or host that a follower has open: all of them at first, then what differs. */
+/** Tracks the instances of the service or host that a subscriber has open: first all of them, then only changes. */
 class OwnInstances {
   readonly #shared: Shared;
   readonly #of: Parameters<typeof instancesIn>[1];
@@ -167,7 +169,7 @@ class OwnInstances {
   }
 }
 
-/** Sleeps until the table changes, the call ends or the time is over. */
+/** Waits until the table changes, the call ends or a timeout expires. */
 class Wake {
   readonly #context: OperationContext;
   readonly #stop: () => void;
@@ -177,7 +179,8 @@ class Wake {
   constructor(context: OperationContext, table: LiveTable) {
     this.#context = context;
     this.#stop = table.follow(() => this.#now());
-    // Also of a reader that takes nothing: its stream would wait for ever, and keep its place.
+    // Unsubscribe on abort even if the stream is blocked on a client that stopped reading, so that it does not use up a
+    // subscriber slot.
     context.signal.addEventListener('abort', () => this.end());
   }
 

@@ -1,4 +1,4 @@
-/** The cluster as this host knows it, in the form of which the map is made. */
+/** Collects this host's view of the cluster as the input for the cluster map. */
 import type { Service } from '../../../crdt/objects.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { Known, KnownHost, KnownLease, KnownService, KnownStorage } from '../../map/known.ts';
@@ -33,7 +33,7 @@ export function knownBy(node: NodeApi, leases: LeaseApi | null, wallMs: number):
       return [knownService(row, service, { lease, instances: instances.get(row.name) ?? [] })];
     }),
     storage: storageRows(world)
-      // Files that were set aside of storage that is gone belong to no role.
+      // Quarantined data of deleted storage belongs to no role, so it is not drawn.
       .filter(({ id }) => id !== '')
       .map((row) => knownStorage(row, held.get(`storage ${row.name}`) ?? null)),
   };
@@ -52,7 +52,7 @@ function knownHosts(node: NodeApi, wallMs: number): readonly KnownHost[] {
   }));
 }
 
-/** Nothing of the service is there, or is to be. */
+/** Conditions in which an instance is not running on its host and is not expected to. */
 const elsewhere = new Set<WorkState>(['standby', 'stopped', 'done', 'unknown']);
 
 function knownService(
@@ -98,7 +98,7 @@ function knownStorage(
   };
 }
 
-/** By 'service NAME' and 'storage NAME', of all that is under a lease. */
+/** Returns the lease of each exclusive service and storage, keyed by 'service NAME' or 'storage NAME'. */
 function leasesIn(world: LeaseWorld): ReadonlyMap<string, KnownLease> {
   const wanted = world.subjects.filter(({ objects }) => objects.length > 0);
   return new Map(

@@ -1,4 +1,4 @@
-/** `trellis map`: hosts, services and storage as one picture, for programs, as SVG or on paper. */
+/** `trellis map`: draws hosts, services and storage as one diagram, in JSON, SVG or PDF. */
 import { z } from 'zod';
 import { ClusterError } from '../../errors.ts';
 import type { MapAnswer, MapFile } from '../../map/answer.ts';
@@ -14,7 +14,7 @@ import { memberOf } from '../member-access.ts';
 import { knownBy } from './map-known.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 
-/** Hosts, services and storage that are drawn one by one. */
+/** The maximum number of hosts, services and storage volumes that are drawn individually. */
 const boxesMax = 4_000;
 
 const mapParams = params({
@@ -80,7 +80,7 @@ function refuseNonsense(known: Known, { by, select, format }: MapParams, isWhole
     refuse(`no host has metadata ${by}: \`trellis host set HOST ${by}=VALUE\` gives it to one`);
 }
 
-/** By its name, or by the id of its box where several have that name. */
+/** Finds the selected object by name, or by box ID if several objects share a name. */
 function selectedIn(known: Known, name: string): string {
   const things = [...known.hosts, ...known.services, ...known.storage];
   const ids = things.map((thing) => idOf(thing, known.env));

@@ -1,6 +1,6 @@
 /**
- * `trellis events --around TIME`: all that happened then, on all hosts. Events, what operators changed, and programs that ended, which a
- * host remembers for itself: it is asked, and of one that does not answer the last ends are known.
+ * `trellis events --around TIME`: lists the events, configuration changes and container exits around a point in time.
+ * Each host is asked for its exits; for an unreachable host, the last reported exits are used.
  */
 import { z } from 'zod';
 import type { ContainerRuntime, InstanceRun } from '../../../plugins/api.ts';
@@ -21,10 +21,10 @@ import { rowOf } from '../history/past-edits.ts';
 const spanMsMax = 400 * 86_400_000;
 const spanMsDefault = 60_000;
 const rowsMax = 1_000;
-/** Somebody waits for the answer: what silent hosts know is missing from it. */
+/** How long to wait for other hosts before responding without their data. */
 const waitMs = 3_000;
 
-/** Wall clock, the second one excluded. */
+/** A range of wall-clock time. `untilMs` is exclusive. */
 interface Span {
   readonly fromMs: number;
   readonly untilMs: number;
@@ -41,11 +41,11 @@ export const momentOperations: readonly Operation[] = [
     params: params({
       ...envParam,
       at: momentParam,
-      /** Half of it before the moment, half after it. */
+      /** The length of the time range, centered on `at`. */
       spanMs: z.int().min(1).max(spanMsMax).default(spanMsDefault),
-      /** All of it before the moment: to read on backwards, the time of the oldest row that one has. */
+      /** End the range at `at` instead of centering it. To page backward, pass the time of the oldest row received. */
       isBefore: z.boolean().optional(),
-      /** Rows that are nearest to the moment. */
+      /** The maximum number of rows. Those closest to `at` are returned. */
       max: z.int().min(1).max(rowsMax).default(rowsMax),
     }),
     run: momentOf,
@@ -142,7 +142,7 @@ function endsHere(node: NodeApi, runtime: ContainerRuntime | null, span: Span): 
   );
 }
 
-/** By what they said of their instances before they fell silent, or to whoever may not ask them. */
+/** Returns the last reported container exits of hosts that could not be queried. */
 function lastEndsOf(node: NodeApi, hosts: ReadonlySet<string>, span: Span): MomentRow[] {
   const names = hostNames(node);
   return node
