@@ -25,8 +25,8 @@ const noOtherHost = 'no other host can take it';
 const homeless = `stays: ${noOtherHost}`;
 const frozen = 'stays while';
 const hurry = '(--now)';
-const finishing = 'goes on until its run is over, which --now ends';
-const ending = 'ends with its last connection';
+const finishing = 'runs until the job finishes (--now stops it)';
+const ending = 'is draining its connections';
 /** States in which a replacement instance can stay for minutes: pulling a large image, or starting slowly. */
 const comingWords = ['(pulling)', '(starting)'] as const;
 
@@ -79,7 +79,7 @@ function reasonOf(
         ? noOtherHost
         : null;
   if (why === noOtherHost) {
-    const todo = `give it another host, or end the drain with \`trellis host undrain ${host.name}\``;
+    const todo = `add another eligible host, or cancel the drain with \`trellis host undrain ${host.name}\``;
     return { stays: true, reason: homeless, todo };
   }
   if (place?.host === host.id)
@@ -89,7 +89,7 @@ function reasonOf(
   const isRunning = fact.run !== undefined && fact.state === 'running';
   if (isHeld && isRunning && !isHurried(node.envView(), host.id))
     return { stays: false, reason: finishing };
-  if (isHeld) return { stays: false, reason: 'is handed over' };
+  if (isHeld) return { stays: false, reason: 'is being handed over' };
   if (fact.isLeaving === true || place === undefined) return { stays: false, reason: ending };
   const target = node.hosts().find(({ id }) => id === place.host);
   const next =
@@ -98,7 +98,7 @@ function reasonOf(
       : instancesOf(node, target).instances.find(({ instance }) => instance === fact.instance);
   const todo = successorTodo(next, host);
   if (hold !== null && todo === null) return hold;
-  const reason = `serves until ${target?.name ?? place.host} does${successorWords(next)}`;
+  const reason = `keeps running until its replacement on ${target?.name ?? place.host} is ready${successorWords(next)}`;
   return { stays: false, reason, ...(todo === null ? {} : { todo }) };
 }
 
@@ -109,10 +109,10 @@ function holdOf(move: Move, time: WallTime): Omit<LeftWork, 'instance'> | null {
     return {
       stays: true,
       reason: `${frozen} ${freeze.why}`,
-      todo: `end that with \`${freeze.command}\``,
+      todo: `unfreeze it with \`${freeze.command}\``,
     };
   const [opens] = carefulIn(move).flatMap((one) => waitWords(one, move.view, time) ?? []);
-  return opens === undefined ? null : { stays: true, reason: `waits for ${opens} ${hurry}` };
+  return opens === undefined ? null : { stays: true, reason: `is waiting for ${opens} ${hurry}` };
 }
 
 /**
@@ -129,8 +129,8 @@ function whyItStays(plan: Plan | undefined, begin: string): string | null {
 /** Explains why an instance stays when the plan has no warning about it. */
 function unplanned(inputs: PlanInputs | undefined, { id }: HostView): string {
   return inputs?.hosts.find((host) => host.id === id)?.isDrained === true
-    ? 'it is bound to this host'
-    : 'no plan knows of the drain yet, see `trellis plan`';
+    ? 'it is tied to this host'
+    : 'the drain has not been planned yet, see `trellis plan`';
 }
 
 /** Whether the instance should move but no other host can run it. */
@@ -197,11 +197,11 @@ export function drainRemarks(drained: readonly DrainedHost[], wallMs: number): r
     return [
       ...(stays.length === 0
         ? []
-        : [isDone ? `host ${name} is drained, and ${words}` : `left on ${name}: ${words}`]),
+        : [isDone ? `host ${name} is drained, but ${words}` : `remaining on ${name}: ${words}`]),
       ...(lastsMs < forgottenMs
         ? []
         : [
-            `host ${name} has been drained for ${days === 1 ? 'a day' : `${days} days`}: \`trellis host undrain ${name}\` gives it work again`,
+            `host ${name} has been drained for ${days === 1 ? 'a day' : `${days} days`}; run \`trellis host undrain ${name}\` to use it again`,
           ]),
     ];
   });

@@ -28,7 +28,7 @@ function hostLoad(tools: HostTools): Operation {
   return define({
     group: 'host',
     command: 'load',
-    summary: 'processor, memory and disk of a host in the last hour',
+    summary: "Show a host's CPU, memory and disk usage for the last hour",
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -40,8 +40,8 @@ function hostLoad(tools: HostTools): Operation {
       const call = { group: 'host', command: 'load', params: {} };
       return (await runOn(context, host, call).catch((error: unknown) => {
         if (!(error instanceof ClusterError) || error.code !== 'NOT_FOUND') throw error;
-        const reason = `${host.name} has an earlier release, which keeps no load`;
-        throw new ClusterError('CONFLICT', { reason, todo: 'upgrade it' }, error);
+        const reason = `${host.name} runs an older release that does not record resource usage`;
+        throw new ClusterError('CONFLICT', { reason, todo: 'upgrade Trellis on that host' }, error);
       })) as HostLoadAnswer;
     },
   });
@@ -68,7 +68,7 @@ function serviceLoad(tools: HostTools): Operation {
   return define({
     group: 'service',
     command: 'load',
-    summary: 'processor and memory of each instance in the last hour',
+    summary: "Show each instance's CPU and memory usage for the last hour",
     access: 'viewer',
     privilege: 'none',
     isMutation: false,

@@ -41,7 +41,7 @@ export const roleOperations: readonly Operation[] = [
   define({
     group: 'role',
     command: 'ls',
-    summary: 'list roles, their hosts and services',
+    summary: 'List roles with their hosts and services',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -51,7 +51,7 @@ export const roleOperations: readonly Operation[] = [
   define({
     group: 'role',
     command: 'show',
-    summary: 'one role',
+    summary: 'Show the details of a role',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -61,21 +61,21 @@ export const roleOperations: readonly Operation[] = [
   define({
     ...common,
     command: 'add',
-    summary: 'give roles to hosts',
+    summary: 'Add roles to hosts',
     params: params(changeShape),
     run: (context, given) => change(context, given, true),
   }),
   define({
     ...common,
     command: 'rm',
-    summary: 'take roles from hosts',
+    summary: 'Remove roles from hosts',
     params: params(changeShape),
     run: (context, given) => change(context, given, false),
   }),
   define({
     ...common,
     command: 'create',
-    summary: 'make a role',
+    summary: 'Create a role',
     params: params({
       ...editParams,
       role: nameSchema,
@@ -87,7 +87,7 @@ export const roleOperations: readonly Operation[] = [
   define({
     ...common,
     command: 'delete',
-    summary: 'delete a role that no service uses',
+    summary: 'Delete a role that no service uses',
     params: params({ ...editParams, role: nameSchema }),
     run: remove,
   }),
@@ -164,13 +164,13 @@ async function change(
   );
   const missing = isAdd ? roles.filter((role) => !known.has(role) && role !== balancerRole) : [];
   if (missing.length === 0) return answer;
-  const warning = `no role ${missing.join(', ')} is created yet; a file or \`trellis role create\` does it`;
+  const warning = `role ${missing.join(', ')} does not exist yet; define it in a file or run \`trellis role create\``;
   return { ...answer, warnings: [...(answer.warnings ?? []), warning] };
 }
 
 function chosenRoles(node: NodeApi, given: Change, command: string): readonly string[] {
   if ((given.allBut === undefined) === (given.roles.length === 0)) {
-    throw new ClusterError('USAGE', { reason: 'name roles, or give --all-but', command });
+    throw new ClusterError('USAGE', { reason: 'specify either roles or --all-but', command });
   }
   const known = roleRows(node).map((row) => row.name);
   const named = given.allBut ?? given.roles;
@@ -210,7 +210,7 @@ function refuseBound(node: NodeApi, host: HostView, taken: readonly string[]): v
   if (bound === undefined) return;
   const { place, services } = bound;
   throw new ClusterError('CONFLICT', {
-    reason: `${services.join(', ')} runs on ${host.name}, and its files are in ${place} there alone`,
+    reason: `${services.join(', ')} runs on ${host.name}, and its data in ${place} exists only on that host`,
     todo: `stop it first: \`trellis service stop ${services[0] ?? ''}\``,
   });
 }
@@ -222,8 +222,8 @@ function refuseDedicated(node: NodeApi, host: HostView, added: readonly string[]
   const dedicated = all.find((name) => roles.get(name)?.isDedicated === true);
   if (dedicated === undefined || all.length === 1) return;
   throw new ClusterError('CONFLICT', {
-    reason: `role ${dedicated} is dedicated, and ${host.name} would carry ${all.join(', ')}`,
-    todo: 'use another host, or take the other roles away first',
+    reason: `role ${dedicated} is dedicated, but ${host.name} would have the roles ${all.join(', ')}`,
+    todo: 'use another host, or remove the other roles first',
   });
 }
 
@@ -242,8 +242,8 @@ function create(
   const node = nodeOf(context, given);
   if (node.envView().roles.has(given.role)) {
     throw new ClusterError('CONFLICT', {
-      reason: `role ${given.role} exists`,
-      todo: 'look with `trellis role show`',
+      reason: `role ${given.role} already exists`,
+      todo: 'inspect it with `trellis role show`',
     });
   }
   const id = objectIds(context, node)('role', given.role);
@@ -275,12 +275,12 @@ async function remove(
   if (users.length > 0) {
     throw new ClusterError('CONFLICT', {
       reason: `role ${row.name} is used by ${users.join(', ')}`,
-      todo: 'remove or change them first',
+      todo: 'remove them or change their role first',
     });
   }
   const deeds = [
     `delete role ${row.name}`,
-    ...row.hosts.map((host) => `take role ${row.name} from host ${host}`),
+    ...row.hosts.map((host) => `remove role ${row.name} from host ${host}`),
   ];
   const puts: LeafPut[] = node
     .hosts()

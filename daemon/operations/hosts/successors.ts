@@ -25,6 +25,6 @@ export function successorTodo(next: InstanceFact | undefined, from: HostView): s
       ? health === 'unhealthy'
       : state === 'failed' || reason.startsWith('CRASH_LOOP');
   if (!isFailing) return null;
-  const back = from.isDrained ? `; \`trellis host undrain ${from.name}\` calls the move off` : '';
-  return `look with \`trellis logs ${service}\`${back}`;
+  const back = from.isDrained ? `; \`trellis host undrain ${from.name}\` cancels the move` : '';
+  return `check \`trellis logs ${service}\`${back}`;
 }

@@ -60,6 +60,6 @@ function hindrance({ clock }: OperationContext, node: NodeApi, wanted: string): 
     drainedHosts(node, { wallMs: clock.wallMs(), offsetOf: zoneOffset }).find(
       ({ host, isDone }) => !isDone && (host.name === wanted || host.id === wanted),
     ) ?? {};
-  if (left.length === 0) return 'look with `trellis doctor` on it';
-  return [`the drain goes on: ${leftWords(left)}`, ...todosOf(left)].join('; ');
+  if (left.length === 0) return 'run `trellis doctor` on that host';
+  return [`the drain is still in progress: ${leftWords(left)}`, ...todosOf(left)].join('; ');
 }

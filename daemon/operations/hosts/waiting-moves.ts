@@ -51,14 +51,14 @@ export function waitingMoves(node: NodeApi, time: WallTime): readonly WaitingMov
     const known = { instance, service: name, host: host.name };
     if (next !== undefined) {
       if (serves(next)) return [];
-      const text = `${instance} on ${host.name} serves until ${to} does${successorWords(next)}`;
+      const text = `${instance} on ${host.name} keeps running until its replacement on ${to} is ready${successorWords(next)}`;
       return [{ ...known, waitsFor: 'successor', text, todo: successorTodo(next, host) }];
     }
     const [opens] = carefulIn({ service, from: host, inputs, view }).flatMap(
       (one) => waitWords(one, view, time) ?? [],
     );
     if (opens === undefined) return [];
-    const text = `${instance} moves from ${host.name} to ${to} when its window opens: ${opens}`;
+    const text = `${instance} will move from ${host.name} to ${to} when its maintenance window opens: ${opens}`;
     return [{ ...known, waitsFor: 'window', text, todo: null }];
   });
 }

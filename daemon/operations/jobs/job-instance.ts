@@ -13,11 +13,11 @@ export function asJobInstance<Row extends Shown>(
   fact: Pick<InstanceFact, 'instance' | 'state' | 'isDue'>,
 ): { readonly row: Row; readonly remark: string | null } {
   if (row.state === 'running') {
-    const remark = `${fact.instance} runs as it began: the change counts from the next run`;
+    const remark = `${fact.instance} is still running the previous version; the change applies from the next run`;
     return { row: { ...row, isDue: false }, remark: fact.isDue === true ? remark : null };
   }
   const isHolder = row.epoch !== null;
   if (row.state !== 'done' || (isHolder && fact.state === 'exited')) return { row, remark: null };
-  const remark = isHolder ? `${fact.instance} waits for its next run` : null;
+  const remark = isHolder ? `${fact.instance} is waiting for its next run` : null;
   return { row: { ...row, state: 'standby' }, remark };
 }

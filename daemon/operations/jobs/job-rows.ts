@@ -30,8 +30,8 @@ export function waitingWords(
 ): string {
   const other = runs.find((run) => run.state === 'running' && run.number !== number);
   return other === undefined
-    ? `waiting for a host to begin ${name}`
-    : `${name} is running on ${other.host}: this run waits until that one has ended, for an hour at most`;
+    ? `waiting for a host to start ${name}`
+    : `${name} is already running on ${other.host}; the new run waits up to an hour for it to finish`;
 }
 
 interface Around {

@@ -54,7 +54,7 @@ function verdictOn(
   const isOnce = run === runOnce;
   const wanted = runs.find(({ number }) => number === runNumber(runSince, false));
   if (isOnce && (wanted === undefined || wanted.state === 'running')) {
-    const cause = `${name} has not ${wanted === undefined ? 'begun' : 'ended'} yet`;
+    const cause = `${name} has not ${wanted === undefined ? 'started' : 'finished'} yet`;
     return { ...fine, state: 'starting', cause };
   }
   // For a one-time job, ignore failures from before its latest deployment.
@@ -65,8 +65,8 @@ function verdictOn(
   if (last === undefined) return { ...withoutFailure(name, runs), ...overrun };
   return {
     state: 'failing',
-    cause: `${name} has failed on ${hosts.get(last.host) ?? 'a host'}: ${last.why ?? 'nobody knows why'}`,
-    todo: `look at \`trellis logs ${name}\`, then run it again with \`trellis job run ${name}\``,
+    cause: `${name} failed on ${hosts.get(last.host) ?? 'a host'}: ${last.why ?? 'the reason is unknown'}`,
+    todo: `check \`trellis logs ${name}\`, then run it again with \`trellis job run ${name}\``,
     isLasting: true,
     ...(isOnce ? {} : { isOfPast: true }),
     ...overrun,

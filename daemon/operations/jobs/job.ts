@@ -21,7 +21,7 @@ export const jobOperations: readonly Operation[] = [
   define({
     group: 'job',
     command: 'ls',
-    summary: 'list jobs with their next run and the last result',
+    summary: 'List jobs with their next run and last result',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -32,7 +32,7 @@ export const jobOperations: readonly Operation[] = [
   define({
     group: 'job',
     command: 'history',
-    summary: 'the last ten runs of a job',
+    summary: 'Show the last ten runs of a job',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -47,7 +47,7 @@ export const jobOperations: readonly Operation[] = [
     group: 'job',
     ...changeCommon,
     command: 'run',
-    summary: 'run a job now, beside its schedule',
+    summary: 'Run a job now, outside its schedule',
     params: params({ ...jobShape, timeoutMs: timeoutMsParam }),
     run: async (context, given): Promise<RunRow> => {
       const node = nodeOf(context, given);
@@ -55,7 +55,7 @@ export const jobOperations: readonly Operation[] = [
       if (!job.isEnabled)
         throw new ClusterError('CONFLICT', {
           reason: `job ${job.name} is stopped`,
-          todo: `\`trellis service start ${job.name}\` first`,
+          todo: `start it first with \`trellis service start ${job.name}\``,
         });
       const askedS = Math.max(Math.floor(context.clock.wallMs() / 1_000), (job.runAsked ?? 0) + 1);
       const put = { object: job.id, pointer: '/runAsked', value: askedS };
@@ -69,7 +69,7 @@ export const jobOperations: readonly Operation[] = [
   define({
     group: 'job',
     command: 'wait',
-    summary: 'wait until a run of a job has ended',
+    summary: 'Wait until a job run finishes',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -85,8 +85,8 @@ function findJob(node: NodeApi, name: string): Service {
   const service = findService(node, name);
   if (service.run !== undefined) return service;
   throw new ClusterError('CONFLICT', {
-    reason: `service ${name} is no job: it runs all the time`,
-    todo: 'give it `run: once` or a schedule in its file; `trellis job ls` lists jobs',
+    reason: `${name} is a long-running service, not a job`,
+    todo: 'set `run: once` or a schedule in its file, or list the jobs with `trellis job ls`',
   });
 }
 
@@ -114,9 +114,9 @@ function untilRun(
     },
     timedOut: () =>
       new ClusterError('TIMED_OUT', {
-        what: `${isOver ? 'the end' : 'the beginning'} of job ${job.name}`,
+        what: `waiting for job ${job.name} to ${isOver ? 'finish' : 'start'}`,
         seconds: roundedSeconds(timeoutMs),
-        todo: `it goes on by itself: \`trellis job history ${job.name}\``,
+        todo: `the job continues in the background; check \`trellis job history ${job.name}\``,
       }),
   });
 }

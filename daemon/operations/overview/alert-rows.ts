@@ -97,7 +97,7 @@ function rowOf(
   reader: ReturnType<NodeApi['reader']>,
 ): AlertRow {
   const [first] = reports.toSorted((a, b) => a.alert.sinceWallMs - b.alert.sinceWallMs);
-  if (first === undefined) throw new Error('a group has a member');
+  if (first === undefined) throw new Error('a group of alert reports must not be empty');
   const { kind, severity, subject, text, todo, sinceWallMs } = first.alert;
   const seen = acknowledgementOf(reader, id);
   return {

@@ -21,7 +21,7 @@ export const alertOperations: readonly Operation[] = [
   define({
     group: 'alert',
     command: 'ls',
-    summary: 'alerts that are not over, and who has seen them',
+    summary: 'List active alerts and who acknowledged them',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -32,7 +32,7 @@ export const alertOperations: readonly Operation[] = [
   define({
     group: 'alert',
     command: 'ack',
-    summary: 'say that an alert or finding has been seen',
+    summary: 'Acknowledge an alert or finding',
     access: 'operator',
     privilege: 'none',
     isMutation: true,
@@ -68,7 +68,7 @@ async function acknowledge(
   const all = seeables(situation.alerts, findingsIn(situation));
   if (given.id === undefined && !given.all)
     throw new ClusterError('USAGE', {
-      reason: 'name an alert or a finding, or use --all',
+      reason: 'specify an alert or finding, or use --all',
       command: 'alert ack',
     });
   const chosen =

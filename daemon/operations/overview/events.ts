@@ -18,7 +18,7 @@ export const eventsOperations: readonly Operation[] = [
   define({
     group: 'events',
     command: 'ls',
-    summary: 'what happened, oldest first',
+    summary: 'List cluster events, oldest first',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -63,7 +63,7 @@ async function listEvents(
   const node = nodeOf(context, given);
   if (given.follow && given.until !== undefined)
     throw new ClusterError('INVALID', {
-      reason: 'what is to come is not before a moment: leave out `follow` or `until`',
+      reason: '`follow` and `until` cannot be used together',
     });
   const { io, result } = ioOf(context);
   const rows = eventRows(node);

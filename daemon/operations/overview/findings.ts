@@ -15,7 +15,7 @@ export const findingsOperations: readonly Operation[] = [
   define({
     group: 'cluster',
     command: 'findings',
-    summary: 'what needs a person, by its cause',
+    summary: 'List problems that need attention, grouped by cause',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,

@@ -55,7 +55,7 @@ export const liveOperations: readonly Operation[] = [
   define({
     group: 'cluster',
     command: 'live',
-    summary: 'the cluster as it is, then every change of it',
+    summary: 'Stream the state of the cluster and every change to it',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,

@@ -34,7 +34,7 @@ export const mapOperations: readonly Operation[] = [
   define({
     group: 'cluster',
     command: 'map',
-    summary: 'hosts, services and storage as one picture',
+    summary: 'Draw a diagram of hosts, services and storage',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -70,14 +70,14 @@ function refuseNonsense(known: Known, { by, select, format }: MapParams, isWhole
   const count = known.hosts.length + known.services.length + known.storage.length;
   if (isWhole && count > boxesMax)
     refuse(
-      `${count} hosts, services and storage are too many for one picture, which has room for ${boxesMax}`,
+      `the cluster has ${count} hosts, services and storage volumes, but one diagram can show at most ${boxesMax}`,
     );
   if (format === 'pdf' && select !== undefined)
-    refuse('links are drawn in SVG; on paper each box says in words what it is tied to');
+    refuse('links can be highlighted only in SVG; in PDF, each box lists its links as text');
   const isKnown =
     by === undefined || by === byNetwork || known.hosts.some(({ meta }) => Object.hasOwn(meta, by));
   if (!isKnown)
-    refuse(`no host has metadata ${by}: \`trellis host set HOST ${by}=VALUE\` gives it to one`);
+    refuse(`no host has the metadata key ${by}; set it with \`trellis host set HOST ${by}=VALUE\``);
 }
 
 /** Finds the selected object by name, or by box ID if several objects share a name. */

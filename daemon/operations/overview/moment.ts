@@ -34,7 +34,7 @@ export const momentOperations: readonly Operation[] = [
   define({
     group: 'cluster',
     command: 'moment',
-    summary: 'all that happened around a moment, on all hosts, oldest first',
+    summary: 'List events, changes and container exits around a point in time, oldest first',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -53,7 +53,7 @@ export const momentOperations: readonly Operation[] = [
   define({
     group: 'instance',
     command: 'ends',
-    summary: 'when programs of this host have ended',
+    summary: 'List the container exits on this host within a time range',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -172,7 +172,7 @@ function endRow(
     what: 'end',
     host,
     severity: exitCode === 0 || isOwn === true ? 'info' : 'warn',
-    text: `${instance} ended: ${text}`,
+    text: `${instance} exited: ${text}`,
     instance,
     exitCode,
   };
