@@ -1,10 +1,10 @@
 /**
- * Takes an image out of the engine and into the blob plane: one pass over the engine's export, each layer straight into
- * the blob store under the hash of its uncompressed bytes, which is its diff id.
+ * Exports an image from the engine into the blob store in a single pass. Each layer is stored under the hash of its
+ * uncompressed bytes, which is its diff ID.
  *
- * Works on the layout of old engines (ID/layer.tar, CONFIG.json) and on that of newer ones (blobs/sha256/...): names are
- * never trusted. `manifest.json` says which entry is the configuration, its diff ids say which layers must have been
- * seen, and the hashes say that they are right.
+ * Supports the export layout of both old engines (ID/layer.tar, CONFIG.json) and newer ones (blobs/sha256/...), and
+ * never trusts file names. `manifest.json` identifies the configuration, its diff IDs list the required layers, and the
+ * hashes verify them.
  */
 import { readFile, stat } from 'node:fs/promises';
 import { Readable } from 'node:stream';
@@ -16,22 +16,25 @@ import { imageUnavailable } from './errors.ts';
 import { type BlobRef, type ImageManifest, diffIdsOf, manifestBytesMax } from './manifest.ts';
 import { unpackZstd } from './zstd-frames.ts';
 
-/** JSON entries kept in memory while the export is read: configuration, manifests, indexes of one image. */
+/** The maximum number of JSON entries (configuration, manifests and indexes) kept in memory while reading an export. */
 const jsonEntriesMax = 2_000;
 
 export interface ExportOptions {
   readonly blobs: Blobs;
   readonly signal: AbortSignal;
-  /** Expected order of layers is unknown until the end, so `what` is 'layer N'. */
+  /** Reports progress. `what` is 'layer N' in export order, because the real layer order is only known at the end. */
   readonly onProgress: (what: string, doneBytes: number, totalBytes: number) => void;
-  /** For messages. */
+  /** The image's name, for error messages. */
   readonly image: string;
-  /** Diff ids of the image that is meant, as 'sha256:…': an export may hold others too. */
+  /** The diff IDs ('sha256:…') of the image to export. An export may contain other images too. */
   readonly layers: readonly string[];
   readonly totalBytes: number;
 }
 
-/** Rejects IMAGE_UNAVAILABLE when the export lacks layers (moby issue 49473) and DISK_FULL from the blob store. */
+/**
+ * Stores an exported image as blobs and returns its manifest. Rejects with IMAGE_UNAVAILABLE if layers are missing from
+ * the export (moby issue 49473), or with DISK_FULL from the blob store.
+ */
 export async function exportImage(
   source: NodeJS.ReadableStream,
   options: ExportOptions,
@@ -51,7 +54,10 @@ export async function exportImage(
   return { config, layers };
 }
 
-/** An image that is whole in the blob plane needs no export. Null when anything is missing. */
+/**
+ * Returns the manifest of an image that is already complete in the blob store and needs no export, or null if any blob
+ * is missing.
+ */
 export async function alreadyStored(
   blobs: Blobs,
   configHash: Hash | null,
@@ -110,7 +116,7 @@ async function takeEntry(
   { seen, blobs, count }: { seen: Seen; blobs: Blobs; count: (bytes: number) => void },
 ): Promise<void> {
   const chunks = entry[Symbol.asyncIterator]();
-  // tar-stream may deliver the start in small pieces; four bytes tell what it is.
+  // Collect the first four bytes, which identify the entry's type. tar-stream may deliver them in smaller pieces.
   let head = Buffer.alloc(0);
   while (head.length < 4) {
     const next = await chunks.next();
@@ -147,7 +153,7 @@ async function* rest(
   }
 }
 
-/** Layers of containerd image stores may be compressed; a tar starts with neither magic number. */
+/** Decompresses a layer that starts with the zstd or gzip magic number, as layers from a containerd image store may. */
 function uncompressed(head: Buffer, bytes: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   if (head.length >= 4 && head.readUInt32BE() === 0x28b52ffd) return unpackZstd(bytes);
   if (head[0] !== 0x1f || head[1] !== 0x8b) return bytes;

@@ -1,4 +1,4 @@
-/** Looks an image up at an engine and the registries that it asks, without fetching it. */
+/** Looks up image metadata in the engine and in registries, without pulling the image. */
 import os from 'node:os';
 import type { ImageInspectInfo } from 'dockerode';
 import { imageNameFault } from '../../crdt/containers/image-name.ts';
@@ -12,7 +12,7 @@ import { loginFor } from './logins.ts';
 
 const registryAnswerMsMax = 15_000;
 
-/** See ContainerRuntime.atRegistry. */
+/** Implements `ContainerRuntime.atRegistry`. */
 export async function askRegistry(
   engine: Engine,
   log: PluginContext['log'],
@@ -31,7 +31,7 @@ export async function askRegistry(
       readonly Platforms?: readonly { readonly os: string; readonly architecture: string }[] | null;
     };
     const platforms = (answer.Platforms ?? [])
-      // Notes on how it was built are listed beside the images.
+      // Skip build attestations, which registries list alongside the images.
       .filter(({ architecture }) => !['', 'unknown'].includes(architecture))
       .map((one) => `${one.os}/${one.architecture}`);
     return { digest: answer.Descriptor.digest, platforms: [...new Set(platforms)] };
@@ -41,14 +41,14 @@ export async function askRegistry(
   }
 }
 
-/** 'linux/arm64/v8'; null: it does not say. */
+/** Returns an image's platform, such as 'linux/arm64/v8', or null if it declares none. */
 export function platformIn(image: ImageInspectInfo): string | null {
   const { Os, Architecture, Variant } = image as ImageInspectInfo & { readonly Variant?: string };
   if ((Architecture ?? '') === '') return null;
   return [Os || 'linux', Architecture, ...(Variant ? [Variant] : [])].join('/');
 }
 
-/** Fails with PROGRAM_FAULT where this host cannot run what is in the image, as far as that is known. */
+/** Rejects with PROGRAM_FAULT if this host's CPU is known to be unable to run the image, natively or by emulation. */
 export async function refuseOtherProcessor(name: string, image: ImageInspectInfo): Promise<void> {
   const platform = platformIn(image);
   const [own, ...more] = processorsOf(os.arch());

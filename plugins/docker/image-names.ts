@@ -1,10 +1,10 @@
 /**
- * Names under which people know the images of our containers. `docker ps` shows a container's image by the name that it was made
- * from, and only while that name means this very image on this host; else it shows an id.
+ * Tags images so that `docker ps` shows their names. Docker shows the name that a container was created from only while
+ * that name still refers to the same image, and an ID otherwise.
  *
- * An image that came from the cluster, or by its digest, has no such name here, so that it is given one. A name that people
- * have given themselves is never moved, and one that was given here goes when no container needs it any more. To the rest of
- * Trellis a name that was given here says nothing: an `apply` would take a former version for one that somebody has built.
+ * An image that came from the cluster or was pulled by digest has no such tag, so Trellis adds one, and removes it when
+ * no container needs it. Tags that users created are never moved. The rest of Trellis ignores the added tags, or
+ * `apply` would mistake a previous version for a newly built image.
  */
 import { join } from 'node:path';
 import type { PluginContext } from '../api.ts';
@@ -13,16 +13,16 @@ import { isMissing, reasonOf } from './errors.ts';
 import { Limiter, readJson, writeFileAtomic } from './files.ts';
 
 export const namesFile = 'image-names.json';
-/** Containers beyond that are shown with ids. */
+/** The maximum number of added tags. Further containers are shown with image IDs. */
 const givenMax = 1_000;
 
 export class ImageNames {
   readonly #engine: Engine;
   readonly #log: PluginContext['log'];
   readonly #file: string;
-  /** Ids of images, by the name that was given here. */
+  /** The image ID for each tag that Trellis added. */
   #given: ReadonlyMap<string, string>;
-  /** Two containers may want one name at the same time. */
+  /** Serializes tagging, because two containers may want the same tag at once. */
   readonly #turns = new Limiter(1);
 
   constructor({ engine, context }: { engine: Engine; context: PluginContext }) {
@@ -32,7 +32,10 @@ export class ImageNames {
     this.#given = readGiven(readJson(this.#file));
   }
 
-  /** The name by which the engine is asked to make a container of an image, so that people see it; null: the image has none here. Never rejects. */
+  /**
+   * Returns the readable image name to create a container from, tagging the image if necessary, or null if it cannot
+   * have one. Never rejects.
+   */
   async nameFor(image: string, imageId: string): Promise<string | null> {
     try {
       if ((await this.#idOf(image)) === imageId) return image;
@@ -49,7 +52,7 @@ export class ImageNames {
     if (now === imageId) return name;
     if (now !== null && this.#given.get(name) !== now) return null;
     if (this.#given.size >= givenMax && !this.#given.has(name)) return null;
-    // Remembered first: a name that nobody remembers would stay for ever, and count as somebody's.
+    // Record the tag before creating it. An unrecorded tag would never be removed and would be treated as a user's.
     await this.#remember([...this.#given, [name, imageId]]);
     const colon = name.lastIndexOf(':');
     const [repo, tag] = [name.slice(0, colon), name.slice(colon + 1)];
@@ -59,20 +62,23 @@ export class ImageNames {
     return name;
   }
 
-  /** The name means what it was made to mean here, and nobody has used it for another image since. */
+  /** Whether Trellis added this tag and it still points to the same image. */
   async isGiven(image: string): Promise<boolean> {
     const id = this.#given.get(plainName(image) ?? '');
     return id !== undefined && id === (await this.#idOf(image));
   }
 
-  /** After a pull for the cluster the name may mean another image. It stays one that was given here, and is taken back as such. */
+  /**
+   * Updates the record of an added tag after a pull may have moved it to another image, so that it is still removed
+   * later.
+   */
   async follow(image: string): Promise<void> {
     const [name, id] = [plainName(image), await this.#idOf(image)];
     if (name === null || id === null) return;
     await this.#turns.run(() => this.#remember([...this.#given, [name, id]]));
   }
 
-  /** Takes names away that were given here and still mean the same: those of one image, or all. */
+  /** Removes the tags that Trellis added and that still point to the same image, for one image or for all. */
   async takeBack(imageId?: string): Promise<void> {
     await this.#turns.run(async () => {
       const isMeant = ([, id]: readonly [string, string]): boolean =>
@@ -90,7 +96,7 @@ export class ImageNames {
         this.#engine.docker.getImage(name).remove({ abortSignal: signal }),
       );
     } catch (error) {
-      // A container that somebody else has made of it needs it: theirs to keep.
+      // Keep the image if a container not managed by Trellis still uses it.
       this.#log.debug('docker.image-kept', { image: name, reason: reasonOf(error) });
     }
   }
@@ -115,8 +121,8 @@ export class ImageNames {
 }
 
 /**
- * With its tag and without its digest, as engines list it: 'postgres:latest' of 'docker.io/library/postgres'. Null: no name can be
- * given to the image, because it is said by its id, or by a digest alone.
+ * Normalizes a reference as Docker lists it, with a tag and no digest: 'docker.io/library/postgres' becomes
+ * 'postgres:latest'. Returns null for an image ID or a digest without a tag.
  */
 export function plainName(image: string): string | null {
   const name = image

@@ -1,4 +1,4 @@
-/** Gets images that instances must run into this host's engine: from the cluster, or from their registry. */
+/** Pulls the images that instances need into this host's engine, from the cluster or from their registry. */
 import type { Duplex } from 'node:stream';
 import type { Hash } from '../../crdt/ids.ts';
 import type { DesiredInstance, PluginContext } from '../api.ts';
@@ -14,14 +14,14 @@ import { pullFaultWords, spaceWords, toUnavailable, withoutSecret } from './pull
 import type { Registry } from './registry.ts';
 
 const pullsMax = 3;
-/** A failed pull is not tried again before this, whatever asks. */
+/** The minimum delay before a failed pull is retried. */
 const retryAfterMs = 5_000;
 const failuresKeptMax = 200;
 const progressLineCharsMax = 1 << 20;
 
 interface Pending {
   readonly work: Promise<string>;
-  /** Told once when more of the image comes than the answer that there is one. */
+  /** Callbacks that are called once, when the image's layers start to arrive. */
   readonly onArrival: (() => void)[];
 }
 
@@ -52,14 +52,14 @@ export class ImagePulls {
     this.#stopping = parts.stopping;
   }
 
-  /** An image that is about to come has no container yet. */
+  /** Whether a pull is in progress. Such an image has no container yet, but must not be treated as unused. */
   get isBusy(): boolean {
     return this.#pending.size > 0;
   }
 
   /**
-   * The engine's id of the image that this instance must run, fetched if need be; `onArrival` is called when the fetching gets so far
-   * that its content comes. Rejects IMAGE_UNAVAILABLE.
+   * Returns the engine's ID of the image that an instance must run, pulling it if necessary. `onArrival` is called when
+   * its layers start to arrive. Rejects with IMAGE_UNAVAILABLE.
    */
   resolve(
     wanted: Pick<DesiredInstance, 'image' | 'clusterImage' | 'settings'>,
@@ -121,7 +121,7 @@ export class ImagePulls {
     );
   }
 
-  /** From its registry, by its name; returns the engine's id. Rejects IMAGE_UNAVAILABLE. */
+  /** Pulls an image from its registry and returns its ID in the engine. Rejects with IMAGE_UNAVAILABLE. */
   async byName(
     reference: string,
     options: { readonly platform?: string; readonly onLayer?: () => void } = {},
@@ -165,7 +165,8 @@ export class ImagePulls {
     try {
       await this.#pull(offer.reference, { subscribe: (onTouch) => (touch = onTouch), onLayer });
       const id = await this.#local.idOf(offer.reference);
-      // Classic stores name an image by its configuration, containerd's by its manifest. Both are hashes of what we asked for.
+      // The classic image store identifies an image by its configuration hash, and the containerd store by its manifest
+      // hash. Either proves that the image is the right one.
       if (id !== imageId && id !== `sha256:${manifest}`)
         throw new Error(`the engine made ${String(id)} of it`);
       await this.#local.keepAs(offer.reference, this.#local.ownName(manifest));
@@ -183,7 +184,10 @@ export class ImagePulls {
     }
   }
 
-  /** Pulls until done; gives up when neither the engine nor a transfer (`onTouch`) has moved for a while. */
+  /**
+   * Pulls an image. Aborts if neither the engine nor a blob transfer (`onTouch`) makes progress within the idle
+   * timeout.
+   */
   async #pull(
     reference: string,
     {
@@ -213,7 +217,8 @@ export class ImagePulls {
         `pull ${withoutSecret(reference)}`,
         () =>
           this.#engine.docker.pull(reference, {
-            // The signal of the call would abort the stream after its time limit, despite progress.
+            // Do not use the call's own signal, which would abort the stream after the timeout even if it is making
+            // progress.
             abortSignal: signal,
             ...(login === null ? {} : { authconfig: login }),
             ...(platform === undefined ? {} : { platform }),
@@ -235,7 +240,7 @@ export class ImagePulls {
   }
 }
 
-/** Reads the engine's progress to its end. Its errors come inside a stream that began with status 200. */
+/** Reads the engine's pull progress to the end. Errors arrive inside the stream, after an HTTP status of 200. */
 async function readProgress(
   stream: NodeJS.ReadableStream,
   {
@@ -277,7 +282,10 @@ function throwIfError(line: string): void {
   if (message !== undefined) throw new Error(message);
 }
 
-/** The version that was meant when somebody applied, where that is said of this very name. */
+/**
+ * Returns the image reference with the digest that was pinned at apply time, if that digest belongs to the same image
+ * name.
+ */
 function versionOf({ image, settings }: Pick<DesiredInstance, 'image' | 'settings'>): string {
   const { imageVersion = '' } = settings ?? {};
   return imageVersion.startsWith(`${image}@`) ? imageVersion : image;

@@ -1,4 +1,7 @@
-/** Takes images out of this host's engine into the blob plane: whole ones for the cluster, and layers that another host may need. */
+/**
+ * Copies images from this host's engine into the blob store: complete images for the cluster, and individual layers
+ * that a pull needs.
+ */
 import type { ImageInspectInfo } from 'dockerode';
 import type { Hash } from '../../crdt/ids.ts';
 import type { ContainerRuntime, PluginContext } from '../api.ts';
@@ -12,7 +15,10 @@ import type { ImagePulls } from './image-pulls.ts';
 import { isReference, type LocalImages } from './local-images.ts';
 import { type ImageManifest, encodeManifest, hashOf } from './manifest.ts';
 
-/** An export of a local image to save a transfer is not worth it for many images. */
+/**
+ * Limits the search for a layer in local images. With many images, the search costs more than the transfer that it
+ * saves.
+ */
 const localImagesSearchedMax = 200;
 
 type Push = Awaited<ReturnType<ContainerRuntime['pushImage']>>;
@@ -45,7 +51,7 @@ export class ImagePushes {
     this.#stopping = parts.stopping;
   }
 
-  /** See ContainerRuntime.pushImage. Doing it twice exports nothing the second time. */
+  /** Implements `ContainerRuntime.pushImage`. Pushing the same image again exports nothing. */
   async push(reference: string, options: PushOptions): Promise<Push> {
     if (!isReference(reference)) throw imageUnavailable(reference, 'this is no image reference');
     const { mayPull = false } = options;
@@ -56,7 +62,7 @@ export class ImagePushes {
     try {
       return await this.#pushLocal(reference, options);
     } finally {
-      // Under names of ours alone it is collected once nothing uses it.
+      // Leave only Trellis tags on the pulled image, so that it is garbage collected once it is unused.
       await (isGiven ? this.#names.follow(reference) : this.#local.remove(reference));
     }
   }
@@ -74,7 +80,8 @@ export class ImagePushes {
       (await alreadyStored(blobs, hashOf(image.Id))) ??
       (await this.#export(image, options, reference));
     const { hash: manifest } = await blobs.put(encodeManifest(stored));
-    // An engine with containerd's image store would not find it by its configuration, and fetch what it has.
+    // Tag the image with its manifest hash. An engine with the containerd image store cannot find it by configuration
+    // hash, and would pull it again.
     await this.#local.name(image.Id, this.#local.ownName(manifest));
     const sizeBytes = stored.layers.reduce(
       (sum, layer) => sum + layer.sizeBytes,
@@ -91,7 +98,10 @@ export class ImagePushes {
     };
   }
 
-  /** Exported so that the registry can take a layer from a local image instead of from another host. */
+  /**
+   * Exports a local image that contains this layer, so that the built-in registry does not have to fetch the layer from
+   * another host.
+   */
   async takeLocalLayer(hash: Hash, signal: AbortSignal): Promise<void> {
     const { docker } = this.#engine;
     const list = await this.#engine.call('list images', (callSignal) =>
@@ -107,7 +117,7 @@ export class ImagePushes {
     }
   }
 
-  /** By its id: a name without a tag means all images of that name. */
+  /** Exports an image by ID, because a name without a tag would export all images with that name. */
   async #export(
     image: ImageInspectInfo,
     options: PushOptions,

@@ -1,6 +1,6 @@
 /**
- * As whom a container runs, in numbers: what it is to write into has to belong to that user. Names are those of the image, which
- * alone knows their numbers, so the engine is asked for the image's own lists of users and groups.
+ * Resolves the numeric user and group that a container runs as, so that its writable directories can be given the right
+ * owner. User names are defined by the image, so its /etc/passwd and /etc/group are read through the engine.
  */
 import type { PluginContext } from '../api.ts';
 import type { Engine } from './engine.ts';
@@ -12,7 +12,7 @@ export interface UserIds {
   readonly gid: number;
 }
 
-/** A longer file is no list of users. */
+/** The maximum size of an image's /etc/passwd or /etc/group. */
 const listBytesMax = 1 << 20;
 const knownMax = 1_000;
 const blockBytes = 512;
@@ -20,7 +20,7 @@ const blockBytes = 512;
 export class ImageUsers {
   readonly #engine: Engine;
   readonly #context: PluginContext;
-  /** By image and user: an image never changes. */
+  /** Cached results by image ID and user, which stay valid because images are immutable. */
   readonly #known = new Map<string, UserIds | null>();
 
   constructor(parts: { engine: Engine; context: PluginContext }) {
@@ -28,7 +28,10 @@ export class ImageUsers {
     this.#context = parts.context;
   }
 
-  /** `user`: instead of the image's own. Null: root, or a name that the image does not have. */
+  /**
+   * Returns the UID and GID of `user`, which defaults to the image's user. Null for root or a name that the image does
+   * not define.
+   */
   async idsOf(imageId: string, user: string | undefined): Promise<UserIds | null> {
     const key = `${imageId} ${user ?? ''}`;
     const known = this.#known.get(key);
@@ -48,7 +51,7 @@ export class ImageUsers {
     return Config.User;
   }
 
-  /** Of a container that is made for this and never runs. */
+  /** Reads an image's users and groups from a temporary container that is never started. */
   async #listsOf(imageId: string): Promise<UserLists> {
     const name = helperName(this.#context.self, 'users');
     const { docker } = this.#engine;
@@ -83,20 +86,20 @@ export class ImageUsers {
 }
 
 interface UserLists {
-  /** As in /etc/passwd. */
+  /** The content of /etc/passwd. */
   readonly users: string;
-  /** As in /etc/group. */
+  /** The content of /etc/group. */
   readonly groups: string;
 }
 
 const noLists: UserLists = { users: '', groups: '' };
 
-/** Said in numbers, or root: there is nothing to look up. */
+/** Whether the user is root or fully numeric, and therefore needs no lookup. */
 function isPlain(user: string): boolean {
   return /^(?:|root|0)(?::.*)?$|^\d+:\d+$/.test(user);
 }
 
-/** `user`: 'NAME', 'UID', and either with ':GROUP' or ':GID'. Null: root, or not in the lists. */
+/** Resolves 'NAME' or 'UID', optionally followed by ':GROUP' or ':GID'. Returns null for root or an unknown name. */
 export function userIds(user: string, { users, groups }: UserLists): UserIds | null {
   const [name = '', group] = user.split(':');
   const row = (list: string, at: (fields: readonly string[]) => boolean): readonly string[] =>
@@ -118,7 +121,7 @@ function numberIn(text: string | undefined): number | null {
   return text !== undefined && /^\d{1,10}$/.test(text) ? Number(text) : null;
 }
 
-/** Of an archive with a single file; '' for anything else. */
+/** Returns the content of a single-file tar archive, or '' for anything else. */
 async function firstFileOf(archive: AsyncIterable<string | Uint8Array>): Promise<string> {
   const chunks: Buffer[] = [];
   let bytes = 0;

@@ -1,4 +1,4 @@
-/** All that the docker plugin does with images, by job. */
+/** Wires together the docker plugin's image components: tags, local images, pulls and pushes. */
 import type { PluginContext } from '../api.ts';
 import type { DockerConfig } from './config.ts';
 import type { Engine } from './engine.ts';
@@ -13,7 +13,7 @@ export interface Images {
   readonly local: LocalImages;
   readonly pulls: ImagePulls;
   readonly pushes: ImagePushes;
-  /** Breaks off what is under way. */
+  /** Aborts the pulls and pushes in progress. */
   stop(): void;
 }
 

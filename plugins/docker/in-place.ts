@@ -1,6 +1,6 @@
 /**
- * Replaces a container where two cannot run beside each other. The old one gets no more traffic and ends its connections, as long as others
- * can serve meanwhile; then the new one takes its place and has to prove itself there.
+ * Replaces a container when the old and new one cannot run side by side. If other instances can take the traffic, the
+ * old container is drained first. The new one then takes its place and runs on trial until it is ready.
  */
 import type { DesiredInstance, DesiredView, PluginContext } from '../api.ts';
 import { PluginError } from '../api.ts';
@@ -16,7 +16,7 @@ import type { Situations } from './situations.ts';
 import type { Traffic } from './traffic.ts';
 import type { Tries } from './tries.ts';
 
-/** Other hosts learn in this time that an instance is about to end. */
+/** The minimum drain time, which lets other hosts learn that the instance is about to stop. */
 const leastMs = 2_000;
 const rulesMsMax = 10_000;
 
@@ -36,7 +36,7 @@ export class InPlace {
   readonly #parts: Parts;
   readonly #leaving = new Set<string>();
   readonly #watched = new Set<string>();
-  /** New containers that nobody has seen serve yet. */
+  /** Instances whose new container has not been seen ready yet. */
   readonly #starting = new Set<string>();
   #stopping = new AbortController();
 
@@ -44,28 +44,31 @@ export class InPlace {
     this.#parts = parts;
   }
 
-  /** Gives up what is under way; containers stay as they are. */
+  /** Aborts the replacements in progress and leaves their containers as they are. */
   stop(): void {
     this.#stopping.abort();
     this.#stopping = new AbortController();
   }
 
-  /** Is the instance about to end, so that others should get its traffic? */
+  /** Whether the instance is draining, so that its traffic should go to other instances. */
   isLeaving(instance: string): boolean {
     return this.#leaving.has(instance);
   }
 
-  /** Has a new container taken the place of the old one, and does not serve yet? */
+  /** Whether a new container has replaced the old one but is not ready yet. */
   isStarting(instance: string): boolean {
     return this.#starting.has(instance);
   }
 
-  /** Does a new container count as starting, with nobody to find out whether it serves? See `watch`. */
+  /** Whether a new container counts as starting but its readiness is not being monitored yet. See `watch`. */
   isUnwatched(instance: string): boolean {
     return this.#starting.has(instance) && !this.#watched.has(instance);
   }
 
-  /** Ends and removes the old container of an instance. False: it is wanted again, and stays. Rejects as the engine does. */
+  /**
+   * Stops and removes an instance's old container. Returns false if the container is kept because it is desired again.
+   * Rejects if an engine call fails.
+   */
   async giveWay(instance: DesiredInstance, old: Observed, view: DesiredView): Promise<boolean> {
     const { lifecycle, situations, tries, onChange } = this.#parts;
     const { replacement, instance: name } = instance;
@@ -81,25 +84,31 @@ export class InPlace {
       await lifecycle.replace(instance, old);
       return true;
     } finally {
-      // Until it is gone, or stays, nobody is to be sent to it again.
+      // Clear the draining flag only now, so that no traffic returns before the container is removed or known to stay.
       if (this.#leaving.delete(name)) onChange();
     }
   }
 
-  /** Call before a container is made where there is none: a version that serves nowhere yet has to prove itself there, too. */
+  /**
+   * Call this before creating a container for an instance that has none. A version that is not ready anywhere yet must
+   * run on trial there too.
+   */
   async fillGap(instance: DesiredInstance): Promise<void> {
     if (instance.replacement?.isUnproven !== true || this.#parts.tries.isRefused(instance)) return;
     await this.#try(instance);
   }
 
-  /** Behind a closed gate a container only waits. */
+  /** Starts a trial, unless the container is behind a closed cgroup gate, where it does not run. */
   async #try(instance: DesiredInstance): Promise<void> {
     if (!this.#mayRun(instance)) return;
     await this.#parts.tries.begin(instance);
     this.#starting.add(instance.instance);
   }
 
-  /** Call when the work on an instance has failed: an engine that finds no program in the image will not find one later. */
+  /**
+   * Call this when an action on an instance fails. If the image's executable is missing, the trial fails immediately,
+   * because a retry would not help.
+   */
   async failed(instance: DesiredInstance, error: unknown): Promise<void> {
     const { tries } = this.#parts;
     const isItsFault = error instanceof PluginError && error.code === 'PROGRAM_FAULT';
@@ -119,7 +128,7 @@ export class InPlace {
     await traffic.isGone(old, limits, this.#stopping.signal);
   }
 
-  /** Finds out whether the new containers of these instances serve, where nobody does so yet. */
+  /** Starts monitoring the readiness of new containers that are on trial and not monitored yet. */
   watch(instances: readonly DesiredInstance[], containers: readonly Observed[]): void {
     for (const instance of this.#starting)
       if (!instances.some((one) => one.instance === instance && this.#parts.tries.isOn(one)))
@@ -134,7 +143,7 @@ export class InPlace {
     }
   }
 
-  /** Never rejects: a try that is cut short is taken up again at the next look. */
+  /** Runs a container's trial. Never rejects; an interrupted trial resumes at the next reconcile. */
   async #prove(instance: DesiredInstance, own: Observed): Promise<void> {
     const { tries, situations, lastEnds, context } = this.#parts;
     const address = own.labels[label.bind]?.split(' ')[0] ?? '';
@@ -142,18 +151,18 @@ export class InPlace {
       instance,
       container: own.id,
       expected: { address, ports: [] },
-      // Behind a closed gate a container is asked nothing, and an end that was ordered says nothing of its version.
+      // A container behind a closed cgroup gate cannot be probed, and a stop by Trellis says nothing about its version.
       isWanted: () =>
         situations.isWanted(instance) && this.#mayRun(instance) && !lastEnds.isEndedByUs(own.id),
       isReady: () => true,
-      // Traffic for the new container does not wait for the verdict.
+      // The new container receives traffic without waiting for the result of the trial.
       isAlone: () => false,
       onState: (state: 'starting' | 'watched') => {
         if (state === 'starting') this.#starting.add(instance.instance);
         else this.#starting.delete(instance.instance);
         this.#parts.onChange();
       },
-      // The next reconcile starts it again, as any other that has ended.
+      // The next reconcile restarts it like any other exited container.
       onOver: () => Promise.resolve(),
     };
     try {
@@ -170,7 +179,7 @@ export class InPlace {
   }
 }
 
-/** Can another instance of the service take the traffic meanwhile? */
+/** Whether another instance of the service can take the traffic in the meantime. */
 function hasOthers({ service }: DesiredInstance, old: Observed, { routes }: DesiredView): boolean {
   const address = old.labels[label.bind]?.split(' ')[0];
   const ports = routes.find((route) => route.service === service)?.ports ?? [];

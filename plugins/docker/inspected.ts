@@ -2,7 +2,7 @@ import type { ContainerInspectInfo } from 'dockerode';
 import type { Engine } from './engine.ts';
 import { isMissing } from './errors.ts';
 
-/** A container by its identifier or name, as the engine describes it; null: there is none. Rejects as `Engine.call`. */
+/** Inspects a container by ID or name, and returns null if it does not exist. Rejects like `Engine.call`. */
 export async function inspected(
   engine: Engine,
   container: string,

@@ -1,4 +1,7 @@
-/** Facts of this host's instances: what is wanted, what was seen of it, and how it went. Pure. */
+/**
+ * Builds the status facts of this host's instances from their desired state, observed state and recent results. No side
+ * effects.
+ */
 import type { InstanceEnd, InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView } from '../api.ts';
 import type { Description } from './descriptions.ts';
@@ -10,45 +13,51 @@ import { portsToServe } from './listeners.ts';
 import { deadReason, shortAnswer } from './seen.ts';
 import type { Seen } from './seen.ts';
 
-/** Instances in the fact; it must stay below 256 KiB. */
+/** The maximum number of instances in the status fact, which must stay below 256 KiB. */
 export const instancesMax = 300;
-/** Of all texts for people together. A single one gets `textCharsMax` at most. */
+/** The total length limit for all messages in the status fact. Each message is also limited to `textCharsMax`. */
 const allTextsCharsMax = 60_000;
 const textCharsMax = 4_000;
 
 export interface Known {
   readonly view: DesiredView;
   readonly seen: Iterable<Seen>;
-  /** Null: the engine answers. */
+  /** Why the engine is unavailable, or null if it is responding. */
   readonly engineFault: string | null;
   situationOf(instance: string): Situation | null;
-  /** The plugin works on this container, by its name. */
+  /** Whether the plugin is currently changing the container with this name. */
   isBusy(container: string): boolean;
-  /** Description that a container was made from, by its labels; null: nobody knows it any more. */
+  /** Returns the spec that the container with these labels was created from, or null if it is no longer known. */
   descriptionOf(labels: Seen['labels']): Description | null;
-  /** Has the container that fits this description other content in its files? Absent: no container has files. */
+  /** Whether the container for this spec has outdated file content. Omitted if no container has files. */
   hasOtherFiles?(desired: DesiredInstance): boolean;
-  /** Revision of the content that a container has, by its labels: it changes while the container runs. */
+  /** Returns the revision of the file content in the container with these labels, which can change while it runs. */
   revisionOfFiles?(labels: Seen['labels']): string | undefined;
-  /** Revision of an instance that was tried last and did not serve; null: none. */
+  /** Returns the instance's last revision that failed to become ready, or null if there is none. */
   refusalOf(instance: string): Refusal | null;
-  /** Is the instance about to end, so that others should get its traffic? */
+  /** Whether the instance is draining, so that its traffic should go to other instances. */
   isLeaving(instance: string): boolean;
-  /** Has the instance come from another host, and does not serve yet? */
+  /** Whether the instance has moved here from another host and is not ready yet. */
   isStarting(instance: string): boolean;
-  /** Has a new container taken the place of the old one, and has time left until it must serve? */
+  /** Whether a new container has replaced the old one and still has time to become ready. */
   isOnTrial(instance: string): boolean;
-  /** By our own probes of a container; null: none is made. */
+  /** Returns the result of Trellis's own health probes for a container, or null if it is not probed. */
   probeOf(containerId: string): { health: InstanceFact['health']; answer: string | null } | null;
-  /** Why nobody reaches the program at its ports; null: nothing is known against it. */
+  /** Returns why the instance's process cannot be reached on its ports, or null if no problem is known. */
   idlePortOf(instance: string): string | null;
   lastEndOf(containerId: string): InstanceEnd | null;
-  /** Of a job that is not to run again, see `turns.ts`. */
+  /** Returns the result of a job that will not run again. See `turns.ts`. */
   endOf(desired: DesiredInstance): InstanceEnd | null;
-  /** How often it has ended by itself, as far as this daemon has seen: the engine counts only what it starts again itself. */
+  /**
+   * Returns how often this daemon has seen the container exit on its own. The engine only counts the restarts that it
+   * performs itself.
+   */
   endsOf(containerId: string): number;
   addressOf(instance: string): string | null;
-  /** Name of its image, as this host said it before: the engine knows that of an older container by its id alone. */
+  /**
+   * Returns the image name that this host previously reported for a container. The engine may know an older container's
+   * image only by ID.
+   */
   imageOf(containerId: string): string | null;
 }
 
@@ -65,9 +74,10 @@ export function instanceFacts(known: Known): InstanceFact[] {
     const instance = seen.labels[label.instance] ?? '';
     const wanted = desired.get(instance);
     const hasRightName = seen.name === wanted?.containerName;
-    // A container that somebody has made from a copy of its image is on another network, and no instance.
+    // A container created from a committed copy of an instance's image is on a different network, and is not an
+    // instance.
     if (!hasRightName && seen.address === null) continue;
-    // Of several containers of one instance the one that serves counts, then the one with the right name.
+    // If an instance has several containers, prefer the one that is serving, then the one with the expected name.
     const rank = (seen.isRunning && seen.address !== null ? 2 : 0) + (hasRightName ? 1 : 0);
     if (rank < (ranks.get(instance) ?? 0)) continue;
     ranks.set(instance, rank);
@@ -82,7 +92,10 @@ export function instanceFacts(known: Known): InstanceFact[] {
   );
 }
 
-/** While an instance is replaced, the container with its own name is the one that serves; without that, the next one. */
+/**
+ * Whether this is a secondary container of a replacement in progress. The container with the instance's own name is the
+ * active one, or else the `.next` container.
+ */
 function isStandIn(name: string, names: ReadonlySet<string>): boolean {
   const beside = besideOf(name);
   if (beside === null) return false;
@@ -102,20 +115,21 @@ function factOf(
   const isUnknown = known.engineFault !== null;
   const isStopped = desired?.isEnabled === false;
   const isAtRest = desired !== undefined && !isDue && !seen.isRunning && !isStopped;
-  // A job may have ended where its project was before, and its container here has never run.
+  // A job may have finished on its project's previous host, so that its container here has never run.
   const past = isAtRest && situation === null ? known.endOf(desired) : null;
   const state = past === null ? seen.state : 'exited';
   const lastEnd = isStopped ? null : (past ?? known.lastEndOf(seen.id));
   const given = situation?.reason;
-  // A start that was given up after several tries ended each time, and the last one tells how.
+  // If the start was abandoned after several attempts, the last exit explains why.
   const tried = given?.startsWith('START_FAILED') === true && lastEnd !== null;
   const why = tried ? `${given}: ${lastEnd.text}` : given;
   const ended = past ?? seen.ended;
   const reason = known.engineFault ?? why ?? reasonOf({ ...seen, ended }, lastEnd);
-  // Told with the end itself: until a reconcile has dealt with it, the host would tell of a failure.
+  // Report a finished job as soon as it exits. Otherwise the host would report a failure until the next reconcile.
   const isJobOver =
     !isDue && state === 'exited' && lastEnd !== null && desired?.whenEnded !== undefined;
-  // A server that ends with 0 is about to be refused, and must not count as done until then.
+  // A server that exits with code 0 during its trial is about to fail the trial, and must not count as done in the
+  // meantime.
   const isToServe = isJobOver && known.isOnTrial(instance) && portsToServe(desired).length > 0;
   const isDone = isJobOver && lastEnd.exitCode === 0 && !isToServe;
   const isWorkOver = isDone || (isJobOver && desired.whenEnded === 'never');
@@ -134,7 +148,7 @@ function factOf(
     instance,
     containerId: seen.id,
     address: seen.address,
-    // A container that is to take the place of a running one may fail without harm to that.
+    // A failed replacement does not mark the instance as failed while its old container is still running.
     state: isUnknown
       ? 'unknown'
       : situation?.state === 'failed' && !seen.isRunning
@@ -169,7 +183,10 @@ function isOtherThan(desired: DesiredInstance, { labels }: Seen, known: Known): 
   return desired.spec !== labels[label.spec] || known.hasOtherFiles?.(desired) === true;
 }
 
-/** Of a job that has not been due here yet, all is as it should be. */
+/**
+ * Whether this is a job whose container is created and waiting for its first run on this host, which is a healthy
+ * state.
+ */
 function isReadyJob({ state }: Seen, desired: DesiredInstance | undefined): boolean {
   return desired?.run?.mayStart === false && state === 'created';
 }
@@ -179,7 +196,10 @@ function runIn({ labels }: Seen): Pick<InstanceFact, 'run'> {
   return run === undefined ? {} : { run: Number(run) };
 }
 
-/** Without a check, nobody else would know that a new container does not serve yet. */
+/**
+ * Returns the health to report. A new container without a health check is reported as starting until it is ready,
+ * because other hosts could not tell otherwise.
+ */
 function healthOf(
   instance: string,
   {
@@ -203,7 +223,7 @@ function answersIn(answer: string | null): Pick<InstanceFact, 'healthAnswer' | '
   return healthAnswer === answer ? { healthAnswer } : { healthAnswer, healthOutput: answer };
 }
 
-/** '' when there is nothing to explain: it runs, or Trellis has ended it. */
+/** Returns the reason for a container's state, or '' if it is running or Trellis stopped it. */
 function reasonOf(seen: Seen, lastEnd: InstanceEnd | null): string {
   if (seen.ended === null || lastEnd === null) return seen.reason ?? '';
   const { text } = lastEnd;
@@ -250,7 +270,7 @@ function portsOf(
   }));
 }
 
-/** Texts are cut off only where so many have one that the fact would become too large. */
+/** Truncates messages if there are so many that the status fact would become too large. */
 function fitted(facts: readonly InstanceFact[]): InstanceFact[] {
   const textsOf = (fact: InstanceFact): number =>
     [

@@ -1,23 +1,27 @@
 /**
- * The newest lines of an instance within a span of time. An engine finds its last lines quickly, and those before a moment only by
- * reading everything: more and more of the end is asked for until there is enough.
+ * Reads an instance's most recent log lines within a time range. The engine returns the tail of a log quickly, but must
+ * read the whole log to find lines before a given time. So increasingly large tails are requested until there are
+ * enough lines.
  */
 import type { ContainerRuntime, OutputLine, OutputSpan } from '../api.ts';
 import type { ReadLine } from './output-lines.ts';
 
-/** Entries of the log that are asked for first. */
+/** The number of log entries to request first. */
 const entriesMin = 1_000;
-/** Then so many times as many. */
+/** The factor by which each further request grows. */
 const growth = 8;
-/** Beyond it the whole log is read: its size has a limit. */
+/** Above this many entries the whole log is read, which is safe because its size is limited. */
 const entriesMax = 1_000_000;
 
 type Options = Parameters<ContainerRuntime['pastLines']>[1];
 
 export interface OutputSources {
-  /** The last entries of the present container's log as lines, oldest first; `tail` undefined: all of them. */
+  /**
+   * Reads the last `tail` entries of the current container's log, or all if `tail` is undefined, as lines with the
+   * oldest first.
+   */
   readonly read: (tail: number | undefined) => AsyncIterable<ReadLine>;
-  /** Of former containers, oldest first. */
+  /** Returns the saved lines of previous containers, oldest first. */
   readonly former: () => readonly OutputLine[];
 }
 
@@ -29,14 +33,17 @@ export async function newestLines(
   if (tail === 0) return [];
   const found = await newestOfContainer(read, options);
   const kept = former();
-  // A container that was replaced while it served may have gone on speaking after the present one had begun.
+  // The logs may overlap, because a replaced container can keep writing after the current one has started.
   const isApart = (kept.at(-1)?.at ?? '') <= (found[0]?.at ?? '');
   if (found.length >= tail && isApart) return found;
   const older = kept.filter(({ at }) => isIn(at, options));
   return joined(older, found).slice(-tail);
 }
 
-/** The present container may be one of the former already: its lines are kept before it is removed, which can fail or be cut short. */
+/**
+ * Merges saved and current lines without duplicates. A container's lines are saved before it is removed, and the
+ * removal can fail, so they may be in both lists.
+ */
 export function joined(
   former: readonly OutputLine[],
   present: readonly OutputLine[],
@@ -51,7 +58,7 @@ async function newestOfContainer(
   options: Options,
 ): Promise<readonly OutputLine[]> {
   const { tail, after } = options;
-  // A reader that goes on after a break has missed little, however many lines it would take.
+  // Start small if `after` is set, because a reader that resumes after a break has usually missed few lines.
   const first = after === null ? Math.max(entriesMin, tail * 2) : entriesMin;
   for (let ask = first; ; ask *= growth) {
     const isAll = ask > entriesMax;
@@ -63,7 +70,7 @@ async function newestOfContainer(
       entries += line.entries;
       oldest ??= line.at;
       if (isIn(line.at, options)) found.push(outputLine(line));
-      // Freed now and then, and not with every line.
+      // Trim in batches instead of after every line.
       if (found.length > 2 * tail + entriesMin) found.splice(0, found.length - tail);
     }
     const isBegun = after !== null && oldest !== null && oldest <= after;

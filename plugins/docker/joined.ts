@@ -1,7 +1,7 @@
 /**
- * Containers that share the network, processes or memory of another one. They are made for that very container and anew when that is,
- * and start after it. One that was started before the other one started last is left in a network that is gone, so it is stopped and
- * started again.
+ * Tracks containers that share another container's network, PID or IPC namespace. They are tied to that container's ID,
+ * so they are recreated when it is and start after it. If it restarts, they are left in a network that no longer
+ * exists, so they are restarted too.
  */
 import { joinedServices } from '../../crdt/containers/shared-namespaces.ts';
 import type { DesiredInstance, DesiredView, PluginContext } from '../api.ts';
@@ -11,14 +11,14 @@ import { label } from './labels.ts';
 
 const startsKeptMax = 10_000;
 
-/** Label of a container that shares something: ids of the others, in order of their services. */
+/** Builds the `trellis.joined` label: the IDs of the shared containers, ordered by service. */
 export function joinedText(ids: ReadonlyMap<string, string>): string {
   return [...ids.values()].join(' ');
 }
 
 /**
- * Containers that an instance is to be made for, by service; `idOf` says null where there is none as it should be. Null: one is
- * missing. Empty: it shares nothing.
+ * Returns the IDs of the containers whose namespaces an instance shares, by service. `idOf` returns null if there is no
+ * up-to-date container. The result is null if one is missing, and empty if nothing is shared.
  */
 export function joinedIds(
   { settings }: Pick<DesiredInstance, 'settings'>,
@@ -35,7 +35,7 @@ export function joinedIds(
   return ids;
 }
 
-/** Can it not run while none of these does? */
+/** Whether the instance shares a namespace with one of `others`, and so cannot run without it. */
 export function needsOneOf(
   { settings }: Pick<DesiredInstance, 'settings'>,
   others: readonly Pick<DesiredInstance, 'service'>[],
@@ -44,7 +44,7 @@ export function needsOneOf(
   return services.length > 0 && others.some(({ service }) => services.includes(service));
 }
 
-/** By the engine's list. */
+/** Returns a function that finds an instance's up-to-date container in the engine's list. */
 export function listedId(containers: readonly Observed[]): (one: DesiredInstance) => string | null {
   return ({ containerName, spec }) => {
     const found = containers.find(({ names }) => names.includes(containerName));
@@ -56,10 +56,10 @@ type Shared = Pick<Wanted, 'joined' | 'isCutOff' | 'awaits'>;
 
 export class Joined {
   readonly #context: Pick<PluginContext, 'requestReconcile'>;
-  /** Order of the starts that this daemon has heard of, by container. */
+  /** The order of the container starts that this daemon has observed, by container ID. */
   readonly #starts = new Map<string, number>();
   #count = 0;
-  /** Containers that others are made for. */
+  /** The containers whose namespaces other containers share. */
   #hosts: ReadonlySet<string> = new Set();
 
   constructor(context: Pick<PluginContext, 'requestReconcile'>) {
@@ -75,7 +75,7 @@ export class Joined {
       this.#context.requestReconcile('a container that others share has started');
   }
 
-  /** Of all instances of a view, by name; those that share nothing are left out. */
+  /** Returns the namespace-sharing state of each instance by name. Instances that share nothing are omitted. */
   look(view: DesiredView, containers: readonly Observed[]): ReadonlyMap<string, Shared> {
     const found = new Map<string, Shared>();
     const hosts = new Set<string>();
@@ -101,7 +101,7 @@ export class Joined {
   }
 }
 
-/** Service that has to run first; null: all do. */
+/** Returns a service that must be running first, or null if all are running. */
 function awaited(
   services: readonly string[],
   ids: ReadonlyMap<string, string> | null,

@@ -1,4 +1,4 @@
-/** Labels of our containers: how they are found again, and what was wanted when they were made. */
+/** The Docker labels that identify Trellis containers and record the desired state that they were created from. */
 import type { HostId, ClusterId } from '../../crdt/ids.ts';
 
 export const label = {
@@ -8,27 +8,30 @@ export const label = {
   service: 'trellis.service',
   serviceId: 'trellis.service-id',
   instance: 'trellis.instance',
-  /** Hash of the desired instance. */
+  /** The hash of the instance's spec. */
   spec: 'trellis.spec',
-  /** Fixed address and published ports, which this host added. */
+  /** The fixed address and published ports that this host assigned. */
   bind: 'trellis.bind',
-  /** Only on what is exclusive: the lease under whose gate it is. */
+  /** On exclusive containers only: the lease whose cgroup gate contains the container. */
   lease: 'trellis.lease',
-  /** Only on what shares the network or processes of other containers: their ids. */
+  /** On containers that share namespaces only: the IDs of the containers that they share with. */
   joined: 'trellis.joined',
-  /** Only on jobs: the run that the container is for. */
+  /** On jobs only: the number of the run that the container belongs to. */
   run: 'trellis.run',
-  /** On volumes: where they are inside. */
+  /** On volumes only: the mount path inside the container. */
   path: 'trellis.path',
   /** On NFS and CIFS volumes, in place of `host`: the ID of the host. */
   networkVolume: 'trellis.network-volume',
-  /** Under which its address and hosts file are kept, see `places.ts`. Absent: under its instance. */
+  /**
+   * The key under which the container's address and hosts file are stored (see `places.ts`). Defaults to the instance
+   * name.
+   */
   place: 'trellis.place',
-  /** Which revision of its service it is. */
+  /** The service revision that the container was created from. */
   revision: 'trellis.revision',
-  /** Ports and health check of the description that it was made from. */
+  /** The ports and health check of the spec that the container was created from. */
   serves: 'trellis.serves',
-  /** Only on containers that run the command before a change: which one. */
+  /** On pre-rollout command containers only: identifies the rollout. */
   before: 'trellis.before',
 } as const;
 
@@ -50,8 +53,8 @@ export function containerNameOf(self: Self, instance: string): string {
 }
 
 /**
- * Could we have given it this name? What an operator has renamed, or made of a committed image, has our labels and another
- * name, and is theirs.
+ * Whether Trellis could have given a container this name. A container that was renamed or created from a committed
+ * image has Trellis labels but a different name, and is left alone.
  */
 export function isOwnName(
   name: string,
@@ -64,7 +67,7 @@ export function isOwnName(
 
 const ownEnd = /^([0-9a-f]+-)?\d+(\.next|\.old(\.[0-9a-f]+)?)?$/;
 
-/** Addresses in the labels of our containers, by place. */
+/** Returns the addresses recorded in the labels of Trellis containers, by address key (see `places.ts`). */
 export function claimsOf(
   containers: readonly { readonly labels: Readonly<Record<string, string>> }[],
   self: Self,

@@ -1,6 +1,7 @@
 /**
- * How each container's program ended last. From the engine's events, because a program that is started again at once has no
- * exit code any more when it is looked at; what ended while nobody listened, from what the engine still remembers.
+ * Records how each container's process last exited. The source is the engine's event stream, because a process that
+ * restarts immediately has no exit code by the time it is inspected. Exits that happened while the daemon was not
+ * listening come from inspection.
  */
 import type { InstanceEnd } from '../../crdt/facts/instances-fact.ts';
 import type { InstanceRun } from '../api.ts';
@@ -10,25 +11,28 @@ import { Limiter } from './files.ts';
 import type { OwnEnds } from './own-ends.ts';
 
 const readsMax = 2;
-/** An event and the engine's own record of the same end differ by less. */
+/** An event and the engine's record describe the same exit if their times differ by less than this. */
 const sameEndMs = 2_000;
-/** A program that outlived the killing of a part of it for longer did not end of that. */
+/** An exit only counts as out of memory if it happens within this time after an OOM kill in the container. */
 const memoryCountsMs = 10_000;
-/** Exit code of what SIGKILL has ended. */
+/** The exit code of a process killed by SIGKILL. */
 const killed = 137;
-/** Of what an engine finds ended when it starts itself, as after a power cut. A program may end so as well. */
+/**
+ * The exit code that the engine assigns to containers that it finds dead on startup, as after a power failure. A
+ * process can also exit with this code itself.
+ */
 const lost = 255;
-/** Runs of a container whose length is told. */
+/** The number of recent run durations reported per container. */
 const runsMax = 3;
 
 export class LastEnds {
   readonly #ends = new Map<string, InstanceEnd>();
   readonly #counts = new Map<string, number>();
-  /** When the run that goes on now has begun, where that was seen. */
+  /** The start time of each container's current run, if it was observed. */
   readonly #startedMs = new Map<string, number>();
-  /** How long the last runs were, newest last. */
+  /** The durations of each container's recent runs, newest last. */
   readonly #runsMs = new Map<string, readonly number[]>();
-  /** When the kernel has last killed something for memory in a container. */
+  /** The time of the last OOM kill in each container. */
   readonly #withoutMemoryMs = new Map<string, number>();
   readonly #reads = new Limiter(readsMax);
   readonly #lastWords: (id: string) => Promise<string>;
@@ -36,7 +40,7 @@ export class LastEnds {
   readonly #onChange: () => void;
   readonly #own: OwnEnds;
 
-  /** `lastWords`: the last lines that a container has written; may reject. */
+  /** `lastWords` returns the last lines of a container's output, and may reject. */
   constructor(options: {
     lastWords: (id: string) => Promise<string>;
     wallMs: () => number;
@@ -49,7 +53,7 @@ export class LastEnds {
     this.#own = options.own;
   }
 
-  /** See `OwnEnds.forget`. */
+  /** Stops persisting state when the host leaves the cluster. See `OwnEnds.forget`. */
   leave(): Promise<void> {
     return this.#own.forget();
   }
@@ -60,14 +64,14 @@ export class LastEnds {
     return end === undefined ? null : runsMs === undefined ? end : { ...end, runsMs };
   }
 
-  /** How a program has ended just now. */
+  /** Describes an exit that has just happened. */
   howOf(id: string, exitCode: number | null): Pick<InstanceRun, 'text' | 'isOwn'> {
     if (this.#own.isExpected(id)) return { text: 'stopped by Trellis', isOwn: true };
     const how = { atMs: 0, exitCode, isOutOfMemory: false, said: '' };
     return { text: (this.of(id) ?? endOf(how)).text };
   }
 
-  /** Of ends that were seen to happen. */
+  /** Returns the number of observed exits of a container. */
   count(id: string): number {
     return this.#counts.get(id) ?? 0;
   }
@@ -78,7 +82,7 @@ export class LastEnds {
       isBusy: boolean;
       isGateClosed: boolean;
       memoryBytes: number | undefined;
-      /** Of the run that this daemon has found, and not seen to begin. Absent: not known. */
+      /** The start time of a run that began before this daemon was watching, if known. */
       startedMs?: number | undefined;
     },
   ): void {
@@ -92,7 +96,8 @@ export class LastEnds {
     const isOutOfMemory = atMs - (this.#withoutMemoryMs.get(id) ?? 0) < memoryCountsMs;
     if (now.isGateClosed || this.#own.isExpected(id)) return this.#excuse(id);
     this.forget(id);
-    // A start that the engine refuses ends as well, and is told of by its refusal; a program that ended is seen.
+    // A start that the engine rejects also emits `die`, and is reported through that error. A real exit is still found
+    // by inspection.
     if (now.isBusy) return;
     this.#counts.set(id, this.count(id) + 1);
     const startedMs = this.#startedMs.get(id) ?? now.startedMs ?? 0;
@@ -105,19 +110,22 @@ export class LastEnds {
     this.#take(id, endOf({ atMs, exitCode, isOutOfMemory, memoryBytes, said: '' }));
   }
 
-  /** Trellis is about to end it: that will be no failure. False: that was known. */
+  /**
+   * Records that Trellis is about to stop the container, so that its exit is not a failure. Returns false if that was
+   * already recorded.
+   */
   willEnd(id: string): boolean {
     if (this.#own.isExpected(id)) return false;
     this.#own.add(id);
     return true;
   }
 
-  /** From `willEnd` until its next start. */
+  /** True from `willEnd` until the container's next start. */
   isEndedByUs(id: string): boolean {
     return this.#own.isExpected(id);
   }
 
-  /** Takes `willEnd` back: the container had ended by itself before. */
+  /** Reverts `willEnd`, because the container had already exited on its own. */
   hadEnded(id: string): void {
     this.#own.remove(id);
   }
@@ -129,8 +137,8 @@ export class LastEnds {
   }
 
   /**
-   * Killed by whoever guards its lease, since that is not held here any more. The event of such an end may come before the word
-   * that the gate is closed, and to a daemon that starts nobody tells of either.
+   * Treats a kill behind a closed cgroup gate as intended, because the guard process kills containers when the lease is
+   * lost. The exit event may arrive before the gate is reported closed, and a starting daemon receives neither.
    */
   gateIsClosed(id: string, found: InstanceEnd | null = null): void {
     const known = this.of(id);
@@ -139,7 +147,7 @@ export class LastEnds {
     if (isKilled || (known === null && found?.exitCode === lost)) this.#excuse(id);
   }
 
-  /** Notes what the engine says of a container that does not run. */
+  /** Records the exit that the engine reports for a stopped container. */
   saw(id: string, end: InstanceEnd): void {
     if (this.#own.has(id, end.atMs)) return;
     const known = this.#ends.get(id);
@@ -167,7 +175,10 @@ export class LastEnds {
     if (end.why === undefined && maySayWhy(end.exitCode)) void this.#explain(id, end);
   }
 
-  /** An exit code of 127, say, may mean that there is no such program: the output tells. Never rejects. */
+  /**
+   * Refines an exit description from the container's output, for example to show that exit code 127 means a missing
+   * executable. Never rejects.
+   */
   async #explain(id: string, end: InstanceEnd): Promise<void> {
     const said = await this.#reads.run(() => this.#lastWords(id)).catch(() => '');
     if (this.#ends.get(id) !== end) return;

@@ -1,4 +1,7 @@
-/** Ends all containers under a lease within their grace periods: by the engine, or by the kernel while that does not answer. */
+/**
+ * Stops all containers under a lease within their grace periods, through the engine or, if it is not responding,
+ * directly through the kernel.
+ */
 import type { PluginContext } from '../api.ts';
 import { type Observed, isActive } from './diff.ts';
 import type { Engine } from './engine.ts';
@@ -21,12 +24,12 @@ interface Parts extends Pick<Known, 'view' | 'seen'> {
   list(): Promise<Observed[]>;
 }
 
-/** See `ExclusiveControl.stopAll`. */
+/** Implements `ExclusiveControl.stopAll`. */
 export async function endLease(lease: string, parts: Parts, signal: AbortSignal): Promise<void> {
   const { engine, context } = parts;
   const view = parts.view();
   try {
-    // Any other call takes longer to find out that nobody answers.
+    // Ping first, because any other call would take longer to detect an unresponsive engine.
     if ((await engine.ping()) !== 'ok') throw unreachable(engine.endpoint, engine.reason);
     await endByEngine(lease, parts, signal);
   } catch (error) {
@@ -40,7 +43,10 @@ export async function endLease(lease: string, parts: Parts, signal: AbortSignal)
   }
 }
 
-/** Processes that outlast their grace are killed by the guard of the gate, before another host starts anything. */
+/**
+ * Stops the containers with signals. The guard process kills any process that outlasts its grace period before another
+ * host starts anything.
+ */
 async function endByKernel(
   lease: string,
   { view: viewOf, restarts }: Parts,
@@ -75,7 +81,7 @@ async function endByEngine(lease: string, parts: Parts, signal: AbortSignal): Pr
     };
     await tasks.start({ container: name, item: name, run }, { ...newBatch(), isOver: true });
   };
-  // A start that was under way when the list was made ends before the stop, which is why all are visited.
+  // Visit all containers, not just running ones, because a start may have been in progress when they were listed.
   await Promise.all((await parts.list()).filter(isOfLease).map(stopOne));
   if (failures.length > 0) throw failures[0];
   const left = (await parts.list()).filter(isOfLease).find(isActive);

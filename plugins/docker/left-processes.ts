@@ -1,22 +1,22 @@
 /**
- * Processes that go on in a container without anybody who would end them: an engine that was killed may have forgotten that they run,
- * and a gate may stand closed that no guard looks after any more. They are found through the kernel, by the container's identifier in
- * the names of their cgroups.
+ * Stops orphaned container processes. An engine that was killed may have lost track of them, or they may be frozen in a
+ * cgroup gate that no guard process manages anymore. They are found through the kernel, by the container ID in their
+ * cgroup names.
  */
 import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { gateDirOf, isFirst, processesIn, unlessGone } from './gate-processes.ts';
 
-/** Killed processes are gone after milliseconds, unless the kernel waits for a disk. */
+/** How long to wait for killed processes. They exit within milliseconds unless they are blocked on disk I/O. */
 const dyingMsMax = 5_000;
 const lookMs = 20;
-/** Name of a gate at the top of a path, under either way in which engines write it. */
+/** Matches the name of a cgroup gate in both the cgroupfs and the systemd format. */
 const gatePattern = /^(?:trellis-x-|trellis\\x2dx\\x2d)/;
 
-/** Empty as well where this process sees no other processes of the host. */
+/** Returns the PIDs in a container. Empty if this process cannot see the host's other processes. */
 export function processesOf(containerId: string, proc = '/proc'): readonly number[] {
-  // Less than a whole identifier would be part of many names.
+  // Require a full container ID, because a partial one would match many cgroup names.
   if (!/^[0-9a-f]{64}$/.test(containerId)) return [];
   return readdirSync(proc)
     .filter((name) => /^\d+$/.test(name) && cgroupsOf(name, proc).includes(containerId))
@@ -27,7 +27,9 @@ function cgroupsOf(pid: number | string, proc = '/proc'): string {
   return unlessGone(() => readFileSync(join(proc, String(pid), 'cgroup'), 'latin1'), '');
 }
 
-/** SIGTERM to the first process, SIGKILL to all after the grace. Rejects when some do not end. */
+/**
+ * Sends SIGTERM to the main process, then SIGKILL to all processes after the grace period. Rejects if some do not exit.
+ */
 export async function endProcesses(
   containerId: string,
   { graceMs, proc }: { readonly graceMs: number; readonly proc?: string },
@@ -43,8 +45,8 @@ export async function endProcesses(
 }
 
 /**
- * Ends all in the gate of this container at once, without letting any of it run: each has its SIGKILL before the gate is opened for
- * them to die. Does nothing where the container has no process or no gate.
+ * Kills everything in this container's cgroup gate without letting it run: each process gets SIGKILL before the gate is
+ * thawed. Does nothing if the container has no processes or no gate.
  */
 export async function killGate(containerId: string): Promise<void> {
   const dirs = new Set(processesOf(containerId).flatMap((pid) => gatesOf(cgroupsOf(pid))));
@@ -55,7 +57,10 @@ export async function killGate(containerId: string): Promise<void> {
   }
 }
 
-/** Directories of gates in what the kernel says of a process: 'NUMBER:HIERARCHY:/GATE/CONTAINER' a line. */
+/**
+ * Returns the cgroup gate directories in the content of /proc/PID/cgroup, whose lines are
+ * 'NUMBER:HIERARCHY:/GATE/CONTAINER'.
+ */
 export function gatesOf(cgroups: string): readonly string[] {
   const names = cgroups.split('\n').map((line) => line.split('/')[1] ?? '');
   return [...new Set(names.filter((name) => gatePattern.test(name)))].flatMap(
@@ -63,7 +68,7 @@ export function gatesOf(cgroups: string): readonly string[] {
   );
 }
 
-/** Only the older cgroups keep a killed process from dying while they are frozen. */
+/** Thaws a cgroup tree. Only cgroup v1 prevents a killed process from exiting while it is frozen. */
 function letDie(dir: string): void {
   const state = join(dir, 'freezer.state');
   if (existsSync(state)) unlessGone(() => writeFileSync(state, 'THAWED'), undefined);
