@@ -42,12 +42,15 @@ export async function exportImage(
   const seen = await readExport(source, options);
   const configBytes = findConfig(seen.json, options);
   const diffIds = diffIdsOf(configBytes);
-  if (diffIds === null) throw imageUnavailable(options.image, 'its configuration names no layers');
+  if (diffIds === null) throw imageUnavailable(options.image, 'its configuration lists no layers');
   const layers: BlobRef[] = [];
   for (const hash of diffIds) {
     const sizeBytes = seen.layers.get(hash) ?? (await sizeOf(options.blobs, hash));
     if (sizeBytes === null)
-      throw imageUnavailable(options.image, `the engine's export lacks layer ${hash.slice(0, 12)}`);
+      throw imageUnavailable(
+        options.image,
+        `layer ${hash.slice(0, 12)} is missing from the container engine's export`,
+      );
     layers.push({ hash, sizeBytes });
   }
   const config = await options.blobs.put(configBytes);
@@ -126,7 +129,7 @@ async function takeEntry(
   const isSmall = (entry.header.size ?? 0) <= manifestBytesMax;
   const first = String.fromCharCode(head[0] ?? 0);
   if (isSmall && (first === '{' || first === '[')) {
-    if (seen.json.size >= jsonEntriesMax) throw new Error('the export has too many entries');
+    if (seen.json.size >= jsonEntriesMax) throw new Error('the image export has too many entries');
     seen.json.set(entry.header.name, await collect(head, chunks));
     return;
   }
@@ -190,7 +193,7 @@ function findConfig(
     const found = diffIdsOf(config)?.map((hash) => `sha256:${hash}`);
     if (found?.join(' ') === wanted) return config;
   }
-  throw imageUnavailable(image, "the engine's export has no configuration of it");
+  throw imageUnavailable(image, "its configuration is missing from the container engine's export");
 }
 
 async function sizeOf(blobs: Blobs, hash: Hash): Promise<number | null> {

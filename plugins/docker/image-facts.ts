@@ -23,7 +23,7 @@ export async function askRegistry(
     const login = await loginFor(reference);
     const options = login === null ? {} : { authconfig: login };
     const answer = (await engine.call(
-      `ask for image ${reference}`,
+      `look up image ${reference}`,
       () => engine.docker.getImage(reference).distribution(options),
       { timeoutMs: registryAnswerMsMax },
     )) as {
@@ -55,6 +55,6 @@ export async function refuseOtherProcessor(name: string, image: ImageInspectInfo
   if (platform === null || isFor(platform, [own, ...more])) return;
   const emulated = await emulatedProcessors();
   if (emulated === null || isFor(platform, emulated)) return;
-  const reason = `image ${name} is for ${processorIn(platform)}, and this host is ${own}`;
+  const reason = `image ${name} was built for ${processorIn(platform)}, but this host is ${own}`;
   throw new PluginError('PROGRAM_FAULT', { item: name, reason }, reason);
 }

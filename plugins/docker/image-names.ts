@@ -56,7 +56,7 @@ export class ImageNames {
     await this.#remember([...this.#given, [name, imageId]]);
     const colon = name.lastIndexOf(':');
     const [repo, tag] = [name.slice(0, colon), name.slice(colon + 1)];
-    await this.#engine.call(`name image ${name}`, (signal) =>
+    await this.#engine.call(`tag image ${name}`, (signal) =>
       this.#engine.docker.getImage(imageId).tag({ repo, tag, abortSignal: signal }),
     );
     return name;

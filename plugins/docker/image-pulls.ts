@@ -67,7 +67,7 @@ export class ImagePulls {
   ): Promise<string> {
     const instance = { ...wanted, image: versionOf(wanted) };
     if (!isReference(instance.image)) {
-      return Promise.reject(imageUnavailable(instance.image, 'this is no image reference'));
+      return Promise.reject(imageUnavailable(instance.image, 'invalid image reference'));
     }
     const key = instance.clusterImage === null ? instance.image : instance.clusterImage.manifest;
     const pending = this.#pending.get(key);
@@ -139,7 +139,11 @@ export class ImagePulls {
       throw toUnavailable(reference, error, pullFaultWords);
     }
     const id = await this.#local.idOf(reference);
-    if (id === null) throw imageUnavailable(reference, 'the engine pulled it and does not have it');
+    if (id === null)
+      throw imageUnavailable(
+        reference,
+        'the container engine does not have the image after pulling it',
+      );
     return id;
   }
 
@@ -168,7 +172,7 @@ export class ImagePulls {
       // The classic image store identifies an image by its configuration hash, and the containerd store by its manifest
       // hash. Either proves that the image is the right one.
       if (id !== imageId && id !== `sha256:${manifest}`)
-        throw new Error(`the engine made ${String(id)} of it`);
+        throw new Error(`the pulled image has the unexpected ID ${String(id)}`);
       await this.#local.keepAs(offer.reference, this.#local.ownName(manifest));
       this.#context.log.info('docker.image-pulled', {
         image,
@@ -262,7 +266,7 @@ async function readProgress(
       const lines = rest.split('\n');
       rest = lines.pop() ?? '';
       if (rest.length > progressLineCharsMax)
-        throw new Error('a progress line of the engine is too long');
+        throw new Error('a progress line from the container engine is too long');
       for (const line of lines) {
         throwIfError(line);
         if (line.includes('"progressDetail"')) onLayer?.();

@@ -53,7 +53,7 @@ export class ImagePushes {
 
   /** Implements `ContainerRuntime.pushImage`. Pushing the same image again exports nothing. */
   async push(reference: string, options: PushOptions): Promise<Push> {
-    if (!isReference(reference)) throw imageUnavailable(reference, 'this is no image reference');
+    if (!isReference(reference)) throw imageUnavailable(reference, 'invalid image reference');
     const { mayPull = false } = options;
     const isGiven = await this.#names.isGiven(reference);
     const isHere = !isGiven && (await this.#local.idOf(reference)) !== null;
@@ -73,7 +73,7 @@ export class ImagePushes {
       .call(`inspect image ${reference}`, () => this.#engine.docker.getImage(reference).inspect())
       .catch((error: unknown) => {
         throw isMissing(error)
-          ? imageUnavailable(reference, 'this host has no image of that name', error)
+          ? imageUnavailable(reference, 'this host has no image with that name', error)
           : error;
       });
     const stored =

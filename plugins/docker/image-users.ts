@@ -55,7 +55,7 @@ export class ImageUsers {
   async #listsOf(imageId: string): Promise<UserLists> {
     const name = helperName(this.#context.self, 'users');
     const { docker } = this.#engine;
-    const made = await this.#engine.call(`look into ${imageId}`, (signal) =>
+    const made = await this.#engine.call(`create a helper container from ${imageId}`, (signal) =>
       docker.createContainer({
         name,
         Image: imageId,
@@ -67,7 +67,7 @@ export class ImageUsers {
     );
     const read = async (path: string): Promise<string> => {
       try {
-        return await this.#engine.call(`read ${path} of ${imageId}`, async () =>
+        return await this.#engine.call(`read ${path} from ${imageId}`, async () =>
           firstFileOf(await docker.getContainer(made.id).getArchive({ path })),
         );
       } catch (error) {

@@ -122,7 +122,10 @@ export class InPlace {
   async #leave({ instance, replacement }: DesiredInstance, old: Observed): Promise<void> {
     const { situations, traffic, onChange } = this.#parts;
     this.#leaving.add(instance);
-    situations.settle(instance, { state: 'waiting', reason: 'the old one ends its connections' });
+    situations.settle(instance, {
+      state: 'waiting',
+      reason: 'is waiting for the old container to drain',
+    });
     onChange();
     const limits = { leastMs, rulesMsMax, drainMs: replacement?.drainMs ?? 0 };
     await traffic.isGone(old, limits, this.#stopping.signal);

@@ -227,7 +227,9 @@ function answersIn(answer: string | null): Pick<InstanceFact, 'healthAnswer' | '
 function reasonOf(seen: Seen, lastEnd: InstanceEnd | null): string {
   if (seen.ended === null || lastEnd === null) return seen.reason ?? '';
   const { text } = lastEnd;
-  return seen.isLooping ? `CRASH_LOOP: ${text}; the engine starts it again` : `EXITED: ${text}`;
+  return seen.isLooping
+    ? `CRASH_LOOP: ${text}; the container engine is restarting it`
+    : `EXITED: ${text}`;
 }
 
 function absentFact(desired: DesiredInstance, known: Known): InstanceFact {

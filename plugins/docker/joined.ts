@@ -72,7 +72,7 @@ export class Joined {
     if (this.#starts.size >= startsKeptMax) this.#starts.clear();
     this.#starts.set(id, ++this.#count);
     if (this.#hosts.has(id))
-      this.#context.requestReconcile('a container that others share has started');
+      this.#context.requestReconcile('a container with shared namespaces has started');
   }
 
   /** Returns the namespace-sharing state of each instance by name. Instances that share nothing are omitted. */

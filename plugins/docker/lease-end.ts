@@ -85,5 +85,5 @@ async function endByEngine(lease: string, parts: Parts, signal: AbortSignal): Pr
   await Promise.all((await parts.list()).filter(isOfLease).map(stopOne));
   if (failures.length > 0) throw failures[0];
   const left = (await parts.list()).filter(isOfLease).find(isActive);
-  if (left !== undefined) throw new Error(`${left.names[0] ?? left.id} still runs`);
+  if (left !== undefined) throw new Error(`${left.names[0] ?? left.id} is still running`);
 }

@@ -41,7 +41,7 @@ export async function endProcesses(
   await untilNone(left, graceMs);
   for (const pid of left()) send(pid, 'SIGKILL');
   if (!(await untilNone(left, dyingMsMax)))
-    throw new Error(`${found.length} of its processes do not end`);
+    throw new Error(`${found.length} processes in the container did not exit`);
 }
 
 /**
