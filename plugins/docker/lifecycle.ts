@@ -1,6 +1,6 @@
 /**
- * Creates, starts, stops and removes one container, with the limits on how many at a time and with the engine's free-text
- * refusals turned into codes.
+ * Creates, starts, stops and removes individual containers. Limits how many operations run at once, and converts the
+ * engine's free-text errors to error codes.
  */
 import type { ContainerCreateOptions } from 'dockerode';
 import {
@@ -26,23 +26,25 @@ import { besideOf } from './places.ts';
 import { fixedPortsOf } from './published.ts';
 
 /**
- * Containers being created and started at one time. Most of a start is waiting (for the shim, namespaces, the disk) and
- * not computing: ten took 2.5 s at once and 6 s four by four. The bound is for the engine's memory after a boot.
+ * The maximum number of containers created or started at once. A start mostly waits for the shim, namespaces and the
+ * disk: ten took 2.5 s in parallel and 6 s in batches of four. The limit protects the engine's memory after a boot.
  */
 const startsMax = 16;
-/** Stops mostly wait for the program inside, so they do not share the places of starts. */
+/** Stops have their own concurrency limit, because they mostly wait for the container's process to exit. */
 const stopsMax = 8;
-/** Of those that a closing gate may block: a place is then taken for as long as the call is waited for. */
+/**
+ * The concurrency limit for calls that a closing cgroup gate may block. Such a call occupies a slot until it times out.
+ */
 const gatedMax = 64;
-/** On top of a container's grace period: what the engine needs to kill and clean up. */
+/** The time that the engine gets to kill and clean up a container after its grace period. */
 const stopExtraMs = 20_000;
-/** Of a container that is wanted no more and whose description is gone. */
+/** The assumed grace period of a container that is no longer desired and whose spec is unknown. */
 const unknownGraceMs = 120_000;
 
 export class Lifecycle {
-  /** For messages. */
+  /** This host's name, for error messages. */
   hostName = '';
-  /** Where members reach this host. */
+  /** The address at which other cluster members reach this host. */
   advertise = '';
   readonly #engine: Engine;
   readonly #context: PluginContext;
@@ -76,7 +78,9 @@ export class Lifecycle {
     this.#past = parts.past;
   }
 
-  /** Creates it, and starts it if it is enabled. Rejects CONTAINER_FOREIGN, PORT_TAKEN or ENGINE_REFUSED. */
+  /**
+   * Creates a container, and starts it if it is enabled. Rejects with CONTAINER_FOREIGN, PORT_TAKEN or ENGINE_REFUSED.
+   */
   async create(instance: DesiredInstance, options: ContainerCreateOptions): Promise<void> {
     await this.#starts.run(async () => {
       await this.#surroundings.prepare(instance);
@@ -85,10 +89,10 @@ export class Lifecycle {
     });
   }
 
-  /** Creates an exclusive one and leaves it at that; returns its id. */
+  /** Creates an exclusive container without starting it, and returns its ID. */
   createOnly(instance: DesiredInstance, options: ContainerCreateOptions): Promise<string> {
     return this.#gated.run(async () => {
-      // First, because an existing container makes this host look ready to take over.
+      // Create the networks first, because an existing container makes this host look ready to take over.
       await this.#surroundings.networks.ensure(instance);
       return await this.#createOrFind(instance, options);
     });
@@ -112,7 +116,10 @@ export class Lifecycle {
     return id;
   }
 
-  /** A create that we gave up waiting for may have happened: then the name is taken by just what we want. */
+  /**
+   * Creates a container, or adopts a matching one with the same name. An earlier create call that timed out may have
+   * succeeded after all.
+   */
   async #createOrAdopt(
     instance: DesiredInstance,
     options: ContainerCreateOptions,
@@ -136,7 +143,10 @@ export class Lifecycle {
     }
   }
 
-  /** By the name of its image, which people read in `docker ps`, where that is certainly the image of `options`. */
+  /**
+   * Creates a container from its image's name, so that `docker ps` shows the name. Falls back to the image ID unless
+   * the name is sure to refer to the same image.
+   */
   async #make(instance: DesiredInstance, options: ContainerCreateOptions): Promise<string> {
     const { Image: imageId = '' } = options;
     const name = await this.#images.names.nameFor(instance.image, imageId);
@@ -152,7 +162,7 @@ export class Lifecycle {
     } catch (error) {
       if (!isMissing(error)) throw error;
     }
-    // Somebody has moved the name, or taken it away, in that very moment.
+    // The tag was moved or removed just now, so use the image ID.
     return await this.#makeFrom(imageId, options);
   }
 
@@ -166,7 +176,7 @@ export class Lifecycle {
     return made.id;
   }
 
-  /** By the list, as below. */
+  /** Returns a container's image ID. Uses the container list, because an inspection may block. */
   async #imageOf(id: string): Promise<string | undefined> {
     const [made] = await this.#engine.call('list containers', (signal) =>
       this.#engine.docker.listContainers({ all: true, filters: { id: [id] }, abortSignal: signal }),
@@ -174,7 +184,10 @@ export class Lifecycle {
     return made?.ImageID;
   }
 
-  /** As above, by the list: the engine may not be able to say more about it. */
+  /**
+   * Adopts an existing exclusive container by name. Uses the container list, because the container may be frozen and an
+   * inspection would block.
+   */
   async #findByName(instance: DesiredInstance, refusal: unknown): Promise<string> {
     const name = instance.containerName;
     const list = await this.#engine.call('list containers', (signal) =>
@@ -211,7 +224,10 @@ export class Lifecycle {
     }
   }
 
-  /** As the engine refuses a port that it is to publish: what rules lead away from another program, that would never get. */
+  /**
+   * Rejects if another process listens on a fixed port, as the engine would for a published port. Forwarding rules
+   * would otherwise steal that process's traffic.
+   */
   async #assertPorts(instance: DesiredInstance): Promise<void> {
     const { advertise } = this;
     const forwarding = this.#forwarding();
@@ -223,7 +239,7 @@ export class Lifecycle {
     }
   }
 
-  /** The engine says in free text that a port is taken, or that there is no such program. */
+  /** Converts the engine's free-text start errors, such as a port in use or a missing executable, to coded errors. */
   async #explainStart(instance: DesiredInstance, error: unknown): Promise<unknown> {
     const reason = reasonOf((error as Error).cause ?? error);
     const fault = startFaultIn(reason);
@@ -239,7 +255,7 @@ export class Lifecycle {
     return await this.#portTaken(port, 'another process', error);
   }
 
-  /** `owner`: as far as it is known without the engine. */
+  /** Builds the PORT_TAKEN error. `owner` is used unless a container turns out to publish the port. */
   async #portTaken(port: number, owner: string, cause?: unknown): Promise<PluginError> {
     const list = await this.#engine.call('list containers', (signal) =>
       this.#engine.docker.listContainers({ abortSignal: signal }),
@@ -252,7 +268,7 @@ export class Lifecycle {
     return new PluginError('PORT_TAKEN', details, `port ${port} is in use by ${name}`, cause);
   }
 
-  /** Stops it as `stop` does and removes it. Resolves also when it is gone already. */
+  /** Stops a container like `stop` does, and removes it. Succeeds if it is already gone. */
   async remove(
     container: Observed,
     graceMs: number | null = null,
@@ -262,14 +278,16 @@ export class Lifecycle {
     await this.#delete(container);
   }
 
-  /** The same with one that is made anew: what it has said last is kept. */
+  /** Stops and removes a container that is being recreated, and saves its last output. */
   async replace({ instance, stopGraceMs }: DesiredInstance, old: Observed): Promise<void> {
     await this.#endAny(old, stopGraceMs);
     if (old.state !== 'created') await this.#past.keep(instance, old.id);
     await this.#delete(old);
   }
 
-  /** The same with one that serves no more, in the time that it was made with. */
+  /**
+   * Stops and removes a drained container with the grace period that it was created with, and saves its last output.
+   */
   async retire(instance: string, old: Observed): Promise<void> {
     await this.#endAny(old, null);
     await this.#past.keep(instance, old.id);
@@ -296,14 +314,14 @@ export class Lifecycle {
         { mayBlock: true },
       );
     } catch (error) {
-      // Gone, or somebody else is removing it: both are what we want.
+      // It is fine if the container is already gone or is being removed by someone else.
       if (!isMissing(error) && statusIn(error) !== 409) throw error;
     }
   }
 
   /**
-   * SIGTERM, the grace period, then SIGKILL by the engine. `graceMs` null: what the container was made with, which may have
-   * been changed since.
+   * Sends SIGTERM, and has the engine send SIGKILL after the grace period. If `graceMs` is null, uses the container's
+   * own stop timeout, which may differ from the current spec.
    */
   async stop(id: string, graceMs: number | null, signal?: AbortSignal): Promise<void> {
     await this.#stops.run(() => this.#stopOnce(id, graceMs, signal));
@@ -324,7 +342,7 @@ export class Lifecycle {
     });
   }
 
-  /** A container that is stopped here has not failed; one that had ended before keeps its reason. */
+  /** Runs `stop` and records the exit as intended. A container that had already exited keeps its original reason. */
   async #end(id: string, stop: () => Promise<void>): Promise<void> {
     const isNews = this.#lastEnds.willEnd(id);
     try {
@@ -345,8 +363,8 @@ export class Lifecycle {
   }
 
   /**
-   * The same for an exclusive one, whose gate must be open: without looking at it first. `graceMs` null: what it was made
-   * with, and the engine is waited for as long as the longest of stops takes.
+   * Stops an exclusive container, whose cgroup gate must be open, without inspecting it first. If `graceMs` is null,
+   * uses the container's own stop timeout and waits as long as the slowest stop may take.
    */
   async stopGated(id: string, graceMs: number | null, signal?: AbortSignal): Promise<void> {
     const options = graceMs === null ? {} : { t: Math.ceil(graceMs / 1000) };
@@ -387,7 +405,7 @@ function statusIn(error: unknown): unknown {
   return error instanceof PluginError ? error.details['status'] : statusOf(error);
 }
 
-/** 304: already started, or already stopped. */
+/** Whether the engine returned 304, meaning that the container was already started or already stopped. */
 function isUnchanged(error: unknown): boolean {
   return statusIn(error) === 304;
 }

@@ -22,11 +22,11 @@ export async function* oneTimestampPerLine(
 }
 
 class TimestampFilter {
-  /** Held back, since the next piece may complete it to a timestamp. */
+  /** Buffered text that may turn out to be the start of a timestamp once the next piece arrives. */
   pending = '';
   /** The timestamp of the current line, with its trailing space. Null at the start of a line. */
   #timestamp: string | null = null;
-  /** The pending text starts a log entry in the middle of a line. */
+  /** True if the pending text starts a new log entry in the middle of a line. */
   #isNewEntry = false;
 
   push(piece: string, startsEntry: boolean): string {
@@ -39,7 +39,7 @@ class TimestampFilter {
     return output;
   }
 
-  /** `part` has a line feed at most at its end. */
+  /** Filters a piece of text that contains no line feed, except possibly at its end. */
   #pushPart(part: string): string {
     let text = this.pending + part;
     this.pending = '';
@@ -57,7 +57,7 @@ class TimestampFilter {
       [this.#timestamp, this.#isNewEntry, text] = [found, false, text.slice(end)];
     }
     const timestamp = this.#timestamp;
-    // With a terminal there are no frames, so the repeats are found by their text.
+    // Output from a TTY has no frames, so repeated timestamps are found by their text.
     text = text.replaceAll(timestamp, '');
     if (isComplete) this.#timestamp = null;
     const end = text.length - overlap(text, timestamp);
@@ -66,7 +66,7 @@ class TimestampFilter {
   }
 }
 
-/** Length of the longest end of `text` that starts `timestamp`. */
+/** Returns the length of the longest suffix of `text` that is a prefix of `timestamp`. */
 function overlap(text: string, timestamp: string): number {
   let length = Math.max(0, Math.min(timestamp.length, timestampCharsMax) - 1);
   while (length > 0 && !text.endsWith(timestamp.slice(0, length))) length--;

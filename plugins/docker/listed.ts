@@ -1,10 +1,10 @@
-/** Containers as the engine lists them: the one question about them that it answers whatever stands still. */
+/** Lists containers. This is the only container query that the engine still answers when a container is frozen. */
 import type { ContainerInfo } from 'dockerode';
 import type { Observed } from './diff.ts';
 import type { Engine } from './engine.ts';
 import { label } from './labels.ts';
 
-/** All of this engine, also those that are not ours. Rejects as `Engine.call`. */
+/** Lists all of the engine's containers, including those not managed by Trellis. Rejects like `Engine.call`. */
 export async function listContainers(engine: Engine): Promise<Observed[]> {
   const list = await engine.call('list containers', (signal) =>
     engine.docker.listContainers({ all: true, abortSignal: signal }),
@@ -18,7 +18,7 @@ export function nameOf({ names, id }: Observed): string {
 
 export function toObserved(info: ContainerInfo): Observed {
   const address = info.Labels[label.bind]?.split(' ')[0];
-  // The list of an engine that is starting may lack them.
+  // Network details may be missing from the list while the engine is starting.
   const listed = info.NetworkSettings?.Networks;
   const networks = Object.values(listed ?? {});
   const endpoints = Object.entries(listed ?? {}).map(

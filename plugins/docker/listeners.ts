@@ -1,18 +1,19 @@
 /**
- * Whether anybody listens on the ports that a program is said to have. Read from the kernel's list of its network, so that the program
- * notices nothing: many write a line for each connection.
+ * Checks whether a container listens on the ports that its service declares. It reads the kernel's socket table instead
+ * of connecting, because many applications log every connection.
  *
- * A false alarm is worse than none. A program that serves one of its ports may open the others when it is set up to; one that has
- * listened once in this run may close its port again; and nothing is said where the list may be of another program.
+ * The check avoids false alarms. Listening on one port is enough, since the others may depend on configuration. A
+ * process that has listened once in this run may close its port again. Nothing is reported if the socket table might
+ * belong to a different process.
  */
 import type { DesiredInstance, PluginContext } from '../api.ts';
 import { Limiter } from './files.ts';
 import { type Listener, listenersOf } from './tcp-list.ts';
 
-/** At least so long a program has to begin; one that took longer before has twice that. */
+/** The minimum time that a process gets to start listening. One that needed longer before gets twice that duration. */
 const patienceMsMin = 30_000;
 const lookEveryMs = 5_000;
-/** Of one that is known not to listen. */
+/** The interval for rechecking a process that is known not to listen. */
 const lookAgainMs = 30_000;
 const looksMax = 4;
 const remembered = 1_000;
@@ -20,22 +21,23 @@ const portsNamedMax = 3;
 
 export interface Program {
   readonly containerId: string;
-  /** Another start is another run. */
+  /** The container's start time, which distinguishes its runs. */
   readonly startedMs: number;
-  /** TCP, inside the container. At least one. */
+  /** The TCP ports inside the container. There is at least one. */
   readonly ports: readonly number[];
 }
 
-/** A running container, as the engine describes it. */
+/** The main process of a running container, as reported by the engine. */
 export interface Process {
   readonly pid: number;
-  /** The container may lead connections on to others, so that nobody need listen in it. */
+  /** True if the container may forward connections elsewhere, so that it needs no listening socket. */
   readonly mayForward: boolean;
 }
 
 /**
- * TCP ports on which the program of an instance is to listen all the time. One that may end for good may be a job, which has a port for a
- * moment; but Compose calls a service so that says nothing of restarts, and whoever publishes a port there means it.
+ * Returns the TCP ports on which an instance must always listen. An instance that may exit permanently could be a job
+ * that opens a port only briefly, so only its published ports count. Those do count because a Compose service without a
+ * restart policy looks the same.
  */
 export function portsToServe({
   ports,
@@ -51,7 +53,7 @@ interface Watched {
   readonly program: Program;
   readonly sinceMs: number;
   process: Process | null;
-  /** The program listens, or nobody can tell. */
+  /** True once the process is listening or the check cannot tell. */
   isSettled: boolean;
   hasMissed: boolean;
   fault: string | null;
@@ -60,7 +62,7 @@ interface Watched {
 
 export interface ListenersOptions {
   readonly clock: Pick<PluginContext['clock'], 'monotonicMs'>;
-  /** Null: it cannot be asked now. Never rejects. */
+  /** Returns a container's main process, or null if it cannot be inspected now. Never rejects. */
   processOf(containerId: string): Promise<Process | null>;
   onChange(): void;
   readonly procDir?: string;
@@ -69,7 +71,7 @@ export interface ListenersOptions {
 export class Listeners {
   readonly #options: ListenersOptions;
   readonly #watched = new Map<string, Watched>();
-  /** How long it took an instance to listen, by its name. */
+  /** How long each instance took to start listening, by instance name. */
   readonly #tookMs = new Map<string, number>();
   readonly #limiter = new Limiter(looksMax);
   #timer: NodeJS.Timeout | null = null;
@@ -78,7 +80,7 @@ export class Listeners {
     this.#options = options;
   }
 
-  /** Looks at exactly these from now on, by instance. */
+  /** Sets the complete list of processes to check, by instance name. */
   watch(programs: ReadonlyMap<string, Program>): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const [instance, { program }] of this.#watched)
@@ -98,7 +100,10 @@ export class Listeners {
     this.#schedule();
   }
 
-  /** 'nothing listens on port 8081'; null: somebody does, it still has time, or nobody can tell. */
+  /**
+   * Returns a problem such as 'nothing listens on port 8081'. Null if the process is listening, still has time, or
+   * cannot be checked.
+   */
   faultOf(instance: string): string | null {
     return this.#watched.get(instance)?.fault ?? null;
   }
@@ -121,7 +126,7 @@ export class Listeners {
     this.#timer.unref();
   }
 
-  /** One look at all that are due. Never rejects. */
+  /** Checks all processes that are due. Never rejects. */
   async look(): Promise<void> {
     const nowMs = this.#options.clock.monotonicMs();
     const due = [...this.#watched].filter(
@@ -175,7 +180,7 @@ function isSame(a: Program, b: Program | undefined): boolean {
   );
 }
 
-/** As the end of 'site-0 on h1 runs, but …'. */
+/** Describes a listening problem, worded to complete a sentence such as 'site-0 on h1 is running, but …'. */
 function faultWords(ports: readonly number[], open: readonly Listener[]): string {
   const local = open.find(({ port }) => ports.includes(port));
   if (local !== undefined)

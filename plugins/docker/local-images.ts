@@ -1,8 +1,8 @@
 /**
- * Images that this host's engine has: what they declare, how they are named, and their removal when nothing uses them.
+ * Manages the images in this host's engine: reads their metadata, tags them, and removes them when they are unused.
  *
- * An image from the cluster keeps a name of our own, `trellis.internal/<cluster8>-<host4>:<manifest>`, so that nobody's
- * clean-up of unnamed images takes it away and so that we know which ones are ours to collect.
+ * An image from the cluster is tagged `trellis.internal/<cluster8>-<host4>:<manifest>`. The tag protects it from being
+ * pruned as dangling and marks it as managed by Trellis.
  */
 import type { ImageInspectInfo } from 'dockerode';
 import type { Hash } from '../../crdt/ids.ts';
@@ -44,12 +44,12 @@ export class LocalImages {
     this.#names = parts.names;
   }
 
-  /** The engine's id of an image; null: it does not have it. */
+  /** Returns an image's ID in the engine, or null if the engine does not have it. */
   async idOf(reference: string): Promise<string | null> {
     return (await this.inspect(reference))?.Id ?? null;
   }
 
-  /** Null: the engine does not have it. */
+  /** Inspects an image, or returns null if the engine does not have it. */
   async inspect(reference: string): Promise<ImageInspectInfo | null> {
     if (!isReference(reference)) return null;
     try {
@@ -62,19 +62,19 @@ export class LocalImages {
     }
   }
 
-  /** See ContainerRuntime.imagePlatform. */
+  /** Implements `ContainerRuntime.imagePlatform`. */
   async platform(reference: string): Promise<string | null> {
     const image = await this.inspect(reference);
     return image === null ? null : platformIn(image);
   }
 
-  /** See ContainerRuntime.imagePorts. */
+  /** Implements `ContainerRuntime.imagePorts`. */
   async ports(reference: string): Promise<readonly string[]> {
     const image = await this.inspect(reference);
     return readImagePorts(Object.keys(image?.Config?.ExposedPorts ?? {}));
   }
 
-  /** See ContainerRuntime.imageHints. */
+  /** Implements `ContainerRuntime.imageHints`. */
   async hints(reference: string): Promise<ImageHints | null> {
     const image = await this.inspect(reference);
     if (image === null) return null;
@@ -86,17 +86,17 @@ export class LocalImages {
     };
   }
 
-  /** See ContainerRuntime.imageHealth. */
+  /** Implements `ContainerRuntime.imageHealth`. */
   async hasHealthCheck(reference: string): Promise<boolean | null> {
     const image = await this.inspect(reference);
     return image === null ? null : isHealthCheck(image.Config.Healthcheck?.Test);
   }
 
-  /** See ContainerRuntime.imageSinceMs. */
+  /** Implements `ContainerRuntime.imageSinceMs`. */
   async sinceMs({ manifest }: { readonly manifest: Hash }): Promise<number | null> {
     const image = (await this.inspect(this.ownName(manifest))) as Tagged | null;
     const ms = Date.parse(image?.Metadata?.LastTagTime ?? '');
-    // An engine that does not know says the year 1.
+    // The engine reports the year 1 if it does not know the time.
     return Number.isNaN(ms) || ms <= 0 ? null : ms;
   }
 
@@ -114,7 +114,7 @@ export class LocalImages {
       );
       return true;
     } catch (error) {
-      // Still used by a container that somebody else made of it: theirs to keep.
+      // Keep the image if a container not managed by Trellis still uses it.
       if (!isMissing(error))
         this.#log.debug('docker.image-kept', {
           image: withoutSecret(reference),
@@ -124,7 +124,7 @@ export class LocalImages {
     }
   }
 
-  /** A name of our own in place of the one that holds our registry's port and secret. */
+  /** Replaces the pull reference, which contains the built-in registry's port and secret, with a Trellis tag. */
   async keepAs(reference: string, tag: string): Promise<void> {
     await this.name(reference, tag);
     await this.remove(reference);
@@ -144,14 +144,14 @@ export class LocalImages {
     return own;
   }
 
-  /** The name of our own for an image that the cluster holds. */
+  /** Returns the Trellis tag for an image that is stored in the cluster. */
   ownName(manifest: Hash): string {
     return `${this.#repository}:${manifest}`;
   }
 
   /**
-   * Removes own images that neither a desired instance nor a container has used for the grace period, and what a
-   * crash in the middle of a pull left. Returns the names removed.
+   * Removes Trellis images that no desired instance or container has used for the grace period, and leftovers of
+   * interrupted pulls. Returns the removed tags.
    */
   async collect(used: {
     isWanted: (manifest: Hash) => boolean;
@@ -176,14 +176,16 @@ export class LocalImages {
     return removed;
   }
 
-  /** Removes every name of ours; images that also have another name stay under that. */
+  /** Removes all Trellis tags. Images that also have another tag are kept. */
   async purge(): Promise<void> {
     for (const { tag } of await this.#listOwn()) await this.remove(tag);
     await this.#names.takeBack();
   }
 }
 
-/** A reference becomes part of a path of the engine's API. */
+/**
+ * Whether the text is a valid image reference. This must be checked because references become part of engine API paths.
+ */
 export function isReference(text: string): boolean {
   return imageNameFault(text) === null;
 }

@@ -1,6 +1,6 @@
 /**
- * Logins of this host at registries, as `docker login` has kept them for the user that the daemon runs as. The engine itself knows
- * none: whoever asks it to pull sends them along.
+ * Reads the registry credentials that `docker login` stored for the daemon's user. The engine has no credentials of its
+ * own, so they must be sent with each pull.
  */
 import { spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
@@ -9,10 +9,10 @@ import { join } from 'node:path';
 
 const helperTimeoutMs = 10_000;
 const helperBytesMax = 1 << 20;
-/** Name of Docker's own registry in these files. */
+/** The key for Docker Hub in Docker's configuration files. */
 const hub = 'https://index.docker.io/v1/';
 
-/** As the engine wants it. */
+/** Registry credentials in the format of the engine's API. */
 export interface Login {
   readonly serveraddress: string;
   readonly username?: string;
@@ -26,7 +26,10 @@ interface Config {
   readonly credsStore?: string;
 }
 
-/** Null: there is none for the registry of this image. Rejects when a helper that the file names fails. */
+/**
+ * Returns the credentials for an image's registry, or null if there are none. Rejects if a configured credential helper
+ * fails.
+ */
 export async function loginFor(
   reference: string,
   directory = process.env['DOCKER_CONFIG'] ?? join(homedir(), '.docker'),
@@ -48,13 +51,15 @@ export async function loginFor(
     return { serveraddress: server, identitytoken };
   const text = Buffer.from(auth, 'base64').toString('utf8');
   const colon = text.indexOf(':');
-  // Where a helper keeps the secret, only the name of the registry stands here.
+  // If a credential helper stores the secret, this entry contains only the registry's name.
   if (colon < 1) return null;
   const password = text.slice(colon + 1).replaceAll('\0', '');
   return { serveraddress: server, username: text.slice(0, colon), password };
 }
 
-/** The first part of a name is a registry when it has a dot, a port, or is this machine. */
+/**
+ * Returns an image's registry. The first path segment is a registry if it contains a dot or a port, or is 'localhost'.
+ */
 export function registryOf(reference: string): string {
   const slash = reference.indexOf('/');
   const first = slash < 0 ? '' : reference.slice(0, slash);
@@ -62,7 +67,7 @@ export function registryOf(reference: string): string {
   return !isRegistry || first === 'docker.io' || first === 'index.docker.io' ? hub : first;
 }
 
-/** Names of registries are written with and without protocol and path. */
+/** Extracts the host from a registry name, which may include a scheme and a path. */
 function hostOf(server: string): string {
   return server.replace(/^https?:\/\//, '').split('/')[0] ?? '';
 }
@@ -78,7 +83,7 @@ async function readConfig(path: string): Promise<Config | null> {
   }
 }
 
-/** Null: it has none for this server. */
+/** Gets credentials from a credential helper, or returns null if it has none for this server. */
 async function askHelper(helper: string, server: string): Promise<Login | null> {
   const name = `docker-credential-${helper}`;
   if (!/^[A-Za-z0-9._-]+$/.test(name)) throw new Error(`${helper} is no name of a login helper`);
@@ -98,7 +103,7 @@ function parseCredentials(helper: string, stdout: string): { Username?: string; 
   try {
     return JSON.parse(stdout) as { Username?: string; Secret?: string };
   } catch {
-    // The parser's message would quote the output, which may hold the password.
+    // Do not pass on the parser's message, because it quotes the output, which may contain the password.
     throw new Error(`${helper} did not print valid JSON; check it with \`docker login\``);
   }
 }
@@ -122,7 +127,7 @@ async function run(program: string, input: string): Promise<HelperResult> {
     });
   child.once('error', reject);
   child.once('close', (code) => resolve({ code: code ?? 1, ...output }));
-  // The helper may end before it has read everything: its exit code tells.
+  // The helper may exit before reading all of its input. Its exit code reports any failure.
   child.stdin.on('error', () => undefined);
   child.stdin.end(input);
   return await promise;

@@ -1,4 +1,7 @@
-/** The image manifest that the cluster keeps: OCI, layers uncompressed so that a layer's digest is its diff id. Pure. */
+/**
+ * Encodes and decodes the manifests of images stored in the cluster. They are OCI manifests with uncompressed layers,
+ * so a layer's digest equals its diff ID.
+ */
 import { readFileSync } from 'node:fs';
 import type { Hash } from '../../crdt/ids.ts';
 import type { Blobs } from '../api.ts';
@@ -14,11 +17,11 @@ export interface BlobRef {
 
 export interface ImageManifest {
   readonly config: BlobRef;
-  /** Lowest first. */
+  /** The image's layers, base layer first. */
   readonly layers: readonly BlobRef[];
 }
 
-/** Equal images give equal bytes. */
+/** Encodes a manifest deterministically, so that equal images produce equal bytes. */
 export function encodeManifest(image: ImageManifest): Uint8Array {
   const descriptor = (mediaType: string, { hash, sizeBytes }: BlobRef): object => ({
     mediaType,
@@ -37,14 +40,17 @@ export function encodeManifest(image: ImageManifest): Uint8Array {
   );
 }
 
-/** Bytes from a peer: null unless they are a manifest as `encodeManifest` makes it, within our bounds. */
+/**
+ * Decodes a manifest received from a peer. Returns null unless it has the format of `encodeManifest` and is within the
+ * size limits.
+ */
 export function decodeManifest(bytes: Uint8Array): ImageManifest | null {
   if (bytes.length > manifestBytesMax) return null;
   let raw: { config?: unknown; layers?: unknown };
   try {
     raw = JSON.parse(Buffer.from(bytes).toString('utf8')) as typeof raw;
   } catch {
-    // Not JSON: the caller says which image is damaged.
+    // Invalid JSON. The caller reports which image is damaged.
     return null;
   }
   const config = toRef(raw?.config);
@@ -54,8 +60,8 @@ export function decodeManifest(bytes: Uint8Array): ImageManifest | null {
 }
 
 /**
- * Blobs that the given image manifests need, themselves included, for the collection of garbage. Reads local manifests
- * only; one that is not here keeps nothing but itself.
+ * Returns the blobs that these manifests need, including the manifests themselves, for garbage collection. Only local
+ * manifests are read, so a missing one protects no other blobs.
  */
 export function referencedBlobs(blobs: Pick<Blobs, 'path'>, manifests: Iterable<Hash>): Set<Hash> {
   const hashes = new Set<Hash>();
@@ -69,7 +75,7 @@ export function referencedBlobs(blobs: Pick<Blobs, 'path'>, manifests: Iterable<
   return hashes;
 }
 
-/** Diff ids of an image configuration, lowest first; null when it is not one. */
+/** Returns the diff IDs in an image configuration, base layer first, or null if the configuration is invalid. */
 export function diffIdsOf(config: Uint8Array): Hash[] | null {
   try {
     const raw = JSON.parse(Buffer.from(config).toString('utf8')) as {
@@ -80,12 +86,12 @@ export function diffIdsOf(config: Uint8Array): Hash[] | null {
     const hashes = ids.map(hashOf);
     return hashes.some((hash) => hash === null) ? null : (hashes as Hash[]);
   } catch {
-    // Not JSON.
+    // The configuration is not valid JSON.
     return null;
   }
 }
 
-/** 'sha256:<64 hex>' to the hash. */
+/** Extracts the hash from a 'sha256:<64 hex digits>' digest. */
 export function hashOf(digest: unknown): Hash | null {
   const match = typeof digest === 'string' ? /^sha256:([0-9a-f]{64})$/.exec(digest) : null;
   return match === null ? null : (match[1] as Hash);

@@ -1,28 +1,31 @@
-/** Which network, processes and memory a container has, in the engine's words: its own, those of its host or of another container. Pure. */
+/**
+ * Builds the Docker options for a container's network, PID, IPC and UTS namespaces, each of which is its own, the
+ * host's or another container's. No side effects.
+ */
 import type { ContainerCreateOptions, HostConfig } from 'dockerode';
 import type { ContainerSettings } from '../../crdt/containers/container-settings.ts';
 import { hasOwnAddress, joinedIn } from '../../crdt/containers/shared-namespaces.ts';
 import type { DesiredInstance } from '../api.ts';
 
-/** One that only containers of this host are in, with the engine's own names. */
+/** A Docker network that connects containers on this host only, and uses Docker's built-in DNS. */
 export interface SharedNetwork {
-  /** As the engine knows it. */
+  /** The network's name in the engine. */
   readonly name: string;
-  /** By which others there find the instance. */
+  /** The DNS names under which other containers on the network reach the instance. */
   readonly aliases: readonly string[];
-  /** Of the instance there. Absent: the engine gives it one. */
+  /** The instance's static address on the network. If omitted, the engine assigns one. */
   readonly address?: string;
-  /** Range that the network must have. Absent: a free one. */
+  /** The subnet that the network must use. If omitted, a free one is chosen. */
   readonly range?: string;
 }
 
 export interface NetworkPlace {
-  /** The one in which every container has a fixed address that rules lead to. */
+  /** The Trellis bridge network, on which every container has a fixed address for forwarding rules. */
   readonly network: string;
   readonly address: string;
-  /** Networks that it shares with others of its project. Absent: none. */
+  /** The networks that the container shares with others in its project. */
   readonly shared?: readonly SharedNetwork[];
-  /** Ids of containers with which it shares something, by service. Absent: none. */
+  /** The IDs of the containers whose namespaces it shares, by service. */
   readonly joined?: ReadonlyMap<string, string>;
 }
 
@@ -31,7 +34,7 @@ type NetworkOptions = Pick<
   'Hostname' | 'ExposedPorts' | 'NetworkingConfig'
 > & { readonly HostConfig: HostConfig };
 
-/** `bindings`: ports that the engine has to publish. */
+/** Builds a container's network options. `bindings` lists the ports that the engine must publish. */
 export function networkOptions(
   { ports, settings = {} }: Pick<DesiredInstance, 'ports' | 'settings'>,
   place: NetworkPlace,
@@ -39,12 +42,12 @@ export function networkOptions(
 ): NetworkOptions {
   const { networkMode, utsMode } = settings;
   const others = processSettings(settings, place);
-  // The host's own name is that of what is in its network, as long as nobody says another.
+  // A container on the host's network uses the host's name unless a hostname is configured.
   const isNamed =
     utsMode === undefined && (networkMode !== 'host' || settings.hostname !== undefined);
   const named = isNamed ? { Hostname: hostname } : {};
   const joined = joinedIn(networkMode);
-  // Name, address and ports are those of the other container, and the engine refuses to hear of them again.
+  // The hostname, address and ports come from the other container, and the engine rejects them if they are set here.
   if (joined !== null)
     return { HostConfig: { ...others, NetworkMode: `container:${idOf(joined, place)}` } };
   const exposed = {

@@ -1,9 +1,9 @@
 /**
- * NFS and CIFS volumes. Docker's local volume driver mounts one while a container that uses it runs.
+ * Manages NFS and CIFS volumes. Docker's local volume driver mounts one while a container that uses it is running.
  *
- * Docker normally fills an empty volume from the image when it creates the container. A standby creates its containers ahead of
- * time, and would write to the share while another host holds the lease. So containers are created with NoCopy, and a helper
- * container triggers the copy right before the start.
+ * Docker normally fills an empty volume from the image when it creates the container. A standby host creates its
+ * containers ahead of time, and would write to the share while another host holds the lease. So containers are created
+ * with NoCopy, and a helper container triggers the copy right before the start.
  */
 import { createHash } from 'node:crypto';
 import type { MountSettings } from 'dockerode';
@@ -27,14 +27,17 @@ const fillTimeoutMs = 30_000;
 type Mounted = NetworkVolume & { readonly target: string };
 
 export class NetworkVolumes {
-  /** For messages. */
+  /** This host's name, for error messages. */
   hostName = 'this host';
   readonly #engine: Engine;
   readonly #self: Self;
   readonly #carried: Pick<CarriedFiles, 'textOf'>;
-  /** Helper containers by volume. With one name for all attempts, mounts of a server that is down do not pile up. */
+  /**
+   * Helper container names by volume. Reusing one name for all attempts keeps mounts of an unreachable server from
+   * piling up.
+   */
   readonly #helpers = new Map<string, string>();
-  /** Containers that share a volume start together, and fill it one after the other. */
+  /** Copies in progress, by volume. Containers that share a volume may start together, but fill it one at a time. */
   readonly #filling = new Map<string, Promise<void>>();
   /** False once Docker is known to have no volume to remove. */
   #mayHaveVolumes = true;
@@ -45,7 +48,7 @@ export class NetworkVolumes {
     this.#carried = parts.carried;
   }
 
-  /** The mounts to create the instance's container with. */
+  /** Returns the network volume mounts for an instance's container. */
   async mounts({ settings }: DesiredInstance): Promise<MountSettings[]> {
     return await Promise.all(networkVolumesOf(settings).map((one) => this.#mountOf(one, true)));
   }
@@ -71,7 +74,7 @@ export class NetworkVolumes {
     return volumes.length > 0 && this.#isTimeout(error) ? this.#mountError(volumes, error) : null;
   }
 
-  /** Removes Docker's record of volumes that no instance and no container uses. The files on the server stay. */
+  /** Removes Docker's record of volumes that no instance or container uses. The files on the server are not deleted. */
   async keepOnly(instances: readonly DesiredInstance[]): Promise<void> {
     if (!this.#mayHaveVolumes) return;
     const wanted = instances.flatMap(({ settings }) => networkVolumesOf(settings));
@@ -156,7 +159,10 @@ export class NetworkVolumes {
     };
   }
 
-  /** Secret options are validated here, because the desired state holds only their hash. */
+  /**
+   * Returns a volume's mount options. Secret options are validated here, because the desired state contains only their
+   * hash.
+   */
   async #optionsOf(volume: NetworkVolume): Promise<string> {
     const secret = secretOf(volume.options);
     if (secret === null) return volume.options;
@@ -167,20 +173,29 @@ export class NetworkVolumes {
     throw new PluginError('CONFLICT', { reason, todo: 'correct `driver_opts`' }, reason);
   }
 
-  /** Docker cannot change a volume's options, so other options make another volume. */
+  /**
+   * Returns the volume's name, which includes a hash of its options because Docker cannot change the options of an
+   * existing volume.
+   */
   #nameOf(volume: NetworkVolume): string {
     const { clusterId, hostId } = this.#self;
     const options = shortHash(`${volume.type} ${volume.options}`);
     return `trellis-${clusterId.slice(0, 8)}-${hostId.slice(0, 4)}${shareMark(volume)}${options}`;
   }
 
-  /** The engine answers other calls, or still holds the helper's name from an attempt that timed out. */
+  /**
+   * Whether a mount timed out: the call failed although the engine responds to others, or the helper container of an
+   * earlier attempt still exists.
+   */
   #isTimeout(error: unknown): boolean {
     if (isUnreachable(error)) return this.#engine.state === 'ok';
     return /container name .* is already in use/.test(reasonOf(error));
   }
 
-  /** Without `cause`: Docker's own message quotes the mount options. */
+  /**
+   * Builds a mount error. It has no `cause`, because Docker's message quotes the mount options, which may contain a
+   * password.
+   */
   #mountError(volumes: readonly NetworkVolume[], error: unknown): PluginError {
     const why = this.#isTimeout(error) ? 'timed out' : (reasonOf(error).split(': ').at(-1) ?? '');
     const todo = advice.find(([pattern]) => pattern.test(why))?.[1] ?? 'check `driver_opts`';
@@ -203,7 +218,7 @@ function describe(volume: NetworkVolume): string {
   return `${volume.type} volume ${shareName(volume)}`;
 }
 
-/** The part of a volume's name that is the same for all mounts of one share, whatever their options. */
+/** Returns the part of a volume's name that is the same for all mounts of one share, regardless of their options. */
 export function shareMark({ device }: Pick<NetworkVolume, 'device'>): string {
   return `-share-${shortHash(device)}-`;
 }

@@ -1,8 +1,8 @@
 /**
- * The bridge network of this host's instances and their fixed addresses.
+ * Manages the bridge network of this host's instances and their fixed addresses.
  *
- * Fixed addresses are what lets forwarding rules survive a dead daemon, a container's restart and a reboot: nothing has
- * to be told anything. The network is made once, in a block that collides with no route and no network of this host.
+ * Because the addresses are fixed, forwarding rules stay valid across a daemon crash, a container restart and a reboot.
+ * The network is created once, in a subnet that overlaps no route or network on this host.
  */
 import { join } from 'node:path';
 import { PluginError } from '../api.ts';
@@ -27,14 +27,17 @@ import {
 } from './subnets.ts';
 import { usedSubnets } from './used-subnets.ts';
 
-/** Blocks tried with the engine before giving up; each refusal is an overlap that we could not see. */
+/**
+ * How many subnets to try before giving up. The engine rejects a subnet if it has an overlap that Trellis could not
+ * detect.
+ */
 const attemptsMax = 8;
-/** The network is looked at this often, not at every reconcile. */
+/** How often the network's existence is checked, instead of on every reconcile. */
 const trustMs = 30_000;
 
 export class Network {
   readonly name: string;
-  /** The address at which members reach this host. */
+  /** The address at which other cluster members reach this host. */
   advertise = '';
   readonly #bridge: string;
   readonly #labels: Readonly<Record<string, string>>;
@@ -57,28 +60,28 @@ export class Network {
     this.#allocation = checkAllocation(readJson(this.#path));
   }
 
-  /** False: this host has never had containers of ours. */
+  /** Whether this host has ever had Trellis containers. */
   get hasBeenUsed(): boolean {
     return this.#allocation !== null;
   }
 
-  /** This host's address on the bridge; '' before the network was made. */
+  /** This host's address on the bridge, or '' until the network is created. */
   get gateway(): string {
     const subnet = parseSubnet(this.#allocation?.subnet ?? '');
     return subnet === null ? '' : formatAddress(subnet.base + 1);
   }
 
-  /** Address of a place (see `places.ts`), null before it was allocated. */
+  /** Returns the address for an address key (see `places.ts`), or null if none is allocated yet. */
   addressOf(place: string): string | null {
     return this.#allocation?.addresses[place] ?? null;
   }
 
-  /** By place. Each is here before a container has it. */
+  /** The allocated addresses by key. An address is recorded here before any container uses it. */
   get addresses(): Readonly<Record<string, string>> {
     return this.#allocation?.addresses ?? {};
   }
 
-  /** Makes the network unless it is there. Returns whether it was made. Rejects CONFLICT and engine errors. */
+  /** Creates the network if it does not exist, and returns whether it did. Rejects with CONFLICT or an engine error. */
   async ensure(): Promise<boolean> {
     const nowMs = this.#context.clock.monotonicMs();
     if (nowMs - this.#seenMs < trustMs) return false;
@@ -87,14 +90,14 @@ export class Network {
     return isNew;
   }
 
-  /** Looks now. One that was never made is not missed. */
+  /** Checks now whether the network exists. Also returns true if it was never created. */
   async isThere(): Promise<boolean> {
     if (this.#allocation === null || (await this.#inspect()) !== null) return true;
     this.doubt();
     return false;
   }
 
-  /** Something went wrong that a missing network would explain: look again at the next `ensure`. */
+  /** Makes the next `ensure` check the network again. Call this after an error that a missing network could explain. */
   doubt(): void {
     this.#seenMs = -Infinity;
   }
@@ -118,8 +121,8 @@ export class Network {
   }
 
   /**
-   * Gives every wanted place an address and keeps that on disk before it is used. `claims`: addresses that containers were made
-   * with, by place.
+   * Allocates an address for every key in `wanted`, and saves the allocation before it is used. `claims` contains the
+   * addresses of existing containers, by key.
    */
   async allocate(wanted: readonly string[], claims: ReadonlyMap<string, string>): Promise<void> {
     if (this.#allocation === null) throw conflict(`network ${this.name} has no subnet`);
@@ -135,7 +138,7 @@ export class Network {
 
   async remove(): Promise<void> {
     const found = await this.#inspect().catch((error: unknown) => {
-      // A foreign network of this name stays.
+      // Leave a network with this name alone if Trellis does not manage it.
       if (error instanceof PluginError && error.code === 'CONFLICT') return null;
       throw error;
     });
@@ -163,7 +166,10 @@ export class Network {
     }
   }
 
-  /** The engine's network decides; addresses of another one (a lost state directory, a restored disk) are void. */
+  /**
+   * Adopts the subnet of the engine's network. Addresses saved for a different subnet, for example on a restored disk,
+   * are discarded.
+   */
   #adopt(subnet: string): void {
     if (this.#allocation?.subnet !== subnet) this.#allocation = { subnet, addresses: {} };
   }
@@ -178,7 +184,7 @@ export class Network {
     return ordered.filter((candidate) => !inUse.some((used) => overlaps(candidate, used)));
   }
 
-  /** Null when it was made, else why the engine refused this block. */
+  /** Creates the network. Returns null on success, or the reason why the engine rejected this subnet. */
   async #create(subnet: Subnet): Promise<string | null> {
     const options = {
       Name: this.name,

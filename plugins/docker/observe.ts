@@ -1,8 +1,8 @@
 /**
- * Containers of this host, as its engine describes them: kept up to date from events, checked by a full look now and then, and
- * published as the fact 'docker'. Nothing is published while nothing changes.
+ * Observes this host's containers and publishes them as the 'docker' status fact. The state is updated from engine
+ * events and verified by periodic full scans. It is only published when it changes.
  *
- * With the engine away the last known instances stay listed as 'unknown': they may well still run.
+ * While the engine is unavailable, the last known instances are listed as 'unknown', because they may still be running.
  */
 import type { InstanceEnd, InstanceFact, InstancesFact } from '../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView, PluginContext } from '../api.ts';
@@ -25,14 +25,17 @@ import type { Volumes } from './volumes.ts';
 import { WatchedHealth } from './watched-health.ts';
 
 /**
- * A change is published after this for each container that is being worked on. Every fact makes all hosts look at their names and
- * rules again: with ten containers starting, one for each step of each would cost them more than the starts.
+ * The delay before publishing a change, per container being worked on. Every status fact makes all hosts recompute
+ * their names and rules, so publishing each step of ten container starts would cost more than the starts.
  */
 const publishDelayMs = 20;
 const publishDelayMsMax = 500;
-/** After the first look, running instances are asked once before their health is published, but not longer than this. */
+/** The longest time to wait after the first scan for an initial health probe of running instances before publishing. */
 const settleMsMax = 1_500;
-/** Others go by what the last daemon of this host said until an engine that is busy has told what runs, or this is over. */
+/**
+ * The longest time to wait for a busy engine's first container list. Until then, other hosts rely on the status fact
+ * from this host's previous daemon.
+ */
 const firstLookMsMax = 10_000;
 
 export class Observer {
@@ -56,10 +59,10 @@ export class Observer {
   #looking: Promise<void> | null = null;
   #lookAgain = false;
   #firstChangeMs: number | null = null;
-  /** When the first look was done. */
+  /** When the first scan finished. */
   #lookedMs: number | null = null;
   #isStopped = false;
-  /** Called after each full look with the engine there. */
+  /** Called after each full scan while the engine is available. */
   readonly #onLook: () => Promise<void>;
 
   constructor(parts: {
@@ -94,7 +97,7 @@ export class Observer {
     return this.#fact;
   }
 
-  /** Of an instance, by its right name. */
+  /** Returns the container that has an instance's expected name. */
   containerOf(instance: string): SeenContainer | null {
     const name = this.#desired(instance)?.containerName;
     for (const seen of this.#seen.all()) if (seen.name === name) return seen;
@@ -105,20 +108,20 @@ export class Observer {
     return this.#seen.get(containerId)?.isRunning === true;
   }
 
-  /** False: the container has not passed its check yet, as this host tells others. */
+  /** Whether the container is running and, if it is probed, has passed its health check. */
   isKnownWell(containerId: string): boolean {
     const probe = this.#health.prober.of(containerId);
     return this.isRunning(containerId) && (probe === null || probe.health === 'healthy');
   }
 
-  /** By id or name; null: not one of ours. */
+  /** Returns the labels of a container by ID or name, or null if Trellis does not manage it. */
   labelsOf(container: string): SeenContainer['labels'] | null {
     for (const seen of this.#seen.all())
       if (seen.name === container || seen.id.startsWith(container)) return seen.labels;
     return null;
   }
 
-  /** Gates have opened or closed: what is behind a closed one is not asked for its health. */
+  /** Call this when cgroup gates open or close. Containers behind a closed gate are not health-checked. */
   gatesChanged(): void {
     for (const { id, labels } of this.#seen.all())
       if (this.#seen.isGateClosed(labels)) this.#lastEnds.gateIsClosed(id);
@@ -126,7 +129,7 @@ export class Observer {
     this.changed();
   }
 
-  /** Instances that have a container of ours. */
+  /** Returns the instances that have a Trellis container. */
   instances(): string[] {
     return this.#seen.all().map(({ labels }) => labels[label.instance] ?? '');
   }
@@ -138,7 +141,7 @@ export class Observer {
     this.changed();
   }
 
-  /** Looks at everything now, and again at every interval. */
+  /** Runs a full scan now and then periodically. */
   start(): void {
     void this.look();
     this.#lookTimer = setInterval(() => void this.look(), this.#config.lookIntervalMs);
@@ -154,7 +157,7 @@ export class Observer {
     await this.#looking;
   }
 
-  /** Something may have changed: publish soon. */
+  /** Schedules publishing the status fact after a possible change. */
   changed(): void {
     if (this.#isStopped || this.#publishTimer !== null) return;
     this.#publishTimer = setTimeout(() => {
@@ -163,11 +166,11 @@ export class Observer {
     }, publishDelay(this.#containers.busyCount));
   }
 
-  /** An event of a container of ours. */
+  /** Handles an engine event for a Trellis container. */
   onEvent(event: EngineEvent): void {
     if (!isOurs(event.labels, this.#context.self)) return;
     if (event.action === 'destroy') {
-      // A clean-up such as `docker system prune` takes networks that nothing uses as well.
+      // Recheck the network, because a cleanup such as `docker system prune` also removes unused networks.
       this.#network.doubt();
       this.#seen.delete(event.id);
       this.#health.watch((instance) => this.#desired(instance));
@@ -191,13 +194,13 @@ export class Observer {
       .then(() => this.#afterEvent(event.id));
   }
 
-  /** Events may have been lost: nothing remembered is trusted. */
+  /** Discards cached state and rescans, because events may have been lost. */
   relist(): void {
     this.#seen.doubt();
     void this.look();
   }
 
-  /** Full look; calls during one make it look once more afterwards. Never rejects. */
+  /** Runs a full scan. Calls during a scan trigger one more scan afterward. Never rejects. */
   look(): Promise<void> {
     if (this.#looking !== null) {
       this.#lookAgain = true;
@@ -268,7 +271,7 @@ export class Observer {
   }
 
   #publish(): void {
-    // Before the first view nobody knows ports, and before the first probe nobody knows health.
+    // Do not publish yet: ports are unknown until the first desired state arrives, and health until the first probe.
     if (this.#view === null) return;
     if (this.#published === '' && !this.#isReadyToSpeak()) return this.changed();
     const volumes = this.#volumes.facts();
@@ -284,7 +287,10 @@ export class Observer {
     this.#context.publish({ ...this.#fact, atMs: this.#context.clock.wallMs() });
   }
 
-  /** The first fact after a start waits, within bounds, for what would change it at once: the first look and health. */
+  /**
+   * Whether the first status fact after a start may be published. It waits a limited time for the first scan and health
+   * probes, which would change it immediately.
+   */
   #isReadyToSpeak(): boolean {
     const nowMs = this.#context.clock.monotonicMs();
     this.#firstChangeMs ??= nowMs;
@@ -302,7 +308,7 @@ export class Observer {
     };
   }
 
-  /** The end of a job is read from its storage, which is up to date only on the host that holds the lease. */
+  /** Returns a job's result. It is read from the job's storage, which is only up to date on the lease holder. */
   #endOf(instance: DesiredInstance, view: DesiredView): InstanceEnd | null {
     const lease = instance.exclusive?.lease;
     const isHere = lease === undefined || this.#gates.stateOf(lease) === 'open';
@@ -342,12 +348,15 @@ export class Observer {
   }
 }
 
-/** Milliseconds; a single container, such as one that takes over, is told of at once. */
+/**
+ * Returns the publish delay in milliseconds. A change to a single container, such as a failover, is published almost
+ * immediately.
+ */
 export function publishDelay(busyCount: number): number {
   return Math.min(publishDelayMsMax, publishDelayMs * Math.max(1, busyCount));
 }
 
-/** Beginnings of the actions after which a container may be in another state. */
+/** Prefixes of the event actions that may change a container's state. */
 const relevant = [
   'create',
   'start',
@@ -362,10 +371,10 @@ const relevant = [
   'health_status',
 ] as const;
 const unhealthy = 'health_status: unhealthy';
-/** Whether it runs after an event. */
+/** Whether a container is running after each kind of event. */
 const outcomeOf: Readonly<Record<string, boolean>> = { start: true, die: false, stop: false };
 
-/** 'Up 3 minutes (healthy)': the time passes, the word in brackets counts. */
+/** Extracts the health from a status such as 'Up 3 minutes (healthy)', ignoring the uptime, which always changes. */
 function healthIn(status: string): string {
   return /\((healthy|unhealthy|health: starting|Paused)\)/.exec(status)?.[1] ?? '';
 }

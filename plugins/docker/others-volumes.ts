@@ -1,6 +1,6 @@
 /**
- * Volumes that somebody else has made, such as Docker Compose. A project that is new to the cluster may have all its data in them.
- * Without a name they belong to one container, and without files they matter to nobody.
+ * Lists volumes that were not created by Trellis, such as those of Docker Compose. A project that is being moved into
+ * the cluster may have all its data in them. Anonymous and empty volumes are ignored.
  */
 import { opendir } from 'node:fs/promises';
 import type { VolumeInspectInfo } from 'dockerode';
@@ -10,7 +10,7 @@ import { label } from './labels.ts';
 
 const listedMax = 1_000;
 
-/** Rejects as the engine does. */
+/** Rejects if the engine call fails. */
 export async function othersVolumes(engine: Engine): Promise<OthersVolume[]> {
   const { Volumes: all } = await engine.call('list volumes', (signal) =>
     engine.docker.listVolumes({ abortSignal: signal } as object),
@@ -32,22 +32,22 @@ export async function othersVolumes(engine: Engine): Promise<OthersVolume[]> {
   return found;
 }
 
-/** Engines say null for both maps where there is nothing in them. */
+/** A listed volume. Engines return null instead of an empty map for labels and options. */
 type Listed = Pick<VolumeInspectInfo, 'Name' | 'Driver' | 'Mountpoint'> & {
   readonly Labels: Readonly<Record<string, string>> | null;
   readonly Options?: Readonly<Record<string, string>> | null;
 };
 
-/** Null: the files are on another machine, or in memory. */
+/** Returns the directory that contains a volume's files, or null if they are on another machine or in memory. */
 function directoryOf({ Driver, Mountpoint, Options }: Listed): string | null {
   if (Driver !== 'local') return null;
   const device = Options?.['device'];
   if (device === undefined) return Mountpoint;
-  // Mounted at its place only while a container has it.
+  // A bind-backed volume is only mounted while a container uses it, so use its source directory.
   return /(^|,)r?bind(,|$)/.test(Options?.['o'] ?? '') ? device : null;
 }
 
-/** A directory that this process cannot look into may be full. */
+/** Whether a directory may contain files. An unreadable directory is assumed to. */
 async function mayHaveFiles(directory: string): Promise<boolean> {
   try {
     for await (const _ of await opendir(directory)) return true;

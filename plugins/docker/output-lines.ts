@@ -1,16 +1,16 @@
 /**
- * From an engine's log to whole lines with their times. Pure.
+ * Parses an engine's log stream into complete lines with timestamps. No side effects.
  *
- * The engine puts the time before every entry. An entry is a line, or a piece of a long one: all pieces of a line have its time. What a
- * program wrote last may lack its line feed, and the next entry follows at once. Each entry is a frame of its own, except where there
- * is a terminal: there only line feeds tell.
+ * The engine prefixes every entry with a timestamp. An entry is a line or a piece of a long line, and all pieces of a
+ * line have the same timestamp. A process's last output may lack a line feed, so the next entry follows directly. Each
+ * entry is a separate frame, except with a TTY, where only line feeds separate entries.
  */
 import { exactMoment } from '../shared/moments.ts';
 import type { OutputLine } from '../api.ts';
 
-/** More of a line is left out. */
+/** Lines are truncated to this length. */
 export const lineBytesMax = 64 << 10;
-/** Longer than any time that an engine writes. */
+/** Longer than any timestamp that an engine writes. */
 const stampBytesMax = 40;
 const blank = 0x20;
 const lineFeed = 0x0a;
@@ -18,11 +18,11 @@ const lineFeed = 0x0a;
 export interface LogPiece {
   readonly stream: 'stdout' | 'stderr';
   readonly bytes: Uint8Array;
-  /** Begins a frame. Absent where there are none. */
+  /** True if this piece starts a frame. Omitted for unframed (TTY) output. */
   readonly isFirst?: boolean;
 }
 
-/** With how many entries of the log went into it. */
+/** A log line with the number of log entries that it was assembled from. */
 export interface ReadLine extends OutputLine {
   readonly entries: number;
 }
@@ -35,9 +35,9 @@ export async function* readLines(pieces: AsyncIterable<LogPiece>): AsyncGenerato
 
 class LineReader {
   readonly #stream: LogPiece['stream'];
-  /** Of the entry that begins; null: its text is being read. */
+  /** The timestamp bytes read so far for the current entry, or null while its text is being read. */
   #stamp: Buffer | null = Buffer.alloc(0);
-  /** Of the line that is being read; null: none is. */
+  /** The timestamp of the current line, or null between lines. */
   #at: string | null = null;
   #parts: Uint8Array[] = [];
   #bytes = 0;
@@ -69,7 +69,7 @@ class LineReader {
     }
   }
 
-  /** No more comes of the line that is being read. */
+  /** Emits the current line, which is now complete. */
   *end(): Generator<ReadLine> {
     if (this.#at === null) return;
     yield {
@@ -95,17 +95,17 @@ class LineReader {
 
   #take(bytes: Uint8Array): void {
     const room = lineBytesMax - this.#bytes;
-    // A copy: the piece it lies in may be megabytes.
+    // Copy the bytes, so that they do not keep a multi-megabyte chunk in memory.
     if (room > 0 && bytes.length > 0) this.#parts.push(Uint8Array.from(bytes.subarray(0, room)));
     this.#bytes += Math.min(room, bytes.length);
     this.#leftOut += Math.max(0, bytes.length - room);
   }
 
   #text(at: string): string {
-    // The cut may go through a letter, which is left out then.
+    // Truncation may split a multi-byte character, which is then dropped.
     const decoder = new TextDecoder();
     const text = decoder.decode(Buffer.concat(this.#parts), { stream: this.#leftOut > 0 });
-    // With a terminal, the pieces of a long line are told apart by their time alone.
+    // With a TTY, the pieces of a long line are separated only by their repeated timestamp, so remove it.
     const whole = this.#entries > 1 ? text : text.replaceAll(`${at} `, '');
     return whole.replace(/\r$/, '') + (this.#leftOut > 0 ? '…' : '');
   }

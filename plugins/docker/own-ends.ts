@@ -1,21 +1,24 @@
 /**
- * Containers that Trellis ends itself, or whoever guards their lease: however their program takes it, that is no failure. Kept on
- * disk, because a daemon that is started anew finds an exit code of 137 and nobody who says why.
+ * Records which containers Trellis or the guard process stopped on purpose, so that their exit never counts as a
+ * failure. The record is saved to disk, because a restarted daemon would otherwise find exit code 137 with no
+ * explanation.
  */
 import type { PluginContext } from '../api.ts';
 import { readJson, writeFileAtomic } from './files.ts';
 
 interface OwnEnd {
-  /** When it was last known to be ended. */
+  /** The latest time at which the container was known to be stopped. */
   readonly atMs: number;
-  /** The container was started since: late news of an end before that is ours, and later ends are its own. */
+  /**
+   * True if the container has been started since. Exits before `atMs` still count as intended, but later ones do not.
+   */
   readonly isOver: boolean;
 }
 
 export class OwnEnds {
   readonly #path: string;
   readonly #context: Pick<PluginContext, 'clock' | 'log'>;
-  /** By container; as many as there are containers of ours. */
+  /** The intended stops by container ID, with at most one entry per Trellis container. */
   readonly #ends = new Map<string, OwnEnd>();
   #writing = Promise.resolve();
   #isForgotten = false;
@@ -29,14 +32,14 @@ export class OwnEnds {
       if (typeof id === 'string') this.#ends.set(id, { atMs: 0, isOver: false });
   }
 
-  /** Call before Trellis ends a container: until its next start, its ends are ours. */
+  /** Call this before Trellis stops a container. Its exits count as intended until its next start. */
   add(id: string): void {
     const isKnown = this.isExpected(id);
     this.#ends.set(id, { atMs: this.#context.clock.wallMs(), isOver: false });
     if (!isKnown) this.#write();
   }
 
-  /** Takes `add` back: the container was not ended by Trellis after all. */
+  /** Reverts `add`, because Trellis did not stop the container after all. */
   remove(id: string): void {
     if (this.#ends.delete(id)) this.#write();
   }
@@ -45,7 +48,7 @@ export class OwnEnds {
     return this.#ends.get(id)?.isOver === false;
   }
 
-  /** Is an end of that time one of ours? */
+  /** Whether the container's exit at this time was intended. */
   has(id: string, atMs: number): boolean {
     const own = this.#ends.get(id);
     if (own === undefined || own.isOver) return own !== undefined && atMs <= own.atMs;
@@ -66,7 +69,7 @@ export class OwnEnds {
     if (gone.length > 0) this.#write();
   }
 
-  /** One after the other, so that the newest is what stays. */
+  /** Queues a write. Writes run in order, so the newest state wins. */
   #write(): void {
     if (this.#isForgotten) return;
     this.#writing = this.#writing
@@ -79,13 +82,16 @@ export class OwnEnds {
       );
   }
 
-  /** The host leaves. The engine goes on telling of containers that were removed, and their file would come back. */
+  /**
+   * Stops writing the file when the host leaves the cluster. Late events about removed containers would otherwise
+   * recreate it.
+   */
   async forget(): Promise<void> {
     this.#isForgotten = true;
     await this.#writing;
   }
 
-  /** All that was said so far is on disk, or could not be written. */
+  /** Resolves when all queued writes have finished or failed. */
   written(): Promise<void> {
     return this.#writing;
   }
