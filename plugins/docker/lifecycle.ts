@@ -397,7 +397,7 @@ export function foreign(container: string, id: string): PluginError {
   return new PluginError(
     'CONTAINER_FOREIGN',
     { container, id },
-    `container ${container} exists and is not ours`,
+    `container ${container} already exists and is not managed by this Trellis host`,
   );
 }
 

@@ -184,7 +184,7 @@ function isSame(a: Program, b: Program | undefined): boolean {
 function faultWords(ports: readonly number[], open: readonly Listener[]): string {
   const local = open.find(({ port }) => ports.includes(port));
   if (local !== undefined)
-    return `listens on port ${local.port} only at 127.0.0.1, where nobody else reaches it`;
+    return `port ${local.port} is bound only to 127.0.0.1 and is unreachable from outside the container`;
   const others = [...new Set(open.flatMap(({ port, isLocal: own }) => (own ? [] : [port])))];
   const nothing = `nothing listens on ${portsText(ports)}`;
   return others.length === 0 ? nothing : `${nothing}, only on ${portsText(others)}`;

@@ -102,7 +102,7 @@ export class LocalImages {
 
   async name(reference: string, tag: string): Promise<void> {
     const [repo, name] = splitTag(tag);
-    await this.#engine.call(`name image ${tag}`, (signal) =>
+    await this.#engine.call(`tag image ${tag}`, (signal) =>
       this.#engine.docker.getImage(reference).tag({ repo, tag: name, abortSignal: signal }),
     );
   }

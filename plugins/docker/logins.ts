@@ -77,7 +77,7 @@ async function readConfig(path: string): Promise<Config | null> {
     return JSON.parse(await readFile(path, 'utf8')) as Config;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
-    throw new Error(`logins in ${path} cannot be read: ${(error as Error).message}`, {
+    throw new Error(`cannot read registry credentials from ${path}: ${(error as Error).message}`, {
       cause: error,
     });
   }
@@ -86,12 +86,15 @@ async function readConfig(path: string): Promise<Config | null> {
 /** Gets credentials from a credential helper, or returns null if it has none for this server. */
 async function askHelper(helper: string, server: string): Promise<Login | null> {
   const name = `docker-credential-${helper}`;
-  if (!/^[A-Za-z0-9._-]+$/.test(name)) throw new Error(`${helper} is no name of a login helper`);
+  if (!/^[A-Za-z0-9._-]+$/.test(name))
+    throw new Error(`${helper} is not a valid credential helper name`);
   const { code, stdout, stderr } = await run(name, server);
   if (code !== 0) {
     const output = `${stdout}\n${stderr}`;
     if (/credentials not found/i.test(output)) return null;
-    throw new Error(`${name} has no login for ${server}: ${output.trim().slice(0, 200)}`);
+    throw new Error(
+      `${name} failed to get credentials for ${server}: ${output.trim().slice(0, 200)}`,
+    );
   }
   const { Username: username = '', Secret: password = '' } = parseCredentials(name, stdout);
   return username === '<token>'

@@ -104,6 +104,6 @@ function processSettings(
 
 function idOf(service: string, { joined }: NetworkPlace): string {
   const id = joined?.get(service);
-  if (id === undefined) throw new Error(`the container of ${service} is not known`);
+  if (id === undefined) throw new Error(`cannot find the container of service ${service}`);
   return id;
 }

@@ -170,7 +170,7 @@ export class NetworkVolumes {
     const problem = networkVolumeProblem({ ...volume, options });
     if (problem === null) return options;
     const reason = `${this.hostName} cannot mount ${describe(volume)}: ${problem}`;
-    throw new PluginError('CONFLICT', { reason, todo: 'correct `driver_opts`' }, reason);
+    throw new PluginError('CONFLICT', { reason, todo: 'fix `driver_opts`' }, reason);
   }
 
   /**
@@ -208,10 +208,16 @@ export class NetworkVolumes {
 const advice: readonly (readonly [RegExp, string])[] = [
   [/no such device/, "install the kernel's nfs or cifs module on this host"],
   [/permission denied/, 'check the user name and password, and that the server allows this host'],
-  [/not permitted/, 'let root change owners on the share, or mount the volume with `nocopy`'],
+  [
+    /not permitted/,
+    'allow root to change file owners on the share, or mount the volume with `nocopy`',
+  ],
   [/no such file/, 'check that the server exports this path'],
   [/timed out|refused|unreachable|no route|is down|in progress/, 'check that the server is up'],
-  [/invalid argument|no such host/, "check the mount options, and give the server's `addr=`"],
+  [
+    /invalid argument|no such host/,
+    "check the mount options, and set the server's address with `addr=`",
+  ],
 ];
 
 function describe(volume: NetworkVolume): string {

@@ -116,7 +116,7 @@ export class Network {
       refused.push(reason);
     }
     throw conflict(
-      `no free private network for ${this.name}: ${refused[0] ?? 'every candidate collides with a route'}`,
+      `no free private subnet for network ${this.name}: ${refused[0] ?? 'every candidate overlaps an existing route'}`,
     );
   }
 
@@ -129,7 +129,7 @@ export class Network {
     const next = allocate(reclaim(this.#allocation, claims), wanted);
     if (next === null)
       throw conflict(
-        `${wanted.length} instances do not fit into network ${this.#allocation.subnet}`,
+        `subnet ${this.#allocation.subnet} is too small for ${wanted.length} instances`,
       );
     if (next === this.#allocation) return;
     await writeFileAtomic(this.#path, JSON.stringify(next));
@@ -156,7 +156,10 @@ export class Network {
       );
       const labels = (network.Labels ?? {}) as Record<string, string>;
       const isOurs = Object.entries(this.#labels).every(([key, value]) => labels[key] === value);
-      if (!isOurs) throw conflict(`network ${this.name} exists and is not ours`);
+      if (!isOurs)
+        throw conflict(
+          `network ${this.name} already exists and is not managed by this Trellis host`,
+        );
       const subnet = (network.IPAM?.Config as { Subnet?: string }[] | undefined)?.[0]?.Subnet;
       if (subnet === undefined) throw conflict(`network ${this.name} has no subnet`);
       return subnet;
@@ -225,5 +228,5 @@ export class Network {
 }
 
 function conflict(reason: string): PluginError {
-  return new PluginError('CONFLICT', { reason, todo: 'see `trellis doctor`' }, reason);
+  return new PluginError('CONFLICT', { reason, todo: 'run `trellis doctor`' }, reason);
 }

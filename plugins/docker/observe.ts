@@ -256,7 +256,7 @@ export class Observer {
     this.changed();
     const instance = seen?.labels[label.instance] ?? '';
     if (seen?.state === 'running' && this.#containers.inPlace.isUnwatched(instance))
-      this.#context.requestReconcile(`${seen.name} is to be watched`);
+      this.#context.requestReconcile(`${seen.name} needs readiness monitoring`);
     if (seen === undefined || seen.state === 'running' || seen.isLooping) return;
     this.#wantReconcile(seen.name, `${seen.name} is ${seen.state}`);
   }
