@@ -1,6 +1,7 @@
 /**
- * Deterministic CBOR (RFC 8949 core rules via cborg): equal values give equal bytes, so hashes and signatures are stable.
- * Received bytes are kept and forwarded as they came, never re-encoded: that is how fields of a newer version survive.
+ * Deterministic CBOR (the RFC 8949 core rules, via cborg). Equal values encode to equal bytes, so hashes and signatures
+ * are stable. Received bytes are stored and forwarded without re-encoding, which preserves fields added by newer
+ * releases.
  */
 import { Tokenizer, decode as cborDecode, encode as cborEncode } from 'cborg';
 
@@ -11,38 +12,41 @@ const decodeOptions = {
   strict: true,
 } as const;
 
-/** `undefined` properties are left out. */
+/** Encodes a value as CBOR, omitting `undefined` properties. */
 export function encode(value: unknown): Uint8Array {
   return cborEncode(value, { ignoreUndefinedProperties: true });
 }
 
-/** Peer bytes are values, never throws: null when they are not exactly one item in canonical form. */
+/** Decodes bytes from a peer. Never throws: returns null unless the input is exactly one canonical CBOR item. */
 export function decode(bytes: Uint8Array): unknown {
   try {
     return cborDecode(bytes, decodeOptions) as unknown;
   } catch {
-    // Garbage from a peer is an expected input; the caller counts and drops it.
+    // Malformed input from a peer is expected. The caller counts and drops it.
     return null;
   }
 }
 
-/** One byte can decode to an object, so a frame of a few megabytes could take a gigabyte. Real frames have far fewer items. */
+/**
+ * Limits the items in a frame. A single byte can decode to an object, so a frame of a few megabytes could use a
+ * gigabyte of memory. Legitimate frames have far fewer items.
+ */
 const frameItemsMax = 500_000;
 
-/** As `decode`, and null for a frame with too many items. */
+/** Like `decode`, but also returns null if the frame has too many items. */
 export function decodeFrame(frame: Uint8Array): unknown {
   if (frame.length <= frameItemsMax) return decode(frame);
   const tokens = new Tokenizer(frame, decodeOptions);
   try {
     for (let items = 0; !tokens.done(); tokens.next()) if (++items > frameItemsMax) return null;
   } catch {
-    // Garbage, as in `decode`.
+    // The frame is not valid CBOR.
     return null;
   }
   return decode(frame);
 }
 
-/** Compares byte strings as unsigned bytes, shorter first on a tie. The one order used for hashes and keys. */
+/** Compares byte strings as unsigned bytes; a prefix sorts first. All hashes and keys use this order. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i++) {
@@ -52,7 +56,9 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return a.length - b.length;
 }
 
-/** Compares strings by code unit: the only string order in the core (never a locale). */
+/**
+ * Compares strings by UTF-16 code unit. Core code always uses this order so that results never depend on the locale.
+ */
 export function compareText(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }

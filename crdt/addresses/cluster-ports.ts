@@ -1,7 +1,7 @@
 /**
- * Fixed ports that every host of the environment answers on, or whichever host has an address: such a port has one owner in the whole
- * environment. A port that is open on one host alone is in nobody's way: there the number leads to that service, elsewhere to the
- * owner. Pure.
+ * Finds conflicts between fixed ports that are published on every host or bound to a specific IP address. Only one
+ * service in an environment can own such a port. A port published on a single host does not conflict with it: on that
+ * host the number reaches the local service, and on other hosts it reaches the owner.
  */
 import { compareText } from '../codec.ts';
 import { isHostAddress } from './host-address.ts';
@@ -11,30 +11,33 @@ import { doMeet, placeOf, portText } from './port-places.ts';
 import type { PortPlace } from './port-places.ts';
 
 export interface PortClash {
-  /** As `portText` writes it. */
+  /** The port in the format of `portText`, such as '8080/tcp'. */
   readonly port: string;
   readonly owner: Service;
-  /** Also wants it, here or there. */
+  /** The service that requests the same port as the owner. */
   readonly other: Service;
 }
 
 interface Claimant {
   readonly service: Service;
   readonly place: PortPlace;
-  /** Every host answers on it. */
+  /** Whether the port is published on every host. */
   readonly isShared: boolean;
-  /** For people. */
+  /** The port as shown in messages. */
   readonly text: string;
 }
 
 interface ClashOptions {
-  /** Had the port before, and keeps it; of those that are equal in this the first by name has it. */
+  /** Whether the service already had this port and therefore keeps it. Ties go to the first service by name. */
   readonly isFirst?: (service: Service, port: string) => boolean;
-  /** Hosts of earlier releases may be there, which give such a port to nobody else anywhere. Absent: no. */
+  /**
+   * Whether the environment may have hosts on older releases, which reserve such a port for one service on all hosts.
+   * Defaults to false.
+   */
   readonly isWide?: boolean;
 }
 
-/** Sorted. */
+/** Returns the port conflicts between services, sorted by port and service name. */
 export function clusterPortClashes(
   services: Iterable<Service>,
   { isFirst = () => false, isWide = false }: ClashOptions = {},
@@ -62,7 +65,7 @@ export function clusterPortClashes(
         compareText(a.name, b.name) ||
         compareText(a.id, b.id),
     );
-    // A service number leads to its service on every host, however far the port itself reaches.
+    // A service number routes to its service on every host, regardless of where the port itself is published.
     const isOld = isWide || isServiceNumber(Number.parseInt(port, 10));
     clashes.push(...clashesAmong(sorted, isOld ? areInTheWay(isShared) : areOne));
   }
@@ -78,7 +81,10 @@ const areOne: Meeting = (a, b) =>
     ? a.isShared && b.isShared
     : isHostAddress(a.place) && a.place === b.place;
 
-/** As earlier releases see it. `isShared`: one of all is answered by every host. A port at an address may be on any host, too. */
+/**
+ * The conflict rule of older releases. `isShared` is true if any of the services publishes the port on every host. A
+ * port bound to an IP address can also be on any host.
+ */
 function areInTheWay(isShared: boolean): Meeting {
   return ({ place: a }, { place: b }) =>
     (isShared || isHostAddress(a) || isHostAddress(b)) && doMeet(a, b);
@@ -94,12 +100,15 @@ function clashesAmong(sorted: readonly Claimant[], doClash: Meeting): readonly P
   });
 }
 
-/** Of what is said against a file: is all of it that somebody else has a port? Then the file is as good as any. */
+/** Whether every validation error of a file is a port conflict, in which case the file itself is valid. */
 export function arePortsTaken(messages: readonly string[]): boolean {
   return messages.length > 0 && messages.every((text) => takenPort.test(text));
 }
 
-/** As here, and wherever else a port is refused for its owner. */
+/**
+ * Matches the port conflict message of this module and of every other check that rejects a port because it has an
+ * owner.
+ */
 const takenPort = /\bport \S+( of \S+)? belongs to /;
 
 export function clashWords({ port, owner, other }: PortClash): string {

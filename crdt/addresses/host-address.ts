@@ -1,18 +1,25 @@
-/** Addresses that a port is bound to: each belongs to one host at a time, and may go to another one. Pure. */
+/**
+ * Parses the IP addresses that a port can be bound to. An address belongs to one host at a time but can move to another
+ * host.
+ */
 
-/** In the one way in which it is stored: '192.168.1.5', '2001:db8::5'. */
+/** An IP address in its canonical stored form, such as '192.168.1.5' or '2001:db8::5'. */
 export type HostAddress = `${string}.${string}` | `${string}:${string}`;
 
 export const addressWords = 'an address of a host, such as 192.168.1.5';
 
-/** Null: it is none, or one that every host has. IPv6 also in brackets. */
+/**
+ * Parses a host IP address; IPv6 may be in brackets. Returns null for invalid input and for addresses that every host
+ * has, such as loopback.
+ */
 export function readHostAddress(text: string): HostAddress | null {
   if (/^\d+(\.\d+){3}$/.test(text)) return isIpv4(text) ? (text as HostAddress) : null;
   const [, bare] = /^\[?([\da-f:]*:[\da-f:]*)\]?$/i.exec(text) ?? [];
   const groups = bare === undefined ? null : groupsOf(bare.toLowerCase());
   if (groups === null) return null;
   const [first = 0] = groups;
-  // Unspecified, loopback and mapped IPv4 addresses; those of a link mean nothing without it, and those of groups are no host's.
+  // Rejects unspecified, loopback and IPv4-mapped addresses. Link-local addresses are meaningless without an interface,
+  // and multicast addresses identify no host.
   const isCommon = groups.slice(0, 5).every((group) => group === 0);
   return isCommon || (first & 0xff_c0) === 0xfe_80 || first >= 0xff_00 ? null : written(groups);
 }
@@ -21,12 +28,12 @@ export function isHostAddress(value: unknown): value is HostAddress {
   return typeof value === 'string' && /[.:]/.test(value) && readHostAddress(value) === value;
 }
 
-/** As addresses stand before a port: '[2001:db8::5]'. */
+/** Puts an IPv6 address in brackets so that a port can follow it: '[2001:db8::5]'. */
 export function bracketed(address: HostAddress): string {
   return address.includes(':') ? `[${address}]` : address;
 }
 
-/** Of one host: neither all of them, nor loopback, nor a group. */
+/** Whether the text is an IPv4 address of a single host: not the wildcard, loopback or multicast. */
 function isIpv4(text: string): boolean {
   const parts = text.split('.');
   const [first = 0] = parts.map(Number);
@@ -46,7 +53,7 @@ export function groupsOf(text: string): readonly number[] | null {
     : null;
 }
 
-/** RFC 5952: the longest run of zeros, and of equal ones the first, is left out. */
+/** Formats an IPv6 address according to RFC 5952, which omits the first of the longest runs of zeros. */
 export function written(groups: readonly number[]): HostAddress {
   const text = groups.map((group) => group.toString(16)).join(':');
   const runs = text.match(/\b0(:0)+\b/g) ?? [];

@@ -1,8 +1,9 @@
 /**
- * Ports and the like that a service has on its host for itself, so that no other one can have them there. Pure.
+ * Computes the ports and similar resources that a service uses exclusively on its host.
  *
- * A port of 127.0.0.1, or of one address, is another one than the same number at all addresses: rules of the host lead each to its own
- * service. In the network of the host they are one, since the program itself listens at all addresses.
+ * A port on 127.0.0.1 or on one specific address is distinct from the same port on all addresses, because packet filter
+ * rules route each to its own service. With host networking they are the same port, because the process itself listens
+ * on all addresses.
  */
 import { narrowPortsLevel } from '../levels.ts';
 import type { ImageEntry } from '../model.ts';
@@ -16,13 +17,16 @@ export interface Claimant {
   readonly networkMode?: string;
 }
 
-/** One thing that a host has only once. */
+/** A resource, such as a port, that only one service on a host can use. */
 export interface HostClaim {
-  /** A port as '8080/tcp' or '127.0.0.1:8080/tcp', 'host/IMAGE' for the network of the host. */
+  /** A port such as '8080/tcp' or '127.0.0.1:8080/tcp', or 'host/IMAGE' for an image that uses host networking. */
   readonly key: string;
-  /** Nobody has said it of this service: its image declares the port, or another service has the same image. */
+  /**
+   * Whether the claim is inferred instead of configured: the image declares the port, or another service uses the same
+   * image.
+   */
   readonly isGuessed: boolean;
-  /** Every host answers on the port, wherever the service runs. */
+  /** Whether the port is published on every host, regardless of where the service runs. */
   readonly isEverywhere: boolean;
 }
 
@@ -32,29 +36,38 @@ export interface Claimed extends HostClaim {
 
 export type ClaimsOf = (service: Service) => readonly HostClaim[];
 
-/** Nobody has said which ports it has in the network of its host: those that its image declares, as far as they are known. */
+/**
+ * Whether a service uses host networking without listing any ports. It is then assumed to use the ports that its image
+ * declares, if those are known.
+ */
 export function hasImagePorts({ networkMode, ports = [] }: Claimant): boolean {
   return networkMode === 'host' && ports.length === 0;
 }
 
-/** In the network of their host two of one image want the same ports, whether somebody has said which or not. Null: it has its own network. */
+/**
+ * Returns the claim that keeps two host-network services with the same image apart, because they would use the same
+ * ports even if none are listed. Returns null for other network modes.
+ */
 export function imageClaim({ networkMode, image }: Claimant): string | null {
   return networkMode === 'host' ? `host/${image}` : null;
 }
 
-/** `port`: as '8080/tcp'. */
+/** Returns the claim key for a port such as '8080/tcp' on the loopback address. */
 export function loopbackKey(port: string): string {
   return `127.0.0.1:${port}`;
 }
 
-/** A release that works here keeps a number for one service at all addresses of a host, and in the whole environment where one is everywhere. */
+/**
+ * Whether any host runs an older release that reserves a port number for one service on all of a host's addresses, and
+ * in the entire environment if the port is published on every host.
+ */
 export function areNarrowPortsUnknown(hosts: readonly Pick<PlanHost, 'level'>[]): boolean {
   return hosts.some(({ level = narrowPortsLevel }) => level < narrowPortsLevel);
 }
 
 /**
- * Claims of services, given the images that the cluster keeps. Inputs of a plan have all of these, so that every host finds the same.
- * `hosts`: of the plan.
+ * Returns a function that lists the host resources a service claims. `images` and `hosts` come from the plan's inputs,
+ * so every host computes the same claims.
  */
 export function claimsWith(
   images: readonly Pick<ImageEntry, 'reference' | 'ports'>[] = [],
@@ -94,15 +107,19 @@ export function claimsWith(
 }
 
 /**
- * Whether both may be on one host. Services that follow one storage are written by one author for one host, and many images declare more
- * ports than their programs use. A port that every host answers on would leave no host to whoever only declares it.
+ * Whether two services that claim the same resource may still share a host. Many images declare more ports than they
+ * use, so an inferred claim is ignored between services that follow the same storage, which were designed for one host.
+ * It is also ignored against a port published on every host, which would otherwise leave no eligible host.
  */
 export function mayShare(claim: Claimed, other: Claimed): boolean {
   if (!claim.isGuessed && !other.isGuessed) return false;
   return claim.isEverywhere || other.isEverywhere || areOneProject(claim.service, other.service);
 }
 
-/** One of the two services may find the port taken, which nobody can tell before: they go to different hosts where there are several. */
+/**
+ * Whether two services might conflict over a port in a way that cannot be known in advance. They are placed on
+ * different hosts if possible.
+ */
 export function isDoubtful(claim: Claimed, other: Claimed): boolean {
   return (claim.isGuessed || other.isGuessed) && !areOneProject(claim.service, other.service);
 }
@@ -111,7 +128,10 @@ function areOneProject({ follows }: Service, other: Service): boolean {
   return follows !== undefined && follows === other.follows;
 }
 
-/** Why a service cannot have it on a host where `holder` does; completes 'h1 …'. */
+/**
+ * Explains why a service cannot get a resource that the service `holder` uses on a host. The result follows the host
+ * name in a message.
+ */
 export function claimWords({ key, isGuessed }: HostClaim, holder: string): string {
   if (key.startsWith('host/')) return `has ${holder} in its network, with the same image`;
   const [port] = key.split('/');

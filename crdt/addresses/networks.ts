@@ -1,9 +1,12 @@
-/** Networks as people write them in lists of who may come in: '10.0.0.0/8', '2001:db8::/32', or a single address. Pure. */
+/** Parses the networks in an allowlist: '10.0.0.0/8', '2001:db8::/32' or a single address. */
 import { groupsOf, written } from './host-address.ts';
 
 export const networkWords = 'a network such as 10.0.0.0/8 or 2001:db8::/32, or one address';
 
-/** In the one way in which it is stored: with its length, and without bits of a host. Null: it is none. */
+/**
+ * Normalizes a network to its stored form, with a prefix length and the host bits cleared. Returns null if it is
+ * invalid.
+ */
 export function readNetwork(text: string): string | null {
   const [, address = '', length] =
     /^\[?([\d.]+|[\da-f:]+)\]?(?:\/(\d{1,3}))?$/.exec(text.trim().toLowerCase()) ?? [];
@@ -24,7 +27,10 @@ export function isNetwork(value: unknown): value is string {
   return typeof value === 'string' && readNetwork(value) === value;
 }
 
-/** A leading zero means octal to some programs and nothing to others, so it is refused. */
+/**
+ * Parses the octets of an IPv4 address. Leading zeros are rejected, because some programs read them as octal and others
+ * ignore them.
+ */
 export function octetsOf(text: string): readonly number[] | null {
   const parts = text.split('.');
   const isGood = parts.every((part) => /^(0|[1-9]\d{0,2})$/.test(part) && Number(part) <= 255);

@@ -1,7 +1,7 @@
 /**
- * Service numbers: every (service, port) has one number, 20000 to 29999, that leads to it on every host. It is allocated
- * once, by the edit that adds the port, and recorded in the settings. Two sides of a partition may record one number
- * twice; then everybody moves the same one of the two until an edit records it anew.
+ * Allocates service numbers. Every port of a service has a number from 20000 to 29999 that routes to it on every host.
+ * The edit that adds the port allocates the number and records it in the settings. If both sides of a network partition
+ * allocate the same number, all hosts reassign the same one of the two ports until an edit records a new number.
  */
 import { compareText } from '../codec.ts';
 import { hash32 } from '../hash32.ts';
@@ -11,7 +11,7 @@ import type { PortReach } from '../objects.ts';
 export const numberMin = 20_000;
 export const numberMax = 29_999;
 
-/** Whole numbers that are given out to owners, each to one. */
+/** A range of integers, each of which can be allocated to one owner. */
 export interface NumberRange {
   readonly min: number;
   readonly count: number;
@@ -19,7 +19,10 @@ export interface NumberRange {
 
 const serviceNumbers: NumberRange = { min: numberMin, count: numberMax - numberMin + 1 };
 
-/** The first free number from the owner's own place on, null when all are taken. `key`: of a port '<service>/<port>'. */
+/**
+ * Returns the first free number at or after the position that `key` hashes to, or null if all are taken. The key of a
+ * port is '<service>/<port>'.
+ */
 export function freeNumber(
   key: string,
   taken: { has(number: number): boolean },
@@ -29,25 +32,28 @@ export function freeNumber(
 }
 
 export interface ResolvedNumbers {
-  /** Every key of `live` that could be given one, sorted by key. */
+  /** The number of every key in `live` that could be assigned one, sorted by key. */
   readonly numbers: ReadonlyMap<string, number>;
-  /** Keys whose recorded number was somebody else's too. */
+  /** Keys that were reassigned because another key had the same recorded number. */
   readonly moved: readonly {
     readonly key: string;
     readonly other: string;
     readonly number: number;
   }[];
-  /** Keys for which there is no number left. */
+  /** Keys that got no number because the range is exhausted. */
   readonly without: readonly string[];
 }
 
 interface NumberOptions {
   readonly range?: NumberRange;
-  /** Numbers that people chose: they have them before everybody else. Absent: none. */
+  /** Numbers that users chose explicitly. They take priority over allocated numbers. */
   readonly chosen?: ReadonlyMap<string, number>;
 }
 
-/** Deterministic in its arguments as sets: order plays no part. Of two owners of one number the lower key keeps it. */
+/**
+ * Assigns a unique number to each live key. The result does not depend on input order. If two keys have the same
+ * recorded number, the lower key keeps it.
+ */
 export function resolveNumbers(
   recorded: ReadonlyMap<string, number>,
   live: Iterable<string>,
@@ -68,7 +74,7 @@ export function resolveNumbers(
     if (!isInRange(range, number) || numbers.has(key)) continue;
     const other = owners.get(number);
     if (other !== undefined) {
-      // A port that gives way to a number that somebody chose is no conflict, and not reported.
+      // Losing a number to an explicitly chosen one is not reported as a conflict.
       if (!chosen.has(other)) moved.push({ key, other, number });
     } else {
       owners.set(number, key);
@@ -92,7 +98,10 @@ export function resolveNumbers(
   return { numbers: sorted, moved, without };
 }
 
-/** A fixed port among the service numbers is the port's own number, unless it is open at one address alone. */
+/**
+ * Returns a fixed host port as the port's service number if it is in that range, unless the port is bound to one
+ * specific address.
+ */
 export function chosenNumber(
   { host }: { readonly host?: number | undefined },
   reach: PortReach | undefined,

@@ -1,4 +1,4 @@
-/** Addresses of a host at which a port is open, as far as two ports of one number may be in each other's way. Pure. */
+/** Determines whether two ports with the same number listen on overlapping addresses of a host. */
 import { bracketed, isHostAddress } from './host-address.ts';
 import type { HostAddress } from './host-address.ts';
 import type { PortReach, Service } from '../objects.ts';
@@ -9,12 +9,15 @@ export function placeOf(reach: PortReach | 'host' | undefined): PortPlace {
   return reach === 'loopback' || isHostAddress(reach) ? reach : 'any';
 }
 
-/** Bound to an address, a port leaves those of the same number at other addresses alone. */
+/**
+ * Whether two bind addresses overlap. A port bound to one address does not conflict with the same port on another
+ * address.
+ */
 export function doMeet(a: PortPlace, b: PortPlace): boolean {
   return a === b || !(isHostAddress(a) || isHostAddress(b)) || a === 'any' || b === 'any';
 }
 
-/** As '8080/tcp', or '192.168.1.5:8080/tcp' where it is bound to an address. */
+/** Formats a port as '8080/tcp', or as '192.168.1.5:8080/tcp' if it is bound to an address. */
 export function portText(
   { publish }: Pick<Service, 'publish'>,
   {

@@ -1,10 +1,10 @@
 /**
- * Addresses of services: each service has one of its own, the same on every host, where its ports answer under the numbers that
- * they have inside. An address is link-local, so that no router carries it. Recorded is its place in the list of those that
- * services may have, allocated and moved as service numbers are.
+ * Allocates service IP addresses. Each service has one address, the same on every host, where it is reachable on its
+ * container ports. The addresses are link-local, so routers do not forward them. The document stores an index into the
+ * list of available addresses, which is allocated and reassigned like a service number.
  *
- * An address means something only to the packet filter of the host where somebody uses it. So hosts take it from the document as
- * they know it, and not from the plan: they need not agree at the same moment.
+ * An address only matters to the packet filter of the host where it is used. Hosts do not have to agree at every
+ * moment, so they read it from their copy of the document instead of the plan.
  */
 import type { ClusterId } from '../ids.ts';
 import { isInRange } from './numbers.ts';
@@ -14,8 +14,9 @@ import { virtualAddressOf } from './virtual-address.ts';
 export const linkLocalNetwork = '169.254.0.0/16';
 
 /**
- * Blocks of 256 addresses, by their third number. RFC 3927 reserves the first and the last. Clouds serve metadata in 169, 170 and 42, and
- * disks in the lowest ones, where management boards and routers of containers are, too; Kubernetes keeps a name server in 20.
+ * The usable /24 blocks, identified by their third octet. RFC 3927 reserves the first and last block. Cloud providers
+ * serve metadata in blocks 42, 169 and 170, and disks in the lowest blocks, which management controllers and container
+ * routers also use. Kubernetes runs a DNS server in block 20.
  */
 const blockMin = 16;
 const blockMax = 254;
@@ -23,12 +24,17 @@ const othersBlocks: readonly number[] = [20, 42, 169, 170];
 const blocks = Array.from({ length: blockMax - blockMin + 1 }, (_, i) => blockMin + i).filter(
   (block) => !othersBlocks.includes(block),
 );
-/** Without the first and the last address of each block, which some programs take for a network's own. */
+/**
+ * Addresses per block, excluding the first and last, which some software treats as the network and broadcast address.
+ */
 const perBlock = 254;
 
 export const addressPlaces: NumberRange = { min: 0, count: blocks.length * perBlock };
 
-/** For the one service whose place the cluster's own address has; no place is in its block. */
+/**
+ * The fallback for a service whose address would equal the cluster's virtual address. No other service address is in
+ * this block.
+ */
 const spareAddress = `169.254.${blockMin - 1}.1`;
 
 export function serviceAddressOf(clusterId: ClusterId, place: number): string {

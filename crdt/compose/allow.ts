@@ -1,4 +1,7 @@
-/** `x-trellis: { allow }`: networks that may use the published ports of a service. Compose has no word for that. */
+/**
+ * Reads `x-trellis: { allow }`, the networks that may connect to a service's published ports. Compose has no equivalent
+ * field.
+ */
 import { networkWords, readNetwork } from '../addresses/networks.ts';
 import { entryOf, itemsOf, textOf } from './nodes.ts';
 import { ours } from './one-file.ts';

@@ -1,6 +1,7 @@
 /**
- * Directories beside a Compose file that containers write into: the project begins with what lies there, once, and goes on with its
- * own. What changed beside the file since then changes nothing in the cluster, so it is no difference either. Pure.
+ * Handles writable bind mounts of directories next to a Compose file. Their contents are copied once to initialize the
+ * project's storage. Later changes to the local directories do not affect the cluster, so they must not show up in a
+ * diff.
  */
 import { parseStoragePart } from '../containers/mount-text.ts';
 
@@ -9,13 +10,16 @@ interface Desired {
 }
 
 export interface Begun {
-  /** The same file, with what each part has begun with. */
+  /** The same file, with each storage part's original initial contents restored. */
   readonly text: string;
-  /** Parts of the storage beside which something else lies now than when they began. */
+  /** Storage parts whose local directory has changed since they were initialized. */
   readonly changed: readonly string[];
 }
 
-/** `text`: the project as the file describes it, in JSON; `applied`: as it was applied last. */
+/**
+ * Keeps the initial contents of storage parts that were already applied. `text` is the project's desired state in JSON,
+ * and `applied` is the last applied version.
+ */
 export function keepBegun(text: string, applied: Desired): Begun {
   const desired = JSON.parse(text) as Desired;
   const changed = new Set<string>();

@@ -1,7 +1,7 @@
 /**
- * `image`, `build` and `pull_policy`. A daemon knows no sources: whoever brings the file has its images made by the engine's own
- * command first, and the service names the result. Here stands what is to be built, as arguments of that command, and which tags
- * are looked up anew.
+ * Reads `image`, `build` and `pull_policy`. The daemon has no access to source code, so the CLI first builds images
+ * with the container engine's CLI, and the service refers to the result. This module produces the build arguments and
+ * decides which tags to resolve again.
  */
 import { parseDuration } from '../durations.ts';
 import { fieldsOf, join } from '../file/file-tree.ts';
@@ -15,14 +15,16 @@ import { sizeText } from './size-text.ts';
 
 const dayMs = 86_400_000;
 
-/** Reads all three fields of a service; what is to be done with its image before is kept with the project. */
+/**
+ * Reads a service's `image`, `build` and `pull_policy`, and records any required build or tag lookup in the project.
+ */
 export function imageOf(service: ServiceReading): DesiredFields {
   const { project } = service;
   const said = service.text('image');
   const policy = policyOf(service);
   const node = service.node('build');
   const image = said ?? builtName(project.name, service.name);
-  // Of two services that share an image, one that wants the newest gets it.
+  // If two services share an image, `pull_policy: always` on either one wins.
   if (policy !== 'build' && policy !== null && project.looks.get(image) !== 'always')
     project.looks.set(image, policy);
   if (node !== undefined) {
@@ -33,12 +35,12 @@ export function imageOf(service: ServiceReading): DesiredFields {
   return given('image', node === undefined ? said : image);
 }
 
-/** As Docker Compose calls it, so that what it has built here is found. */
+/** Returns the image name that Docker Compose would use, so that images it already built on this host are found. */
 export function builtName(project: string, service: string): string {
   return `${project}-${service}`.toLowerCase();
 }
 
-/** Null: as usual. */
+/** Reads `pull_policy`. Returns null for the default policy. */
 function policyOf(service: ServiceReading): ImageLook | 'build' | null {
   const node = service.node('pull_policy');
   const text = node === undefined ? 'missing' : (textOf(node) ?? '');
@@ -52,7 +54,7 @@ function policyOf(service: ServiceReading): ImageLook | 'build' | null {
   return service.error(node, 'pull_policy', words) ?? null;
 }
 
-/** '2w', '3d12h'; null: no time. */
+/** Parses an interval such as '2w' or '3d12h'. Returns null if it is invalid or zero. */
 function everyMs(text: string): number | null {
   const [, weeks = '0', rest = ''] = /^(?:(\d+)w)?(.*)$/.exec(text) ?? [];
   const ms = parseDuration(rest === '' ? 0 : rest);
@@ -80,12 +82,12 @@ export const buildFields = [
   'ulimits',
 ] as const;
 
-/** An image is the same without them. */
+/** Build options that are ignored because they do not affect the resulting image. */
 const unused: readonly string[] = ['cache_to', 'no_cache_filter', 'provenance', 'sbom'];
 
 const unsupported: readonly string[] = ['entitlements', 'isolation', 'privileged'];
 
-/** Null: reported. */
+/** Reads a service's `build` section. Returns null after reporting an error. */
 function buildOf(
   service: ServiceReading,
   node: FileNode,
@@ -107,7 +109,7 @@ function buildOf(
     const entry = fields.get(field);
     if (entry !== undefined) service.warn(entry.at, join('build', field), 'is not used');
   }
-  // The same readers as for a service, for the fields below `build`.
+  // Reuses the service field readers for the fields under `build`.
   const build = new ServiceReading(service.project, service.entry, fields, path);
   const context = build.text('context') ?? '.';
   const inline = build.text('dockerfile_inline');
@@ -143,7 +145,7 @@ function buildOf(
   };
 }
 
-/** An address of a repository or an archive, which the engine's command fetches. */
+/** Whether a build context is the URL of a repository or archive, which the build command downloads itself. */
 export function isRemoteContext(context: string): boolean {
   return /^((https?|git|ssh):\/\/|git@|github\.com\/)/.test(context);
 }
@@ -193,7 +195,7 @@ function listFlags(build: ServiceReading): string[] {
   ];
 }
 
-/** 'old.test:10.0.0.7', as every release of the command takes it. */
+/** Formats `extra_hosts` entries as 'old.test:10.0.0.7', which every version of the build command accepts. */
 function hostLines(build: ServiceReading): string[] | undefined {
   const node = build.node('extra_hosts');
   if (node?.kind === 'map')
@@ -225,11 +227,11 @@ function ulimits(build: ServiceReading): string[] {
 
 interface Secrets {
   readonly flags: readonly string[];
-  /** By variable. */
+  /** Secret values by environment variable name. */
   readonly texts: Readonly<Record<string, string>>;
 }
 
-/** Each under the name that the Dockerfile mounts it by: that of the top, or `target`. */
+/** Reads build secrets. The ID that the Dockerfile uses for a secret is its `target`, or else its top-level name. */
 function secretsOf(build: ServiceReading): Secrets {
   const texts: Record<string, string> = {};
   const flags = itemsOf(build.node('secrets')).flatMap((item): string[] => {
@@ -254,12 +256,15 @@ function secretsOf(build: ServiceReading): Secrets {
   return { flags, texts };
 }
 
-/** As a field of a line with commas. */
+/** Quotes a value as a CSV field. */
 function csv(text: string): string {
   return /[",]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }
 
-/** For one processor: that of the service, the only one that is named, or that of this host. */
+/**
+ * Selects a single build platform: the service's `platform`, the only entry in `build.platforms`, or this host's
+ * platform.
+ */
 function platformFlags(service: ServiceReading, build: ServiceReading): string[] {
   const own = service.node('platform');
   const wanted = own === undefined ? undefined : textOf(own);
@@ -275,7 +280,7 @@ function platformFlags(service: ServiceReading, build: ServiceReading): string[]
   return platforms.length === 1 ? ['--platform', platforms[0] ?? ''] : [];
 }
 
-/** An image that another begins with is often that of a service which is started before it. */
+/** Lists the services whose images this build may use as a base image. These are often services that it depends on. */
 function namedBefore(
   { project, fields }: ServiceReading,
   contexts: SaidBuild['contexts'],
@@ -293,7 +298,7 @@ function namedBefore(
 
 const ofService = /^service:/;
 
-/** Each after those that it may begin with, and what several services share once. */
+/** Orders builds so that base images come first. A build shared by several services is listed once. */
 export function inBuildOrder({ builds, services, warnings }: Project): readonly ImageBuild[] {
   const ordered = new Map<string, ImageBuild>();
   const seen = new Set<string>();

@@ -1,11 +1,11 @@
 /**
- * `cap_add` and `cap_drop`. What every container has can only be lost: added back, it is left out of what is dropped, and `ALL` is
- * written out for that. All else is power over the host.
+ * Reads `cap_add` and `cap_drop`. Adding one of Docker's default capabilities only removes it from the drop list,
+ * expanding `ALL` if necessary. Adding any other capability grants privileges on the host.
  */
 import { given } from './reading.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
 
-/** Source: moby, `DefaultCapabilities` of its package oci/caps. */
+/** The capabilities that Docker gives every container. Source: `DefaultCapabilities` in moby's oci/caps package. */
 const ofEveryContainer: readonly string[] = [
   'AUDIT_WRITE',
   'CHOWN',
@@ -37,7 +37,7 @@ export function capabilitiesOf(service: ServiceReading): DesiredFields {
   return { ...given('capDrop', lost.length === 0 ? undefined : lost), ...more };
 }
 
-/** 'CAP_NET_RAW' and 'net_raw' are NET_RAW. */
+/** Normalizes a capability name: 'CAP_NET_RAW' and 'net_raw' both become 'NET_RAW'. */
 function plainName(name: string): string {
   return name.toUpperCase().replace(/^CAP_/, '');
 }

@@ -1,4 +1,7 @@
-/** `secrets` and `configs` of a service: files that travel with it, at `/run/secrets/NAME` and `/NAME` unless it says another place. */
+/**
+ * Reads a service's `secrets` and `configs`. These files are distributed with the service and mounted at
+ * `/run/secrets/NAME` and `/NAME` unless a target is given.
+ */
 import { fieldsOf, join } from '../file/file-tree.ts';
 import type { FileNode } from '../file/file-tree.ts';
 import { entryOf, itemsOf, textOf } from './nodes.ts';
@@ -19,7 +22,7 @@ interface Wanted {
   readonly rights: Rights;
 }
 
-/** Mode that an engine gives secrets and configs where the file says none. */
+/** The file mode that Docker gives secrets and configs when the Compose file sets none. */
 const readableByAll = 0o444;
 
 export function carriedFilesOf(service: ServiceReading): DesiredFields {
@@ -38,7 +41,10 @@ export function carriedFilesOf(service: ServiceReading): DesiredFields {
   };
 }
 
-/** Of a file that was exported: what the cluster has already, by hash, and which of that containers may write. */
+/**
+ * Reads the `carries` or `keeps` map of an exported Compose file: the hashes of files already stored in the cluster, or
+ * which of them containers may write to.
+ */
 function exportedIn(
   service: ServiceReading,
   field: 'carries' | 'keeps',
@@ -48,7 +54,7 @@ function exportedIn(
   return Object.fromEntries(said.entries.map(({ key, value }) => [key, textOf(value) ?? '']));
 }
 
-/** Null: reported. */
+/** Parses one entry of `secrets` or `configs`. Returns null after reporting an error. */
 function wantedFile(service: ServiceReading, section: Section, item: FileNode): Wanted | null {
   const fields =
     item.kind === 'map'
@@ -80,7 +86,7 @@ function wantedFile(service: ServiceReading, section: Section, item: FileNode): 
   return { at: item, name, target, rights };
 }
 
-/** Null: reported. */
+/** Packs a secret or config and returns its hash, or null after reporting an error. */
 function packed(
   service: ServiceReading,
   section: Section,

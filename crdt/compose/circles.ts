@@ -1,4 +1,4 @@
-/** Services that wait for each other in a circle, by any of the fields that say what is started first. */
+/** Detects dependency cycles between services, across all fields that affect start order. */
 import type { FileNode, MapEntry, Place } from '../file/file-tree.ts';
 import { circleWords, startCircles } from '../containers/start-circles.ts';
 import { sharedFields, sharedService } from './modes.ts';
@@ -6,7 +6,7 @@ import { entryOf, itemsOf, textIn, textOf } from './nodes.ts';
 import type { Project } from './reading.ts';
 
 interface Need {
-  /** As the file has it. */
+  /** The service name as written in the Compose file. */
   readonly name: string;
   readonly field: string;
   readonly at: Place;
@@ -16,7 +16,7 @@ export function checkCircles(services: readonly MapEntry[], project: Project): v
   const needs = new Map(
     services.map(({ key, value }) => [
       key,
-      // Of what is switched off there is nothing to wait for.
+      // Services scaled to zero are never waited for.
       project.off.has(key)
         ? []
         : needsOf(value, project).filter(({ name }) => !project.off.has(name)),

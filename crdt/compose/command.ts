@@ -1,4 +1,4 @@
-/** `command` and `entrypoint`. Docker Compose splits a string by rules of its own, which differ from a shell's. */
+/** Reads `command` and `entrypoint`. Strings are split by Docker Compose's rules, which differ from a shell's. */
 import { literal } from '../file/templates.ts';
 import { given } from './reading.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
@@ -7,7 +7,7 @@ export function commandsOf(service: ServiceReading): DesiredFields {
   const entrypoint = argumentsOf(service, 'entrypoint');
   return {
     ...given('command', argumentsOf(service, 'command')?.map(literal)),
-    // An empty entry point removes that of the image.
+    // An empty entrypoint clears the image's entrypoint.
     ...given('entrypoint', entrypoint?.length === 0 ? [''] : entrypoint),
   };
 }
@@ -47,7 +47,7 @@ const token =
   /\\(?<escaped>.)|'(?<single>[^']*)'|"(?<double>(?:[^"\\]|\\.)*)"|(?<kept>`[^`]*`|\$\([^)]*\))|(?<space>[ \t\r\n]+)|./gsu;
 const controls: Readonly<Record<string, string>> = { n: '\n', t: '\t' };
 
-/** Null: a quote is not closed. */
+/** Splits a command into arguments. Returns null if a quote is not closed. */
 function splitCommand(text: string): SplitCommand | null {
   const words: string[] = [];
   let word: string | null = null;

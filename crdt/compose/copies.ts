@@ -1,7 +1,7 @@
 /**
- * `deploy.replicas`, `deploy.mode`, `scale` and `x-trellis.spread`: how many there are of a service, and where. A project is on one host. A
- * service that has nothing there may have several instances, which spread over the hosts of the role; of one that has, further ones are
- * services of their own beside it.
+ * Reads `deploy.replicas`, `deploy.mode`, `scale` and `x-trellis.spread`, which control the number and placement of
+ * instances. A project runs on one host. A service that does not depend on that host can spread its instances over the
+ * hosts of the role. Otherwise each extra replica becomes a separate service on the project's host.
  */
 import type { ContainerSettings } from '../containers/container-settings.ts';
 import { networkVolumesOf } from '../containers/network-volume.ts';
@@ -16,7 +16,7 @@ import { given } from './reading.ts';
 import type { DesiredFields, Named, ServiceReading } from './reading.ts';
 import { withoutWriting } from './written-files.ts';
 
-/** On one host. */
+/** The maximum number of replicas that run together on the project's host. */
 const besideMax = 32;
 
 const warned = ['endpoint_mode', 'labels'] as const;
@@ -31,7 +31,10 @@ export const deployFields = [
   ...warned,
 ] as const;
 
-/** The service as it is to be: once, several times, or not at all. `fields`: all that it says of one instance. */
+/**
+ * Expands a Compose service into one or more cluster services according to its replica count. `fields` is the
+ * configuration of one instance.
+ */
 export function copiesOf(service: ServiceReading, fields: DesiredFields): readonly Named[] {
   checkDeploy(service);
   const isGlobal = modeOf(service) === 'global';
@@ -67,7 +70,10 @@ export function copiesOf(service: ServiceReading, fields: DesiredFields): readon
   return [name, ...further].map((one) => [one, follower]);
 }
 
-/** A service that runs once, with its project, ends before its new container starts. */
+/**
+ * Warns that `start-first` has no effect on a single-instance service of a project, whose old container stops before
+ * the new one starts.
+ */
 function warnOfOrder(service: ServiceReading, fields: DesiredFields): void {
   const order = entryOf(entryOf(service.node('deploy'), 'update_config')?.value, 'order');
   if (order === undefined || textOf(order.value) !== 'start-first') return;
@@ -85,21 +91,21 @@ function mostPerHost(service: ServiceReading): DesiredFields {
   return max > 0 ? { perHost: { min: 0, max: Math.min(max, perHostMax) } } : {};
 }
 
-/** All of them are on the host of their project. Null: they may be. */
+/** Explains why this many replicas cannot all run on the project's host, or returns null if they can. */
 function whyNotBeside(count: number, { ports = [] }: DesiredFields): string | null {
   if (count > besideMax) return `must be at most ${besideMax}, all on one host`;
   const isPublished = (ports as readonly DesiredFields[]).some(({ host }) => host !== undefined);
   return isPublished ? `is ${count}, all on one host, where one alone can publish a port` : null;
 }
 
-/** By how a service stands in the file. */
+/** Whether an unparsed service entry is scaled to zero replicas. */
 export function isOff(service: FileNode): boolean {
   if (isJob(service)) return false;
   const replicas = textIn(entryOf(service, 'deploy')?.value, 'replicas');
   return (replicas ?? textIn(service, 'scale')) === '0';
 }
 
-/** A service that waits for another waits for all instances of it. */
+/** Expands dependencies so that a service waits for all replicas of each service it depends on. */
 export function waitingForAll(copies: readonly (readonly Named[])[]): readonly Named[] {
   const others = new Map(
     copies.flatMap(([first, ...more]) =>
@@ -160,7 +166,7 @@ function countOf(service: ServiceReading): number {
   return 1;
 }
 
-/** Undefined: the file leaves it to us. */
+/** Reads `x-trellis.spread`. Returns undefined if it is not set, in which case Trellis decides. */
 function spreadOf(service: ServiceReading): boolean | undefined {
   const said = service.node(ours);
   if (said === undefined) return undefined;
@@ -174,7 +180,10 @@ function spreadOf(service: ServiceReading): boolean | undefined {
   return text === 'true';
 }
 
-/** Why it is where its project is, as the end of 'it …'. Null: it may be anywhere. */
+/**
+ * Explains why a service must run on its project's host, as a phrase that follows 'it'. Returns null if it can run
+ * anywhere.
+ */
 function tieOf(service: ServiceReading, fields: DesiredFields): string | null {
   const {
     mounts,
@@ -202,7 +211,10 @@ function tieOf(service: ServiceReading, fields: DesiredFields): string | null {
     : null;
 }
 
-/** Two hosts write to shared storage at once only if the file asks for it. Completes 'it …'; null: it writes to none. */
+/**
+ * Explains that a service writes to shared storage, as a phrase that follows 'it', or returns null if it does not.
+ * Several hosts may only write concurrently if the file opts in.
+ */
 function sharedWriteOf(fields: DesiredFields): string | null {
   const { hostPaths = {}, pathScopes = {} } = fields as ContainerSettings;
   const paths = Object.values(hostPaths).flatMap((text) => {
@@ -218,7 +230,7 @@ function sharedWriteOf(fields: DesiredFields): string | null {
     : `writes to ${written}; \`${ours}: { spread: true }\` lets several hosts do that at once`;
 }
 
-/** There is none of it, and what it would need is free for others. */
+/** Removes the mounts, ports and dependencies of a service with zero replicas, so that it reserves nothing. */
 function withoutData(fields: DesiredFields): DesiredFields {
   const needed = ['mounts', 'imageVolumes', 'keeps', 'ports', 'waitFor'];
   const isKept = ([name, value]: readonly [string, unknown]): boolean =>
@@ -226,7 +238,7 @@ function withoutData(fields: DesiredFields): DesiredFields {
   return Object.fromEntries(Object.entries(fields).filter(isKept));
 }
 
-/** `node.labels.disk == ssd` asks for hosts with that metadata. */
+/** Converts placement constraints such as `node.labels.disk == ssd` to host metadata filters. */
 function placementOf(service: ServiceReading): DesiredFields {
   const placement = entryOf(service.node('deploy'), 'placement')?.value;
   if (placement === undefined) return {};

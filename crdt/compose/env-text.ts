@@ -1,11 +1,11 @@
 /**
- * The text of `.env` and of an `env_file`: the same lines with two uses. `.env` gives the variables that a Compose file may
- * name; an `env_file` gives what a container finds in its environment.
+ * Parses `.env` files and `env_file` files, which share one syntax. `.env` defines variables for interpolation in a
+ * Compose file, and `env_file` sets a container's environment.
  *
- * `NAME=value` or `NAME: value` a line, `export` before it is passed over, `#` begins a comment at the start of a line, after a space
- * inside a value and after a closing quote. In single quotes `\'` is a quote, and all else stays as it is; in other values variables are replaced, by what
- * was set above them too. Quoted ones may go over several lines, and nothing but a comment may follow them. A name alone takes the
- * caller's value.
+ * Each line is `NAME=value` or `NAME: value`, with an optional `export` prefix. `#` starts a comment at the start of a
+ * line, after a space in a value, or after a closing quote. Single-quoted values are literal except for `\'`. Other
+ * values are interpolated, including variables set on earlier lines. Quoted values can span lines, and only a comment
+ * may follow them. A name without a value takes the value from the caller's environment.
  */
 import { FileErrors, errorsMax } from '../file/file-tree.ts';
 import type { FileError } from '../file/file-tree.ts';
@@ -15,12 +15,12 @@ import type { Variables } from './variables.ts';
 
 export interface EnvLine {
   readonly name: string;
-  /** Null: the name stands alone, and the caller has no such variable. */
+  /** The value, or null if the line has only a name and the caller's environment does not set it. */
   readonly value: string | null;
   readonly line: number;
-  /** Variables in it that nobody has set: nothing stands in their place. */
+  /** Unset variables that the value refers to. They expand to an empty string. */
   readonly unset: readonly string[];
-  /** `NAME= # text`: the text looks like a comment, but is the value. */
+  /** Whether the line has the form `NAME= # text`, where the text looks like a comment but is the value. */
   readonly isCommentLike?: boolean;
 }
 
@@ -36,7 +36,7 @@ interface EnvOptions {
   readonly earlier?: Variables;
 }
 
-/** `caller`: variables that win over those of the text where both are named. */
+/** Parses an env file. Variables in `caller` override variables of the same name in the file. */
 export function readEnvText(
   text: string,
   caller: Variables,
@@ -101,11 +101,11 @@ interface Quoted {
   readonly quote: string;
   readonly text: string;
   readonly lastLine: number;
-  /** Text behind the closing quote. Null: there is no such quote. */
+  /** The text after the closing quote, or null if the quote is never closed. */
   readonly after: string | null;
 }
 
-/** Null: it begins with no quote. */
+/** Reads a quoted value, which may span lines. Returns null if the value does not start with a quote. */
 function quotedValue(lines: readonly string[], first: number, rest: string): Quoted | null {
   const quote = rest[0];
   if (quote !== "'" && quote !== '"') return null;
@@ -132,7 +132,7 @@ function endOfQuote(line: string, quote: string): number {
 
 const shownCharsMax = 40;
 
-/** `line`: where the value begins. */
+/** Returns the syntax error in a quoted value that starts on `line`, or null if there is none. */
 function faultOf({ quote, after, lastLine }: Quoted, line: number): string | null {
   if (after === null) return 'the quote is not closed';
   if (after === '' || after.startsWith('#')) return null;
@@ -140,7 +140,7 @@ function faultOf({ quote, after, lastLine }: Quoted, line: number): string | nul
   return `${JSON.stringify(after.slice(0, shownCharsMax))} stands behind the closing quote${begun}; a quote inside is written \\${quote}`;
 }
 
-/** Of single quotes: a backslash means something before one of them, and nothing elsewhere. */
+/** Unescapes a single-quoted value, in which a backslash is only special before a single quote. */
 function withQuotes(text: string): string {
   return text.replaceAll(/\\([\s\S])/g, (pair, letter: string) => (letter === "'" ? letter : pair));
 }
@@ -163,7 +163,7 @@ const escapes: Readonly<Record<string, string>> = {
 
 function unescaped(text: string): string {
   return text.replaceAll(/\\([abfnrtv"\\$]|0\d{0,3})/g, (_, code: string) => {
-    // An escaped dollar sign starts no variable.
+    // An escaped dollar sign does not start a variable.
     if (code === '$') return '$$';
     if (/^0[0-3][0-7]{2}$/.test(code)) return String.fromCodePoint(Number.parseInt(code, 8));
     // Docker Compose drops the zero of an incomplete octal escape.
@@ -171,7 +171,7 @@ function unescaped(text: string): string {
   });
 }
 
-/** Warnings about values that probably differ from what their author meant. */
+/** Returns warnings for values that are probably not what their author intended. */
 export function envWarnings(lines: readonly EnvLine[], file: string): ComposeWarning[] {
   const todo = 'put the value in single quotes if a $ is meant';
   const comment = `the text from # on is the value, as in Docker Compose; write "" before a comment for an empty value`;
@@ -184,18 +184,18 @@ export function envWarnings(lines: readonly EnvLine[], file: string): ComposeWar
 }
 
 interface ReadVariables {
-  /** As far as they can be read. */
+  /** The variables that could be parsed. */
   readonly ok: Variables;
   readonly warnings: readonly ComposeWarning[];
   readonly errors: readonly FileError[];
 }
 
-/** Variables that `.env`, or another file like it, and the caller set, the caller's first. */
+/** Reads variables from `.env` or a similar file. The caller's variables take precedence. */
 export function readVariables(text: string, caller: Variables, file = '.env'): ReadVariables {
   return readAllVariables([{ text, fileName: file }], caller);
 }
 
-/** The same of several: a later one wins over those before it. */
+/** Reads variables from several env files. Later files override earlier ones. */
 export function readAllVariables(
   files: readonly { readonly text: string; readonly fileName: string }[],
   caller: Variables,

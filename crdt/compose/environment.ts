@@ -1,4 +1,4 @@
-/** `environment` and `env_file`: later files win over earlier ones, and `environment` over all. */
+/** Reads `environment` and `env_file`. Later files override earlier ones, and `environment` overrides all files. */
 import { fieldsOf, FileErrors, join } from '../file/file-tree.ts';
 import type { FileNode } from '../file/file-tree.ts';
 import { literal } from '../file/templates.ts';
@@ -19,7 +19,7 @@ export function environmentOf(service: ServiceReading): DesiredFields {
   const set = [...own].filter((pair): pair is [string, string] => pair[1] !== undefined);
   const found = fromFiles(service, 'env_file', { ...Object.fromEntries(set), ...variables });
   for (const [name, value] of own) {
-    // Without a value anywhere the container does not get it, also not from a file.
+    // A variable listed without a value and unset in the caller's environment is omitted, even if an env file sets it.
     if (value === undefined) {
       found.delete(name);
       service.project.unpassed.add(name);
@@ -78,7 +78,7 @@ function fromFile(
     if (value === null) project.unpassed.add(name);
     for (const variable of unset) project.unset.add(variable);
   }
-  // Several services may have the same file.
+  // Several services can share an env file, so warn about each file only once.
   const isTold = project.warnings.some(({ file }) => file === path);
   if (!isTold)
     project.warnings.push(

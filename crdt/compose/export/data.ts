@@ -1,4 +1,4 @@
-/** Volumes and networks of a service in the words of a Compose file, and what has to be declared for them at the top. */
+/** Exports a service's volumes and networks in Compose syntax, along with the top-level declarations they need. */
 import type { Service } from '../../objects.ts';
 import { parseStoragePart } from '../../containers/mount-text.ts';
 import { networkVolumesOf } from '../../containers/network-volume.ts';
@@ -8,12 +8,12 @@ import { defaultNetwork } from '../top-networks.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Parts of the whole project that are written while its services are. */
+/** Project-level state that is collected while the services are exported. */
 export interface Surroundings {
   readonly project: string;
-  /** Name in the file of a service of the cluster. */
+  /** Maps a service's cluster name to its name in the Compose file. */
   readonly keyOf: (name: string) => string;
-  /** Declarations at the top, by name. */
+  /** Top-level declarations by name. */
   readonly volumes: Map<string, Fields | null>;
   readonly networks: Map<string, Fields>;
 }
@@ -30,7 +30,7 @@ export function volumesIn(service: Service, around: Surroundings): readonly unkn
   ];
 }
 
-/** The cluster does not store the name that the volume had in its file. */
+/** Exports a network volume under a generated name, because the cluster does not store the original volume name. */
 function networkMountIn(
   { target, type, device, options, isReadOnly, isNoCopy }: NetworkVolume & { target: string },
   { volumes }: Surroundings,
@@ -43,7 +43,7 @@ function networkMountIn(
   return [name, target, flags].filter(Boolean).join(':');
 }
 
-/** Null: a part of the storage that no Compose file would name. */
+/** Exports a storage mount. Returns null for a storage part that cannot come from a Compose file. */
 function mountIn(target: string, text: string, { volumes }: Surroundings): unknown {
   const part = parseStoragePart(text);
   const [kind, name = '', ...inner] = part?.part.split('/') ?? [];
@@ -101,14 +101,17 @@ export function networksIn(service: Service, around: Surroundings): Fields {
 }
 
 interface OwnNames {
-  /** Names that the service has by itself in all of its networks. */
+  /** The aliases that the service gets automatically in all of its networks. */
   readonly known: readonly string[];
   readonly host: string | undefined;
   readonly domain: string | undefined;
   readonly container: string | undefined;
 }
 
-/** By their order: its own name, `container_name`, `hostname`, and that with its domain. */
+/**
+ * Recovers a service's names from its network aliases, which are in this order: service name, `container_name`,
+ * `hostname`, and hostname with domain.
+ */
 function ownNames({ name, hostname, networks = {} }: Service, { keyOf }: Surroundings): OwnNames {
   const key = keyOf(name);
   const [aliases = []] = Object.values(networks);
@@ -128,7 +131,7 @@ function ownNames({ name, hostname, networks = {} }: Service, { keyOf }: Surroun
   };
 }
 
-/** Key of a network in the file. Those of others are `external`. */
+/** Declares a network and returns its key in the Compose file. Networks of other projects are declared `external`. */
 function declare(
   network: string,
   { subnets = {}, internal }: Service,

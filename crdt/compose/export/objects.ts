@@ -1,4 +1,4 @@
-/** Services and storage of a desired-state file with all their defaults, as they are in an environment. */
+/** Parses the services and storage of a desired-state file and fills in defaults, as applying the file would. */
 import { parseDesiredFile } from '../../file/desired-file.ts';
 import type { ObjectId } from '../../ids.ts';
 import { isProblem, objectFromLeaves, objectToLeaves } from '../../kinds/object.ts';
@@ -11,7 +11,7 @@ export interface FileObjects {
 
 const nobody = '' as ObjectId;
 
-/** None of what cannot be read. */
+/** Returns the services and storage in a desired-state file, skipping anything invalid. */
 export function objectsIn(text: string): FileObjects {
   const parsed = parseDesiredFile(text, 'export');
   if ('errors' in parsed) return { services: [], storage: [] };
