@@ -6,7 +6,7 @@
 /** An IP address in its canonical stored form, such as '192.168.1.5' or '2001:db8::5'. */
 export type HostAddress = `${string}.${string}` | `${string}:${string}`;
 
-export const addressWords = 'an address of a host, such as 192.168.1.5';
+export const addressWords = 'a host IP address such as 192.168.1.5';
 
 /**
  * Parses a host IP address; IPv6 may be in brackets. Returns null for invalid input and for addresses that every host

@@ -1,7 +1,7 @@
 /** Parses the networks in an allowlist: '10.0.0.0/8', '2001:db8::/32' or a single address. */
 import { groupsOf, written } from './host-address.ts';
 
-export const networkWords = 'a network such as 10.0.0.0/8 or 2001:db8::/32, or one address';
+export const networkWords = 'a network such as 10.0.0.0/8 or 2001:db8::/32, or a single IP address';
 
 /**
  * Normalizes a network to its stored form, with a prefix length and the host bits cleared. Returns null if it is

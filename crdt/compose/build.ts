@@ -50,7 +50,8 @@ function policyOf(service: ServiceReading): ImageLook | 'build' | null {
   if (text === 'weekly') return 7 * dayMs;
   const every = text.startsWith('every_') ? everyMs(text.slice('every_'.length)) : null;
   if (every !== null || node === undefined) return every;
-  const words = 'must be always, missing, never, build, daily, weekly, or a time such as every_12h';
+  const words =
+    'must be always, missing, never, build, daily, weekly, or an interval such as every_12h';
   return service.error(node, 'pull_policy', words) ?? null;
 }
 
@@ -107,7 +108,7 @@ function buildOf(
   if (fields === null) return null;
   for (const field of unused) {
     const entry = fields.get(field);
-    if (entry !== undefined) service.warn(entry.at, join('build', field), 'is not used');
+    if (entry !== undefined) service.warn(entry.at, join('build', field), 'is ignored');
   }
   // Reuses the service field readers for the fields under `build`.
   const build = new ServiceReading(service.project, service.entry, fields, path);
@@ -116,7 +117,7 @@ function buildOf(
   const dockerfile = build.text('dockerfile');
   const dockerfileNode = build.node('dockerfile');
   if (inline !== undefined && dockerfileNode !== undefined)
-    build.error(dockerfileNode, 'dockerfile', 'and dockerfile_inline exclude each other');
+    build.error(dockerfileNode, 'dockerfile', 'and dockerfile_inline are mutually exclusive');
   const secrets = secretsOf(build);
   const flags = [
     ...plainFlags(build),
@@ -240,7 +241,7 @@ function secretsOf(build: ServiceReading): Secrets {
     const { from } = build.project.secrets.get(name) ?? {};
     const fault =
       from === undefined
-        ? `names ${name || 'nothing'}, which is not declared under \`secrets\` at the top`
+        ? `refers to ${name || 'an unnamed secret'}, which is not declared in the top-level \`secrets\` section`
         : 'fault' in from
           ? [from.fault, from.todo].filter((words) => words !== undefined).join('; ')
           : null;
@@ -275,7 +276,7 @@ function platformFlags(service: ServiceReading, build: ServiceReading): string[]
     build.warn(
       node,
       'platforms',
-      'are not all built: the image is for the processors of this host',
+      "lists several platforms, but the image is only built for this host's architecture",
     );
   return platforms.length === 1 ? ['--platform', platforms[0] ?? ''] : [];
 }
@@ -319,7 +320,7 @@ export function inBuildOrder({ builds, services, warnings }: Project): readonly 
     const { service: _service, line: _line, file: _file, ...content } = made;
     const key = JSON.stringify(content);
     if ([...ordered].some(([other, { image }]) => image === made.image && other !== key)) {
-      const message = `${path} makes ${made.image} once more, in another way: the last one is used for all`;
+      const message = `${path} builds ${made.image} again with different options: the last build is used for all services`;
       warnAt(warnings, made, path, message);
     }
     if (!ordered.has(key)) ordered.set(key, made);

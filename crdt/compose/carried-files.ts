@@ -67,7 +67,14 @@ function wantedFile(service: ServiceReading, section: Section, item: FileNode): 
     return value === undefined ? undefined : textOf(value);
   };
   const name = textOf(item) ?? of('source') ?? '';
-  if (name === '') return service.error(item, section, 'must name one of the top') ?? null;
+  if (name === '')
+    return (
+      service.error(
+        item,
+        section,
+        'must refer to an entry in the top-level section of the same name',
+      ) ?? null
+    );
   const place = of('target') ?? name;
   const rights: Record<string, number> = {};
   for (const key of ['uid', 'gid', 'mode'] as const) {
@@ -78,7 +85,7 @@ function wantedFile(service: ServiceReading, section: Section, item: FileNode): 
       service.error(
         fields?.get(key)?.at ?? item,
         join(section, key),
-        key === 'mode' ? 'must be a mode such as 0440' : 'must be a number',
+        key === 'mode' ? 'must be a file mode such as 0440' : 'must be a number',
       );
     else rights[key] = value;
   }
@@ -98,7 +105,7 @@ function packed(
       service.error(
         at,
         section,
-        `names ${name}, which is not declared under \`${section}\` at the top`,
+        `refers to ${name}, which is not declared in the top-level \`${section}\` section`,
       ) ?? null
     );
   const made = contentOf(service, declared, rights);

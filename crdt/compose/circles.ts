@@ -31,7 +31,7 @@ export function checkCircles(services: readonly MapEntry[], project: Project): v
     const path = `services.${first}.${need.field}`;
     const words = circleWords(circle, (name, next) => {
       const { field = '' } = needOf(name, next) ?? {};
-      return field === 'depends_on' ? '' : ` by \`${field}\``;
+      return field === 'depends_on' ? '' : ` via \`${field}\``;
     });
     project.errors.add(need.at, path, `${path}: ${words}`);
   };

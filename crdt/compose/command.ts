@@ -17,12 +17,12 @@ function argumentsOf(service: ServiceReading, field: string): string[] | undefin
   if (node === undefined) return undefined;
   if (node.kind !== 'scalar') return service.texts(field);
   const split = splitCommand(node.text);
-  if (split === null) return service.error(node, field, 'has a quote that is not closed');
+  if (split === null) return service.error(node, field, 'has an unclosed quote');
   if (split.operator !== null)
     service.warn(
       node,
       field,
-      `ends before \`${split.operator}\`, as in Docker Compose, because no shell runs it; write [sh, -c, '…'] to use a shell, or quote the argument`,
+      `is cut off at \`${split.operator}\`, as in Docker Compose, because it is not run by a shell; write [sh, -c, '…'] to use a shell, or quote the argument`,
     );
   if (split.hasControlEscape)
     service.warn(
@@ -31,7 +31,7 @@ function argumentsOf(service: ServiceReading, field: string): string[] | undefin
       String.raw`has \n or \t, which becomes a newline or tab, but a plain letter in Docker Compose 2; use single quotes to keep the backslash`,
     );
   if (node.text.includes('\u00A0'))
-    service.warn(node, field, 'has a no-break space, which does not separate arguments');
+    service.warn(node, field, 'contains a non-breaking space, which does not separate arguments');
   return split.words;
 }
 

@@ -52,14 +52,15 @@ export function copiesOf(service: ServiceReading, fields: DesiredFields): readon
   }
   const tie =
     spread === false
-      ? 'says that it does not spread'
+      ? 'is configured not to spread'
       : (tieOf(service, fields) ?? (spread === true ? null : sharedWriteOf(fields)));
   if (tie === null) {
     const { imageVolumes: _data, ...free } = withoutWriting(service, whole);
     const spreading = isGlobal ? { perHost: 1 } : { perRole: count, ...mostPerHost(service) };
     return [[name, { ...free, count: spreading }]];
   }
-  const refusal = isGlobal || count === 1 ? 'cannot be on every host' : whyNotBeside(count, fields);
+  const refusal =
+    isGlobal || count === 1 ? 'cannot run on every host' : whyNotBeside(count, fields);
   if (refusal !== null) {
     const field = isGlobal ? 'deploy.mode' : count === 1 ? ours : 'deploy.replicas';
     const at = service.at(service.node('deploy') === undefined ? 'scale' : 'deploy');
@@ -80,9 +81,9 @@ function warnOfOrder(service: ServiceReading, fields: DesiredFields): void {
   const tie = tieOf(service, fields);
   const why =
     tie === null
-      ? `it runs once, with its project; with \`${ours}: { spread: true }\` the new container serves first`
+      ? `the service runs as a single instance on the project's host; set \`${ours}: { spread: true }\` to start the new container first`
       : `it ${tie}`;
-  service.warn(order.at, 'deploy.update_config.order', `cannot be kept: ${why}`);
+  service.warn(order.at, 'deploy.update_config.order', `cannot be honored: ${why}`);
 }
 
 function mostPerHost(service: ServiceReading): DesiredFields {
@@ -93,9 +94,11 @@ function mostPerHost(service: ServiceReading): DesiredFields {
 
 /** Explains why this many replicas cannot all run on the project's host, or returns null if they can. */
 function whyNotBeside(count: number, { ports = [] }: DesiredFields): string | null {
-  if (count > besideMax) return `must be at most ${besideMax}, all on one host`;
+  if (count > besideMax) return `must be at most ${besideMax} when all replicas run on one host`;
   const isPublished = (ports as readonly DesiredFields[]).some(({ host }) => host !== undefined);
-  return isPublished ? `is ${count}, all on one host, where one alone can publish a port` : null;
+  return isPublished
+    ? `is ${count}, but only one replica can publish a port, and all must run on one host`
+    : null;
 }
 
 /** Whether an unparsed service entry is scaled to zero replicas. */
@@ -138,7 +141,7 @@ function checkDeploy(service: ServiceReading): void {
   for (const name of warned) {
     const entry = fields?.get(name);
     if (entry !== undefined && !(name === 'labels' && areOfScheduler(entry.value)))
-      service.warn(entry.at, `deploy.${name}`, 'means nothing here and is not used');
+      service.warn(entry.at, `deploy.${name}`, 'has no effect in Trellis and is ignored');
   }
 }
 
@@ -150,7 +153,7 @@ function modeOf(service: ServiceReading): string {
       mode.at,
       'deploy.mode',
       text,
-      'remove it; a program that ends is done with `restart: on-failure`',
+      'remove it; use `restart: on-failure` for a process that runs to completion',
     );
   return text;
 }
@@ -162,7 +165,7 @@ function countOf(service: ServiceReading): number {
   if (text === undefined) return 1;
   if (/^\d{1,4}$/.test(text)) return Number(text);
   const field = replicas === undefined ? 'scale' : 'deploy.replicas';
-  service.error(replicas?.at ?? service.at('scale'), field, 'must be a whole number up to 9999');
+  service.error(replicas?.at ?? service.at('scale'), field, 'must be an integer from 0 to 9999');
   return 1;
 }
 
@@ -198,17 +201,16 @@ function tieOf(service: ServiceReading, fields: DesiredFields): string | null {
     readonly devices?: readonly string[];
     readonly internal?: boolean;
   };
-  if (mounts !== undefined) return 'has data of the project, which is on one host';
+  if (mounts !== undefined) return 'mounts project data, which is stored on one host';
   const modes = ['networkMode', 'pidMode', 'ipcMode'].map((mode) => fields[mode]);
   const beside = modes.find((mode) => typeof mode === 'string' && mode.startsWith('with:'));
-  if (typeof beside === 'string') return `runs inside ${beside.replace('with:', '')}`;
-  if (service.project.inhabited.has(service.name)) return 'has other services inside it';
+  if (typeof beside === 'string') return `shares a namespace with ${beside.replace('with:', '')}`;
+  if (service.project.inhabited.has(service.name))
+    return 'shares its namespaces with other services';
   const places = [...Object.values(hostPaths), ...devices].map((text) => text.split(':')[0] ?? '');
   const own = places.find((path) => isOfOneHost(path) && pathScopes[path] === undefined);
   if (own !== undefined) return `uses ${own}, which belongs to one host`;
-  return internal === true
-    ? 'is in networks that are `internal`, which one host alone can keep'
-    : null;
+  return internal === true ? 'uses only `internal` networks, which cannot span hosts' : null;
 }
 
 /**
@@ -227,7 +229,7 @@ function sharedWriteOf(fields: DesiredFields): string | null {
   const [written] = [...paths, ...devices];
   return written === undefined
     ? null
-    : `writes to ${written}; \`${ours}: { spread: true }\` lets several hosts do that at once`;
+    : `writes to ${written}; set \`${ours}: { spread: true }\` to let several hosts write to it concurrently`;
 }
 
 /** Removes the mounts, ports and dependencies of a service with zero replicas, so that it reserves nothing. */
@@ -254,7 +256,7 @@ function placementOf(service: ServiceReading): DesiredFields {
       service.warn(
         item,
         'deploy.placement',
-        `${text} is not used: hosts are chosen by \`--role\`, and by node.labels for what \`trellis host set\` says of them`,
+        `${text} is ignored: hosts are selected by \`--role\` and by node.labels constraints, which match metadata from \`trellis host set\``,
       );
   }
   return given('placement', Object.keys(where).length === 0 ? undefined : { where });

@@ -48,7 +48,7 @@ export function readEnvText(
     errors.add(
       { line: 1, column: 1 },
       '',
-      'its lines end with CR alone; save it with LF line endings',
+      'the file uses CR line endings; save it with LF line endings',
     );
   const found: EnvLine[] = [];
   const visible: Record<string, string> = Object.assign(Object.create(null), earlier, caller);
@@ -136,8 +136,8 @@ const shownCharsMax = 40;
 function faultOf({ quote, after, lastLine }: Quoted, line: number): string | null {
   if (after === null) return 'the quote is not closed';
   if (after === '' || after.startsWith('#')) return null;
-  const begun = lastLine + 1 === line ? '' : `, which closes the one of line ${line}`;
-  return `${JSON.stringify(after.slice(0, shownCharsMax))} stands behind the closing quote${begun}; a quote inside is written \\${quote}`;
+  const begun = lastLine + 1 === line ? '' : ` of the value that starts on line ${line}`;
+  return `unexpected ${JSON.stringify(after.slice(0, shownCharsMax))} after the closing quote${begun}; escape a quote inside the value as \\${quote}`;
 }
 
 /** Unescapes a single-quoted value, in which a backslash is only special before a single quote. */
@@ -173,8 +173,9 @@ function unescaped(text: string): string {
 
 /** Returns warnings for values that are probably not what their author intended. */
 export function envWarnings(lines: readonly EnvLine[], file: string): ComposeWarning[] {
-  const todo = 'put the value in single quotes if a $ is meant';
-  const comment = `the text from # on is the value, as in Docker Compose; write "" before a comment for an empty value`;
+  const todo = 'put the value in single quotes to keep a literal $';
+  const comment =
+    'the text starting at # becomes the value, as in Docker Compose; for an empty value, write "" before the comment';
   return lines.flatMap(({ name, line, unset, isCommentLike }) =>
     [
       ...unset.map((variable) => `${unsetWords(variable)}; ${todo}`),
