@@ -1,6 +1,7 @@
 /**
- * `extends`: a service begins with the fields of another one, from the same file or from another. What those fields name at the top
- * of the other file, such as volumes, does not come along, and services that it depends on there do not either.
+ * Resolves `extends`, which lets a service inherit the fields of a service in the same file or another file. Top-level
+ * declarations of the other file, such as volumes, are not inherited, and neither are the services that the base
+ * service depends on.
  */
 import type { FileNode, MapEntry, Place } from '../file/file-tree.ts';
 import { mergeService } from './merge.ts';
@@ -12,14 +13,14 @@ import { rebased } from './rebase.ts';
 
 const field = 'extends';
 
-/** Where a service is looked for: its neighbours, and the file that they stand in. */
+/** The file in which a base service is looked up, and the services in that file. */
 interface Source {
   readonly services: readonly MapEntry[];
-  /** As `extends` names it; '' is the file itself. */
+  /** The file name as given in `extends`, or '' for the current file. */
   readonly file: string;
 }
 
-/** `names`: the services of all files of the project. */
+/** Resolves `extends` in all services of a file. `names` lists the services in all files of the project. */
 export function withExtends(tree: FileNode, loading: Loading, names: readonly string[]): FileNode {
   const services = entryOf(tree, 'services')?.value;
   if (tree.kind !== 'map' || services?.kind !== 'map') return tree;
@@ -33,7 +34,7 @@ export function withExtends(tree: FileNode, loading: Loading, names: readonly st
 class Extending {
   readonly #loading: Loading;
   readonly #names: readonly string[];
-  /** Services of other files, by path; null: it cannot be read, which was said. */
+  /** Caches the services of other files by path. Null marks an unreadable file that was already reported. */
   readonly #others = new Map<string, readonly MapEntry[] | null>();
 
   constructor(loading: Loading, names: readonly string[]) {
@@ -41,7 +42,7 @@ class Extending {
     this.#names = names;
   }
 
-  /** `trail`: what was extended on the way here. */
+  /** Merges a service with its base services. `trail` lists the services visited so far, to detect cycles. */
   whole(entry: MapEntry, from: Source, trail: readonly string[] = []): FileNode {
     const service = entry.value;
     const extended = entryOf(service, field);
@@ -75,7 +76,10 @@ class Extending {
     return mergeService(isOther ? withoutNeighbours(base, this.#names) : base, own);
   }
 
-  /** Only those that are used: others may name variables that nobody needs here. */
+  /**
+   * Interpolates variables only in services that are actually extended, because the others may use variables that are
+   * not set.
+   */
   #replaced(entry: MapEntry): MapEntry {
     return { ...entry, value: withVariables(entry.value, this.#loading) };
   }
@@ -97,7 +101,9 @@ class Extending {
   }
 }
 
-/** Order and links of another file are for services that may not be in this one. */
+/**
+ * Drops `depends_on` and `links` entries inherited from another file if they refer to services outside this project.
+ */
 function withoutNeighbours(service: FileNode, here: readonly string[]): FileNode {
   if (service.kind !== 'map') return service;
   const isHere = (name: string): boolean => here.includes(name);
@@ -113,7 +119,7 @@ function withoutNeighbours(service: FileNode, here: readonly string[]): FileNode
   return { ...service, entries };
 }
 
-/** 'db' of 'db:database'. */
+/** Returns the service name of a link, such as 'db' for 'db:database'. */
 function targetOf(item: FileNode): string {
   return (textOf(item) ?? '').split(':')[0] ?? '';
 }

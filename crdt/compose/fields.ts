@@ -1,6 +1,6 @@
 /**
- * Every field that a service of a Compose file may have, and what becomes of it. A field that is to be supported is one reader
- * here; what is not named at all is unknown and refused with a suggestion.
+ * Lists every field of a Compose service and how it is handled. To support a field, add a reader here. Unlisted fields
+ * are rejected as unknown, with a suggestion.
  */
 import { allowOf } from './allow.ts';
 import { formatDuration } from '../durations.ts';
@@ -30,7 +30,7 @@ import { volumesOf } from './volumes.ts';
 
 type Reader = (service: ServiceReading) => DesiredFields;
 
-/** Each reader with the fields that it reads. What several of them say of one map is put together. */
+/** The field readers, each with the Compose fields it handles. Maps that several readers contribute to are merged. */
 const readers: readonly { readonly fields: readonly string[]; readonly read: Reader }[] = [
   { fields: ['image', 'build', 'pull_policy'], read: imageOf },
   { fields: ['command', 'entrypoint'], read: commandsOf },
@@ -69,13 +69,13 @@ const readers: readonly { readonly fields: readonly string[]; readonly read: Rea
   { fields: ['platform'], read: (service) => given('platform', service.text('platform')) },
 ];
 
-/** Read with the whole service, by `copies.ts` and before. */
+/** Fields that are handled at the service level, by `copies.ts` or earlier. */
 const ofTheWhole = ['deploy', 'profiles', 'scale', ours] as const;
 
-/** These fields mean nothing on a cluster, and nobody misses them. */
+/** Fields that have no meaning in a cluster and are ignored silently. */
 const ignored = ['annotations', 'attach', 'develop'] as const;
 
-/** A program runs without them, and people are told. */
+/** Fields that are ignored with a warning, because the container can run without them. */
 const unused = [
   'blkio_config',
   'cpu_percent',
@@ -106,7 +106,7 @@ const known = [...readers.flatMap(({ fields }) => fields), ...ofTheWhole, ...ign
 
 export const fieldNames: readonly string[] = [...known, ...unsupported];
 
-/** Fields that a service at this path may have, and words for those that it may not have. */
+/** Returns the allowed fields of a service at this path, and the error text for unsupported ones. */
 export function serviceFields(path: string): {
   readonly known: readonly string[];
   readonly unsupported: Readonly<Record<string, string>>;
@@ -116,7 +116,7 @@ export function serviceFields(path: string): {
   return { known, unsupported: Object.fromEntries(words), instead: insteadOf };
 }
 
-/** All that the service says of one instance, as fields of a service of the desired-state file. */
+/** Converts the per-instance settings of a Compose service to fields of a desired-state service. */
 export function readFields(service: ServiceReading): DesiredFields {
   for (const field of unused) {
     const entry = service.fields.get(field);
@@ -150,7 +150,7 @@ function labels(service: ServiceReading): DesiredFields {
   return given('labels', names.length === 0 ? undefined : found);
 }
 
-/** A name without a value has an empty one. */
+/** Reads key-value pairs, using an empty string for keys without a value. */
 function settled(service: ServiceReading, field: string): Record<string, string> | undefined {
   const pairs = service.pairs(field);
   if (pairs === undefined || pairs.length === 0) return undefined;
@@ -202,7 +202,10 @@ function ulimits(service: ServiceReading): DesiredFields {
   return { ulimits: Object.fromEntries(found) };
 }
 
-/** The engine keeps output as files, which `logs` reads; how large and how many is the service's to say. */
+/**
+ * Reads `logging`. The container engine always writes logs to files so that `trellis logs` can read them; a service can
+ * only set their size and number.
+ */
 function logging(service: ServiceReading): DesiredFields {
   const node = service.node('logging');
   if (node?.kind !== 'map') return {};

@@ -1,12 +1,13 @@
 /**
- * Booleans below the top level of a service. Docker Compose accepts `True`, `yes` and `on`, also from a variable. This pass rewrites
- * them as `true` or `false` and refuses other words, so that no reader takes an unknown word for false.
+ * Normalizes nested boolean fields. Docker Compose accepts `True`, `yes` and `on`, including from variables. This pass
+ * rewrites booleans as `true` or `false` and rejects other values, so that no reader mistakes an unknown value for
+ * false.
  */
 import { flagOf } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
 import type { FileErrors, FileNode } from '../file/file-tree.ts';
 
-/** `*` matches every key of a map and every item of a list. */
+/** Paths of the boolean fields. `*` matches every key of a map and every item of a list. */
 const flagPaths: readonly (readonly string[])[] = [
   'services.*.depends_on.*.required',
   'services.*.depends_on.*.restart',

@@ -1,4 +1,7 @@
-/** `healthcheck`, with the defaults of Compose written out: ours are shorter, and slow programs would count as ill. */
+/**
+ * Reads `healthcheck` and fills in the Compose defaults explicitly. The Trellis defaults are shorter and would mark
+ * slow services as unhealthy.
+ */
 import { formatDuration, parseDuration } from '../durations.ts';
 import { fieldsOf } from '../file/file-tree.ts';
 import type { FileNode, MapEntry } from '../file/file-tree.ts';
@@ -30,7 +33,7 @@ export function healthOf(service: ServiceReading): DesiredFields {
   if ((off !== undefined && textOf(off) === 'true') || words?.[0] === 'NONE')
     return { imageHealth: false };
   if (test === undefined) {
-    // `disable: false` alone says no more than that.
+    // A healthcheck that contains only `disable: false` needs no warning.
     if ([...fields.keys()].some((field) => field !== 'disable'))
       service.warn(node, 'healthcheck', 'has no `test`: the check of the image is used as it is');
     return {};
@@ -63,7 +66,7 @@ export function healthOf(service: ServiceReading): DesiredFields {
   };
 }
 
-/** By a service as it stands in the file, before anything of it is read. */
+/** Determines from an unparsed service entry whether it defines a health check, uses the image's, or disables it. */
 export function checkOf(service: FileNode): HealthCheck {
   const check = fieldIn(service, 'healthcheck');
   const test = fieldIn(check, 'test');
@@ -99,7 +102,7 @@ function timeOf(
   const ms = durationMs(text);
   if (ms === null && node !== undefined)
     service.error(node, `healthcheck.${key}`, `must be a duration such as '30s'`);
-  // Docker takes zero for its default.
+  // Docker treats zero as the default value.
   return ms === null || ms === 0 ? defaults[key] : formatDuration(ms);
 }
 
@@ -117,7 +120,10 @@ const unitsMs: Readonly<Record<string, number>> = {
 };
 const durationPart = /(\d{1,15}(?:\.\d{0,15})?|\.\d{1,15})(ns|[uµμ]s|ms|[smhdw])/gy;
 
-/** A duration in Go's syntax or in that of desired-state files, in whole milliseconds. Less than a millisecond is one. */
+/**
+ * Parses a duration in Go syntax or desired-state file syntax into milliseconds. Nonzero values below one millisecond
+ * round up to one.
+ */
 export function durationMs(text: string): number | null {
   const parts = [...text.matchAll(durationPart)];
   if (text === '' || parts.map(([part]) => part).join('') !== text) return parseDuration(text);

@@ -1,6 +1,6 @@
-/** Paths of a host: which of them every host has, and which bind a project to the one that it was written for. */
+/** Classifies host paths into those that exist on every host and those that pin a project to one specific host. */
 
-/** With all that is below them. */
+/** Directories that every host has, including everything below them. */
 const everywhere: readonly string[] = [
   '/boot',
   '/dev',
@@ -16,7 +16,7 @@ const everywhere: readonly string[] = [
   '/var/run',
 ];
 
-/** Alone: what is below them may be of one host. */
+/** Paths that every host has, although paths below them may be specific to one host. */
 const exactly: readonly string[] = [
   '/',
   '/etc',
@@ -33,10 +33,13 @@ const exactly: readonly string[] = [
   '/var/log',
 ];
 
-/** Every engine has a directory for volumes; the files of one volume are where that volume is. */
+/**
+ * Matches paths inside a Docker volume. Every host has the volumes directory, but a given volume exists on only one
+ * host.
+ */
 const volume = /^\/var\/lib\/docker\/volumes\/+[^/]/;
 
-/** Plugged into one machine, or another thing on each. */
+/** Matches devices that are attached to one machine, or whose name means a different device on each host. */
 const plugged =
   /^\/dev\/(tty(USB|ACM|AMA|S)\d|serial\/|sd[a-z]|hd[a-z]|vd[a-z]|xvd|nvme|sr\d|disk\/|md\d|dm-|mapper\/|video\d|bus\/usb|usb|hidraw|i2c|spidev|gpio|cu\.)/;
 
@@ -47,6 +50,9 @@ export function isOfOneHost(path: string): boolean {
   return !exactly.includes(plain) && !everywhere.some((one) => `${plain}/`.startsWith(`${one}/`));
 }
 
-/** Of a path or device that is missing where somebody brings the file; completes its name. */
+/**
+ * The warning for a path or device that is missing on the host where the file is applied. It follows the path in the
+ * message.
+ */
 export const notHere =
   'is not on this host: the host that runs it must have it, and nothing is made in its place';

@@ -1,38 +1,42 @@
-/** Images that a project builds, as they are handed to whoever applies it, and how their tags are looked up. */
+/** Types for the image builds and tag lookups that must happen before a Compose project is applied. */
 
 export interface ImageBuild {
-  /** Name in the cluster. */
+  /** The service's name in the cluster. */
   readonly service: string;
   readonly image: string;
-  /** Only where the image is neither here nor to be had from elsewhere. */
+  /** Whether to build only if the image is neither available locally nor can be pulled. */
   readonly isFallback: boolean;
-  /** Where `build` stands; `file`: absent, it is the first. */
+  /** The location of the `build` field. `file` is omitted for the first Compose file. */
   readonly line: number;
   readonly file?: string;
-  /** A directory, absolute or from that of the file, or an address that the engine's command reads by itself. */
+  /**
+   * The build context: an absolute directory, a directory relative to the Compose file, or a URL that the build command
+   * fetches.
+   */
   readonly context: string;
-  /** As the engine's command takes it. Null: `Dockerfile` of the context. */
+  /** The Dockerfile path to pass to the build command, or null to use `Dockerfile` in the context. */
   readonly dockerfile: string | null;
-  /** Text of the Dockerfile, where it stands in the Compose file. */
+  /** The contents of the Dockerfile, if it is inline in the Compose file. */
   readonly inline?: string;
-  /** Further arguments of the command. */
+  /** Additional arguments for the build command. */
   readonly flags: readonly string[];
-  /** Secrets that these name by a variable, so that no list of processes shows them. */
+  /** Build secrets by environment variable name. Passing them in variables keeps them out of the process list. */
   readonly secrets: Readonly<Record<string, string>>;
 }
 
-/** As its service says it, before all others are known. */
+/** A build as declared by one service, before references to other services are resolved. */
 export interface SaidBuild extends ImageBuild {
-  /** In the file. */
+  /** The path of the `build` field in the Compose file. */
   readonly path: string;
-  /** Further contexts by name; 'service:db' is the image of that service, by its name in the file. */
+  /** Additional build contexts by name. 'service:db' refers to the image of the Compose service db. */
   readonly contexts: readonly (readonly [string, string])[];
-  /** Services in the cluster whose images this one may begin with. */
+  /** Cluster names of the services whose images this build may use as a base. */
   readonly after: readonly string[];
 }
 
 /**
- * When a tag is looked up at its registry, always at `apply` and never later: each time, never, or when it was looked up so many
- * milliseconds ago. Without one: where neither the cluster nor this host has it.
+ * When `apply` resolves an image tag at its registry: always, never, or if the last lookup is older than this many
+ * milliseconds. By default a tag is resolved only if neither the cluster nor this host has the image. Tags are never
+ * resolved outside of `apply`.
  */
 export type ImageLook = 'always' | 'never' | number;

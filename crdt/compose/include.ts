@@ -1,6 +1,7 @@
 /**
- * `include`: another project becomes part of this one. It is read with its own directory and `.env`, where variables of this one win.
- * A name that both files declare must say the same in both.
+ * Resolves `include`, which merges another Compose project into this one. The included project uses its own directory
+ * and `.env` file, but this project's variables take precedence. Anything that both files declare must be identical in
+ * both.
  */
 import type { FileNode, MapEntry, MapNode } from '../file/file-tree.ts';
 import { readVariables } from './env-text.ts';
@@ -14,7 +15,7 @@ type Load = (texts: readonly ComposeText[], loading: Loading) => FileNode | null
 const field = 'include';
 const sections = ['services', 'volumes', 'networks', 'secrets', 'configs', 'models'] as const;
 
-/** `load`: reads the files of a project as one. */
+/** Merges included projects into the tree. `load` reads the files of a project as one tree. */
 export function withIncluded(tree: FileNode, loading: Loading, load: Load): FileNode {
   const included = entryOf(tree, field);
   if (tree.kind !== 'map' || included === undefined) return tree;
@@ -27,7 +28,7 @@ export function withIncluded(tree: FileNode, loading: Loading, load: Load): File
   return whole;
 }
 
-/** Null: reported. */
+/** Locates the files and variables of one included project. Returns null after reporting an error. */
 function projectOf(
   item: FileNode,
   loading: Loading,
@@ -60,7 +61,7 @@ function projectOf(
 function variablesOf(item: FileNode, base: string, loading: Loading): Variables {
   const { errors, files, warnings } = loading;
   const said = itemsOf(entryOf(item, 'env_file')?.value).flatMap((path) => textOf(path) ?? []);
-  // The `.env` of the same directory was read with the file that includes this one.
+  // If the directory is the same, its `.env` was already read for the including file.
   const own = base === loading.base ? [] : [joined(base, '.env')];
   const paths = said.length > 0 ? said : own;
   let { variables } = loading;
@@ -76,7 +77,7 @@ function variablesOf(item: FileNode, base: string, loading: Loading): Variables 
   return variables;
 }
 
-/** All that the other project declares, added to this one. */
+/** Adds all declarations of an included project to this project. */
 function withAll(whole: MapNode, other: FileNode, loading: Loading): MapNode {
   const entries = [...whole.entries];
   for (const section of sections) {
@@ -113,7 +114,7 @@ function isFresh(
   return false;
 }
 
-/** Without its places. */
+/** Serializes a node for comparison, without its source positions. */
 function contentOf(node: FileNode): string {
   const plain = (one: FileNode): unknown => {
     if (one.kind === 'scalar') return one.value;

@@ -1,4 +1,6 @@
-/** Lines that stand too far left or right: a field that is right one level deeper or higher is told so. */
+/**
+ * Detects indentation mistakes, so that the error can point out a field that would be valid one level deeper or higher.
+ */
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
 import { buildFields } from './build.ts';
 import { deployFields } from './copies.ts';
@@ -8,21 +10,21 @@ import { entryOf } from './nodes.ts';
 
 const maps = { healthcheck: healthFields, build: buildFields, deploy: deployFields };
 
-/** Fields of a service's maps, each with the map. */
+/** Maps each nested field of a service to the section it belongs in. */
 export const innerFields: Readonly<Record<string, string>> = Object.fromEntries(
   Object.entries(maps).flatMap(([map, fields]) =>
     fields.map((field) => [field, `\`${map}\``] as const),
   ),
 );
 
-/** Fields of services, for whoever writes them at the top. */
+/** The fields of a service, used for a hint when one of them appears at the top level. */
 export const fieldsOfServices: Readonly<Record<string, string>> = Object.fromEntries(
   fieldNames.map((field) => [field, 'a service']),
 );
 
 const besideServices: readonly string[] = ['volumes', 'networks', 'secrets', 'configs'];
 
-/** False, and reported: it stands among the services, and is none. */
+/** Whether an entry under `services` is really a service. Reports an error if it looks like an indentation mistake. */
 export function isService(entry: MapEntry, all: readonly MapEntry[], errors: FileErrors): boolean {
   const { key, at, value } = entry;
   const path = `services.${key}`;

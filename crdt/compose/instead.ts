@@ -1,6 +1,6 @@
-/** Next steps for people whose Compose file asks for something that is not done here. */
+/** Suggested alternatives for Compose features that Trellis does not support. */
 
-/** By field of a service. For others the next step is to remove it. */
+/** The suggestion for each unsupported service field. For unlisted fields, the suggestion is to remove them. */
 export const insteadOf: Readonly<Record<string, string>> = {
   cgroup_parent: 'use `cpus` and `mem_limit`',
   external_links:

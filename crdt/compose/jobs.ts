@@ -1,6 +1,7 @@
 /**
- * Jobs in Compose files, which have no field for them: `x-trellis: { run: … }`, or the labels of programs that start containers at certain
- * times. Labels that mean a container of its own for each run are translated; for others people are told what to write instead.
+ * Reads jobs from Compose files, which have no native syntax for them. A job is declared with `x-trellis: { run: … }`
+ * or with the labels of a third-party scheduler. Labels that start a new container for each run are translated; other
+ * labels produce a warning with an alternative.
  */
 import { readSchedule, splitZone } from '../schedule/schedule.ts';
 import type { FileNode } from '../file/file-tree.ts';
@@ -10,7 +11,7 @@ import type { DesiredFields, ServiceReading } from './reading.ts';
 
 const swarm = 'swarm.cronjob.';
 
-/** Fields of the service as a job; null: it is none. */
+/** Returns the job fields of a service, or null if it is not a job. */
 export function jobOf(service: ServiceReading): DesiredFields | null {
   warnOfCommands(service);
   const job = fieldsOfJob(service);
@@ -37,7 +38,7 @@ function fieldsOfJob(service: ServiceReading): DesiredFields | null {
   return { run: read.text, restart: 'never', ...zone };
 }
 
-/** Settings that ask for more than one run at a time. */
+/** Warns about settings that request concurrent runs of a job. */
 function warnOfMore(service: ServiceReading): void {
   const labels = schedulerLabels(service);
   const deploy = service.node('deploy');
@@ -56,7 +57,7 @@ function warnOfMore(service: ServiceReading): void {
   if (Number(count) > 1) service.warn(at, 'deploy.replicas', `${count} ${alone}`);
 }
 
-/** By how a service stands in the file: its number is for the program that starts it. */
+/** Whether an unparsed service entry is a job. A job's replica count is meant for its external scheduler. */
 export function isJob(service: FileNode): boolean {
   const isRun = textIn(entryOf(service, ours)?.value, 'run') !== undefined;
   const all = [
@@ -66,13 +67,13 @@ export function isJob(service: FileNode): boolean {
   return isRun || all.some((labels) => labelsIn(labels).has(`${swarm}schedule`));
 }
 
-/** Labels of the service that are for the container and for Swarm alike. */
+/** Combines a service's container labels and Swarm `deploy` labels. */
 function schedulerLabels(service: ServiceReading): ReadonlyMap<string, string> {
   const deploy = entryOf(service.node('deploy'), 'labels')?.value;
   return new Map([...labelsIn(service.node('labels')), ...labelsIn(deploy)]);
 }
 
-/** `{ name: value }`, or a list of `name=value`. */
+/** Reads labels from a map or from a list of `name=value` strings. */
 export function labelsIn(node: FileNode | undefined): ReadonlyMap<string, string> {
   if (node?.kind === 'map')
     return new Map(node.entries.map(({ key, value }) => [key, textOf(value) ?? '']));
@@ -84,13 +85,13 @@ export function labelsIn(node: FileNode | undefined): ReadonlyMap<string, string
   );
 }
 
-/** Are they all for a program whose work is done here? */
+/** Whether all labels are swarm-cronjob labels, which Trellis handles itself. */
 export function areOfScheduler(labels: FileNode): boolean {
   const names = [...labelsIn(labels).keys()];
   return names.length > 0 && names.every((name) => name.startsWith(swarm));
 }
 
-/** Programs that run a command inside a container, or in a new one of another image. */
+/** Warns about Ofelia labels, which run a command in an existing container or in a new container with another image. */
 function warnOfCommands(service: ServiceReading): void {
   for (const [label, schedule] of schedulerLabels(service)) {
     const [, kind, name] = /^ofelia\.(job-[a-z-]+)\.([^.]+)\.schedule$/.exec(label) ?? [];

@@ -1,4 +1,4 @@
-/** How much a service may use: `deploy.resources`, `mem_limit`, `cpus` and their like. */
+/** Reads resource limits: `deploy.resources`, `mem_limit`, `cpus` and related fields. */
 import { formatSize } from '../durations.ts';
 import { fieldsOf } from '../file/file-tree.ts';
 import { entryOf, textIn } from './nodes.ts';
@@ -43,7 +43,7 @@ export function limitsOf(service: ServiceReading): DesiredFields {
   };
 }
 
-/** Fields that `deploy.resources` may have; devices are read with the other powers. */
+/** Validates the fields of `deploy.resources`. Device reservations are read together with the other host privileges. */
 function checkFields(service: ServiceReading): void {
   const { errors } = service.project;
   const path = `${service.path}.deploy.resources`;
@@ -70,14 +70,17 @@ function checkFields(service: ServiceReading): void {
     );
 }
 
-/** Plans count CPU in thousandths of a core. A tiny limit is kept, to be refused: zero would mean no limit. */
+/**
+ * Rounds a CPU limit to thousandths of a core, the unit that plans use. A tiny limit is left as is so that validation
+ * rejects it, because zero would mean unlimited.
+ */
 function thousandths(cores: number): number {
   return Math.round(cores * 1_000) / 1_000 || cores;
 }
 
 const periodDefault = 100_000;
 
-/** A quota is so much of every period; a count is so many whole processors. */
+/** Converts `cpu_quota` per `cpu_period`, or else `cpu_count`, to a number of CPUs. */
 function cpuShare(service: ServiceReading): number {
   const quota = Number(service.text('cpu_quota') ?? 0);
   if (quota > 0) return quota / (Number(service.text('cpu_period') ?? 0) || periodDefault);

@@ -1,4 +1,7 @@
-/** The files of a project as one tree: each with what it extends and includes, and the later ones laid over the first. */
+/**
+ * Loads the Compose files of a project into one tree, resolving `extends` and `include` and merging later files over
+ * earlier ones.
+ */
 import type { FileNode } from '../file/file-tree.ts';
 import { withExtends } from './extend.ts';
 import { withPlainFlags } from './flags.ts';
@@ -9,7 +12,7 @@ import { treeOf, withVariables } from './one-file.ts';
 import type { ComposeText, Loading } from './one-file.ts';
 import { rebased } from './rebase.ts';
 
-/** Null: one of them cannot be read at all; what is wrong with any of them is among the errors. */
+/** Returns the merged tree, or null if a file cannot be parsed. All problems are added to the loading errors. */
 export function loadFiles(texts: readonly ComposeText[], loading: Loading): FileNode | null {
   const trees = texts.flatMap((one) => (isNothing(one.text) ? [] : treeOf(one, loading.errors)));
   const names = trees.flatMap((tree) => {
@@ -29,7 +32,7 @@ export function loadFiles(texts: readonly ComposeText[], loading: Loading): File
   return null;
 }
 
-/** People keep an override whose lines are all comments. */
+/** Whether a file has no content. Users often keep an override file with every line commented out. */
 function isNothing(text: string): boolean {
   return text.split('\n').every((line) => /^\s*(#.*|---\s*)?$/.test(line));
 }

@@ -1,7 +1,7 @@
 /**
- * Variables that are not set now, and had a value when the project was last applied: a database would get an empty password, and a port
- * would be closed. No value is kept by its name, so the file is read again with others in their places: where these lead to something,
- * and the project has something else there than it would get now, the value is missed.
+ * Detects variables that are unset now but had a value when the project was last applied, which could give a database
+ * an empty password or close a port. Values are not stored by variable name, so the file is parsed again with
+ * placeholders. A variable is reported if its placeholder ends up in a field whose applied value is about to change.
  */
 import { objectInFile } from '../kinds/object.ts';
 import { objectsIn } from './export/objects.ts';
@@ -10,23 +10,28 @@ import type { Variables } from './variables.ts';
 
 interface Parts {
   readonly unset: readonly string[];
-  /** Services of the desired state as they are, as a file has them. */
+  /** The currently applied services, in desired-state file format. */
   readonly services: object;
-  /** The desired-state file that these values give; null: it cannot be read so. */
+  /**
+   * Converts the Compose file using these variables. Returns the desired-state file, or null if the result is invalid.
+   */
   readonly readWith: (values: Variables) => string | null;
 }
 
-/** Every text by the keys that lead to it. */
+/** The scalar values of a document, indexed by key path. */
 type Texts = ReadonlyMap<string, string>;
 
-/** Of one file. Further ones only have their warning. */
+/** The maximum number of unset variables checked per file. Any others only get the usual warning. */
 const variablesMax = 200;
 
 const word = (i: number): string => `trellis0${i}0unset`;
 const shown = /trellis0\d+0unset/;
-/** Ways to begin: a value that is a path leads elsewhere than a name. */
+/**
+ * The placeholder forms to try first. Both names and paths are tried, because a path can end up in a different field
+ * than a name.
+ */
 const firstForms = [word, (i: number) => `/${word(i)}`, (i: number) => `./${word(i)}`];
-/** For fields that take only such: a port, an address, a size or a time, and words. */
+/** Fallback placeholders for fields that require a port, address, size, duration or keyword. */
 const otherForms = [
   (i: number) => String(61_000 + i),
   ...['127.0.0.1', '61m', '7s', 'always', 'host', 'true', '2', 'linux/amd64'].map(
@@ -34,7 +39,7 @@ const otherForms = [
   ),
 ];
 
-/** Nothing lies where only a value of these leads, and nobody is told that it is missing. */
+/** Wraps the project files so that paths containing a placeholder count as missing, without a warning. */
 export function filesWithout(files: ProjectFiles): ProjectFiles {
   return {
     text: (path) => files.text(path),
@@ -66,13 +71,15 @@ function isSame(a: Texts, b: Texts): boolean {
   return a.size === b.size && [...a].every(([place, text]) => b.get(place) === text);
 }
 
-/** As an export shows them, with the same defaults left out. */
+/** Returns the services of a desired-state file in export format, with the same defaults omitted. */
 function servicesIn(text: string): object {
   const { services } = objectsIn(text);
   return Object.fromEntries(services.map((one) => [one.name, objectInFile('service', one)]));
 }
 
-/** A value for each variable, with all of which the file can be read; none where no form fits. */
+/**
+ * Picks a placeholder for each variable so that the file is valid. Variables for which no form works are left unset.
+ */
 function readable(
   names: readonly string[],
   forms: readonly ((i: number) => string)[],
@@ -109,7 +116,7 @@ function missed({ known, now, values, read }: Reading): ReadonlySet<string> {
     for (const name of filled ?? []) lost.add(name);
     if (filled === null) open.push(place);
   }
-  // The text itself does not show which of these values led to it: one variable is left out at a time.
+  // When a field's text does not reveal which variable produced it, unset one variable at a time to find out.
   for (const name of open.length === 0 ? [] : Object.keys(values)) {
     if (lost.has(name)) continue;
     const { [name]: _own, ...others } = values;
@@ -126,7 +133,7 @@ function missed({ known, now, values, read }: Reading): ReadonlySet<string> {
   return lost;
 }
 
-/** Is there something that only a value of this variable can have given? */
+/** Whether the applied value of a field can only have come from this variable. */
 function isOfValue(
   place: string,
   texts: {
@@ -139,11 +146,12 @@ function isOfValue(
   const { given, without, before, isShown } = texts;
   if (given === without || before === without) return false;
   if (isShown) return without === undefined && before !== undefined && before !== '';
-  // A field of a service may be absent by a value, as `restart` is by `always`; what is in a list or a map was never there.
+  // A value can make a top-level service field absent, as `always` does for `restart`. An absent list or map entry was
+  // simply never there.
   return before !== undefined || (given === undefined && place.split('\n').length === 2);
 }
 
-/** Values that can be found again in what the file gives. */
+/** Finds placeholder values in the converted file. */
 class Marks {
   readonly #names: ReadonlyMap<string, string>;
   readonly #any: RegExp;
@@ -161,7 +169,10 @@ class Marks {
     return text.split(this.#any).some((part) => this.#names.get(part) === name);
   }
 
-  /** Variables in whose places `known` has something; null: it is no such text. */
+  /**
+   * Returns the variables whose placeholders in `text` correspond to nonempty parts of `known`, or null if the two
+   * strings do not match.
+   */
   filled(text: string, known: string): readonly string[] | null {
     const [first = '', ...parts] = text.split(this.#any);
     if (parts.length === 0 || !known.startsWith(first)) return null;
@@ -172,7 +183,7 @@ class Marks {
       const [mark = '', next = ''] = parts.slice(at, at + 2);
       const isLast = at + 2 >= parts.length;
       side.push(this.#names.get(mark) ?? '');
-      // Of two side by side nobody knows which had how much.
+      // With two adjacent placeholders, there is no way to tell which one produced which part.
       if (next === '' && !isLast) continue;
       const end = isLast ? rest.length - next.length : rest.indexOf(next);
       if (end < 0 || !rest.startsWith(next, end)) return null;
@@ -183,7 +194,9 @@ class Marks {
     return found;
   }
 
-  /** The same for names, such as those of labels and networks, which lead to a place that is there no longer. */
+  /**
+   * Like `filled`, but for variables used in map keys, such as label and network names, whose entry no longer exists.
+   */
   keysFilled(place: string, known: Texts, now: Texts): readonly string[] | null {
     if (!this.#any.test(place)) return null;
     const depth = place.split('\n').length;
@@ -208,7 +221,7 @@ function textsIn(value: unknown, place = '', found = new Map<string, string>()):
   return found;
 }
 
-/** A port is the same one wherever it stands among the others. */
+/** Returns the key of a list item. Ports are identified by number and protocol instead of by position. */
 function itemKey(item: unknown, index: string, seen: Map<string, number>): string {
   const { container, protocol = 'tcp' } = (item ?? {}) as { container?: number; protocol?: string };
   if (container === undefined) return index;

@@ -1,7 +1,7 @@
 /**
- * One file laid over another, as Compose does it with several `-f` and with `compose.override.yaml`, and a service over the one that it
- * extends: maps are merged, lists get longer, and what is one value, also a command, is replaced. `!override` replaces whatever it
- * stands before, and `!reset` takes it away. Variables are replaced before.
+ * Merges Compose files as Docker Compose does for multiple `-f` options and `compose.override.yaml`, and merges a
+ * service over the one it extends. Maps are merged, lists are concatenated, and single values, including commands, are
+ * replaced. `!override` replaces a value and `!reset` removes it. Variables are interpolated before merging.
  */
 import { isNull } from '../file/field-reader.ts';
 import type { FileNode, ListNode, MapEntry, MapNode } from '../file/file-tree.ts';
@@ -11,13 +11,16 @@ const replacing = '!override';
 const removing = '!reset';
 export const mergeTags: readonly string[] = [replacing, removing];
 
-/** `path`: the keys that lead to the two values. */
+/** Merges two values. `path` is their key path in the file. */
 type Merge = (base: FileNode, over: FileNode, path: readonly string[]) => FileNode;
 
 const replace: Merge = (_, over) => over;
 const mergePairs: Merge = (base, over, path) => mergeMaps(pairs(base), pairs(over), path, replace);
 
-/** By path, with `*` for the name of a service, network or volume. Other values are merged by their kind. */
+/**
+ * Special merge rules by path, where `*` is the name of a service, network or volume. Other values are merged according
+ * to their type.
+ */
 const special: Readonly<Record<string, Merge>> = {
   'networks.*.ipam.config': mergeSubnets,
   'networks.*.labels': mergePairs,
@@ -84,7 +87,7 @@ function append(base: FileNode, over: FileNode): FileNode {
   return { ...placeOf(over), kind: 'list', items: unique([...itemsOf(base), ...itemsOf(over)]) };
 }
 
-/** A value that is no map on both sides is replaced, and refused by its reader if it is wrong. */
+/** Merges two maps. If either value is not a map, the override wins and is validated later by its field reader. */
 function mergeMaps(
   base: FileNode,
   over: FileNode,
@@ -102,7 +105,7 @@ function mergeMaps(
   return { ...base, entries: [...merged, ...more.values()] };
 }
 
-/** `[A=b]` as `{ A: b }`. */
+/** Converts the list form `[A=b]` to the map form `{ A: b }`. */
 function pairs(node: FileNode, separator = /=/, twice: Merge = replace): FileNode {
   if (node.kind !== 'list') return node;
   return mapOf(
@@ -116,13 +119,13 @@ function pairs(node: FileNode, separator = /=/, twice: Merge = replace): FileNod
   );
 }
 
-/** `[a]` as `{ a: … }`. */
+/** Converts the list form `[a]` to the map form `{ a: … }`. */
 function names(node: FileNode, value: (at: FileNode) => FileNode): FileNode {
   if (node.kind !== 'list') return node;
   return mapOf(node, (text, at) => ({ key: text, at, value: value(at) }));
 }
 
-/** `twice` combines the values of a key that the list has more than once. */
+/** Converts a list to a map. `twice` combines the values of duplicate keys. */
 function mapOf(
   list: ListNode,
   entry: (text: string, at: FileNode) => MapEntry,
@@ -155,27 +158,30 @@ function started(at: FileNode): FileNode {
   return { kind: 'map', entries, ...placeOf(at) };
 }
 
-/** `build: ./web` as a map. */
+/** Expands the short form `build: ./web` to a map. */
 function contextOf(build: FileNode): FileNode {
   if (build.kind !== 'scalar' || build.value === null) return build;
   const at = placeOf(build);
   return { kind: 'map', ...at, entries: [{ key: 'context', at, value: build }] };
 }
 
-/** Options are those of a driver. */
+/** Merges `logging`. Options are specific to a driver, so changing the driver discards the base options. */
 function mergeLogging(base: FileNode, over: FileNode, path: readonly string[]): FileNode {
   const [before, after] = [textIn(base, 'driver'), textIn(over, 'driver')];
   const isOther = before !== undefined && after !== undefined && before !== after;
   return isOther ? over : mergeMaps(base, over, path);
 }
 
-/** A name keeps the addresses of both layers. Only the first is used, with a warning, so that of the upper layer comes first. */
+/**
+ * Merges `extra_hosts`, keeping the addresses from both files. Only the first address is used, with a warning, so the
+ * override's address comes first.
+ */
 function mergeHosts(base: FileNode, over: FileNode, path: readonly string[]): FileNode {
   const [below, above] = [pairs(base, /[=:]/, append), pairs(over, /[=:]/, append)];
   return mergeMaps(below, above, path, (first, second) => append(second, first));
 }
 
-/** The upper layer's subnets replace the others; an entry for the same subnet is merged. */
+/** The override's subnets replace the base subnets, but entries for the same subnet are merged. */
 function mergeSubnets(base: FileNode, over: FileNode, path: readonly string[]): FileNode {
   if (over.kind !== 'list') return over;
   const items = over.items.map((item) => {
@@ -185,12 +191,12 @@ function mergeSubnets(base: FileNode, over: FileNode, path: readonly string[]): 
   return { ...over, items };
 }
 
-/** One path in a container has one mount or device. */
+/** Merges mounts or devices by their target path in the container. */
 function mergeMounts(base: FileNode, over: FileNode): FileNode {
   return mergeBy(targetOf, base, over);
 }
 
-/** Of secrets and configurations. */
+/** Merges `secrets` or `configs` entries by their target. */
 function mergeFileMounts(base: FileNode, over: FileNode): FileNode {
   const placeIn = (one: FileNode): string =>
     textOf(one) ?? textIn(one, 'target') ?? textIn(one, 'source') ?? '';
@@ -211,7 +217,7 @@ function targetOf(mount: FileNode): string {
   return (textIn(mount, 'target') ?? textIn(mount, 'source') ?? short).replace(/(?<=.)\/+$/, '');
 }
 
-/** The same port twice is one port. */
+/** Removes duplicate scalar items, such as a port that is listed twice. */
 function unique(items: readonly FileNode[]): FileNode[] {
   const texts = new Set<string>();
   return items.filter((item) => {

@@ -1,11 +1,11 @@
 /**
- * `network_mode`, `pid`, `ipc`, `uts`, `userns_mode` and `cgroup`: whose network, processes, memory and names a container shares. That is
- * its host, or another service of the project, which then always runs beside it.
+ * Reads the namespace fields `network_mode`, `pid`, `ipc`, `uts`, `userns_mode` and `cgroup`. A container can share a
+ * namespace with its host or with another service of the project, in which case both always run on the same host.
  */
 import { textOf } from './nodes.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
 
-/** Words that an engine has, to ours; what is missing needs none. */
+/** Maps Docker's namespace modes to Trellis values. Default modes need no entry. */
 const network = { host: 'host', none: 'none' } as const;
 const pid = { host: 'host' } as const;
 const ipc = { host: 'host', none: 'none', private: 'private', shareable: 'shareable' } as const;
@@ -29,7 +29,7 @@ export function modesOf(service: ServiceReading): DesiredFields {
   for (const { field, as, words, hasOthers } of modes) {
     const node = service.node(field);
     const text = node === undefined ? '' : (textOf(node) ?? '');
-    // The default of engines needs no setting.
+    // Docker's default mode needs no setting.
     if (node === undefined || ['', 'bridge', 'default'].includes(text)) continue;
     const word = Object.hasOwn(words, text) ? (words as Record<string, string>)[text] : undefined;
     const mode = word ?? (hasOthers ? besideOther(service, field) : undefined);
@@ -40,7 +40,10 @@ export function modesOf(service: ServiceReading): DesiredFields {
   return found;
 }
 
-/** 'with:shop-db' for `service:db`. Null: reported; undefined: it names nobody. */
+/**
+ * Converts `service:db` to 'with:shop-db'. Returns null after reporting an error, or undefined if the value is not a
+ * service or container reference.
+ */
 function besideOther(service: ServiceReading, field: string): string | null | undefined {
   const { services, containers } = service.project;
   const text = service.text(field);
@@ -56,7 +59,10 @@ function besideOther(service: ServiceReading, field: string): string | null | un
 
 const sharing = /^(service|container):(.+)$/;
 
-/** As the file has it, of 'service:NAME' and 'container:NAME'. Undefined: none is named, or it is not there. */
+/**
+ * Resolves 'service:NAME' or 'container:NAME' to a Compose service name. Returns undefined for other values and for
+ * unknown containers.
+ */
 export function sharedService(
   text: string | undefined,
   containers: ReadonlyMap<string, string>,

@@ -1,4 +1,4 @@
-/** `dns`, `dns_search`, `dns_opt` and `extra_hosts`: whom a container asks for names, and names that it knows itself. */
+/** Reads a container's name resolution settings: `dns`, `dns_search`, `dns_opt` and `extra_hosts`. */
 import { itemsOf, textOf } from './nodes.ts';
 import { given } from './reading.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
@@ -18,7 +18,7 @@ function some(texts: readonly string[] | undefined): readonly string[] | undefin
   return texts?.length === 0 ? undefined : texts;
 }
 
-/** `NAME=ADDRESS`, `NAME:ADDRESS`, or a map; IPv6 may stand in brackets. */
+/** Reads `extra_hosts` as `NAME=ADDRESS`, `NAME:ADDRESS` or a map. IPv6 addresses may be in brackets. */
 function extraHosts(service: ServiceReading): Readonly<Record<string, string>> | undefined {
   const node = service.node('extra_hosts');
   if (node === undefined) return undefined;

@@ -1,11 +1,17 @@
-/** NFS and CIFS volumes: `driver_opts` of a top-level volume, which Docker's local volume driver mounts on the service's host. */
+/**
+ * Reads NFS and CIFS volumes from the `driver_opts` of a top-level volume. Docker's local volume driver mounts them on
+ * the service's host.
+ */
 import { hasPassword, networkVolumeProblem, secretOptions } from '../containers/network-volume.ts';
 import type { NetworkVolume } from '../containers/network-volume.ts';
 import type { ProjectFiles } from './project-files.ts';
 
 export type NetworkShare = Pick<NetworkVolume, 'type' | 'device' | 'options'>;
 
-/** Options with a password are packed like a secret, so that they appear in no plan, export or history. */
+/**
+ * Validates a network share. Mount options that contain a password are stored like a secret, so they never appear in a
+ * plan, export or history.
+ */
 export function readNetworkShare(
   share: NetworkShare,
   files: Pick<ProjectFiles, 'packText'>,

@@ -1,6 +1,6 @@
 /**
- * Services of the desired state as a Compose file. Applied again under the name of their project they change nothing. What the file cannot
- * say is found by reading it back, and stands in comments at its top.
+ * Exports services as a Compose file. Applying the result under the same project name changes nothing. Settings that
+ * Compose cannot express are detected by parsing the result again, and are listed in comments at the top.
  */
 import { stringify } from 'yaml';
 import type { Service, Storage } from '../../objects.ts';
@@ -15,7 +15,7 @@ import { composeService, plain } from './service.ts';
 export interface Exported {
   readonly project: string;
   readonly services: readonly Service[];
-  /** The storage that the project follows. Undefined: these are services of another kind of file. */
+  /** The storage that the project follows, or undefined if the services did not come from a Compose file. */
   readonly storage: Storage | undefined;
 }
 
@@ -61,7 +61,7 @@ export function composeText(exported: Exported): string {
   return `${comments.map((line) => `# ${line}\n`).join('')}${text}`;
 }
 
-/** Name in the file by name in the cluster. */
+/** Maps each service's cluster name to its name in the Compose file. */
 function keysOf({ project, services }: Exported): ReadonlyMap<string, string> {
   return new Map(
     services.map(({ name, networks = {} }) => {
@@ -72,7 +72,10 @@ function keysOf({ project, services }: Exported): ReadonlyMap<string, string> {
   );
 }
 
-/** 'shop-worker-2' is a further instance of shop-worker where both are the same. */
+/**
+ * Whether a service is an extra replica of another: 'shop-worker-2' is a replica of 'shop-worker' if their
+ * configuration is identical.
+ */
 function isCopyOf(one: Service, first: Service): boolean {
   const number = one.name.startsWith(`${first.name}-`) ? one.name.slice(first.name.length + 1) : '';
   return /^([2-9]|[12]\d|3[0-2])$/.test(number) && contentOf(one) === contentOf(first);
@@ -139,7 +142,10 @@ function commentsOn(exported: Exported, read: ReturnType<typeof readCompose>): r
   ];
 }
 
-/** Fields that another kind of file leaves to Trellis, and Compose to its own defaults. */
+/**
+ * Fields whose defaults differ between Trellis files and Compose files. They are not reported as lost for services that
+ * did not come from Compose.
+ */
 const ofOthers: readonly string[] = [
   'count',
   'follows',
@@ -159,7 +165,7 @@ const ofNobody: readonly string[] = [
   'runAsked',
 ];
 
-/** Fields that the service would lose. */
+/** Lists the fields of a service that would change if the exported file were applied. */
 function differences(
   service: Service,
   now: Service | undefined,
@@ -175,7 +181,7 @@ function differences(
   });
 }
 
-/** Without what a directory once began with. */
+/** Serializes a value for comparison, ignoring the hash of a directory's initial contents. */
 function textOf(value: unknown): string {
   return JSON.stringify(value ?? null).replaceAll(/[:,]begin=[0-9a-f]{64}/g, '');
 }

@@ -1,4 +1,4 @@
-/** A service in the words of a Compose file: the way back of `fields.ts`. */
+/** Converts a service to Compose syntax. This is the inverse of `fields.ts`. */
 import { bracketed, isHostAddress } from '../../addresses/host-address.ts';
 import { parseTemplate } from '../../file/templates.ts';
 import type { HealthCheck, Service, ServicePort } from '../../objects.ts';
@@ -8,7 +8,7 @@ import type { Surroundings } from './data.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** `copies`: how many there are of it on the host of its project. */
+/** Converts a service to a Compose service. `copies` is its number of replicas on the project's host. */
 export function composeService(service: Service, around: Surroundings, copies: number): Fields {
   const { command, entrypoint, env, resources, stopGraceMs } = service;
   return plain({
@@ -34,7 +34,7 @@ export function composeService(service: Service, around: Surroundings, copies: n
   });
 }
 
-/** Without what is not said. */
+/** Removes undefined fields. */
 export function plain(fields: Fields): Fields {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }
@@ -53,12 +53,12 @@ function mapped<T, U>(
   return Object.fromEntries(entries.map(([name, one]) => [key(name), value(one)]));
 }
 
-/** A dollar begins a variable there. */
+/** Escapes dollar signs, which would start a variable in a Compose file. */
 function dollars(text: string): string {
   return text.replaceAll('$', () => '$$');
 }
 
-/** A reference to something of ours stays as it is, and is told of as lost. */
+/** Escapes text for Compose. Trellis template references are left unchanged and are reported as lost. */
 function textOf(text: string): string {
   const parts = parseTemplate(text).parts.map((part) =>
     typeof part !== 'string' && part.kind === 'braces' ? '{{' : part,
@@ -100,7 +100,7 @@ function testIn({ command = [] }: HealthCheck): readonly string[] {
   return isShell ? ['CMD-SHELL', dollars(script)] : ['CMD', ...command.map(dollars)];
 }
 
-/** Ports that are open on hosts, and ports that only other services reach. */
+/** Exports published ports as `ports` and cluster-internal ports as `expose`. */
 function portsIn({ ports, publish = {}, networkMode }: Service): Fields {
   const ofHost = ({ name, container, host, protocol }: ServicePort): unknown => {
     const end = protocol === 'tcp' ? '' : `/${protocol}`;
@@ -123,7 +123,7 @@ function portsIn({ ports, publish = {}, networkMode }: Service): Fields {
   };
 }
 
-/** Settings that an engine is told as they stand. */
+/** Exports the settings that are passed to the container engine unchanged. */
 function settingsIn(service: Service, { keyOf }: Surroundings): Fields {
   const with_ = (mode: string | undefined): string | undefined =>
     mode?.startsWith('with:') === true ? `service:${keyOf(mode.slice('with:'.length))}` : mode;
@@ -175,7 +175,7 @@ function settingsIn(service: Service, { keyOf }: Surroundings): Fields {
   };
 }
 
-/** '1024:4096' */
+/** Converts a ulimit such as '1024:4096' to Compose syntax. */
 function limitOf(text: string): unknown {
   const [soft = '', hard] = text.split(':');
   return hard === undefined ? Number(soft) : { soft: Number(soft), hard: Number(hard) };
@@ -187,12 +187,12 @@ function gpusOf(text: string): unknown {
   return [{ count: Number(text) }];
 }
 
-/** Without what has no word there: `drain`, `healthTimeout` and `before`. */
+/** Exports the update policy, except `drain`, `healthTimeout` and `before`, which Compose cannot express. */
 function updateIn({ update }: Service): Fields | undefined {
   if (update === undefined) return undefined;
   const { maxUnavailable, order, onFailure, watchMs } = update;
   const config = plain({
-    // Shares have no word there; that of all instances has.
+    // Compose cannot express percentages, except 100%, which it writes as 0.
     parallelism:
       typeof maxUnavailable === 'number'
         ? maxUnavailable
@@ -206,7 +206,7 @@ function updateIn({ update }: Service): Fields | undefined {
   return Object.keys(config).length === 0 ? undefined : config;
 }
 
-/** How many, where, and files that only the cluster has. */
+/** Exports the replica count, placement, and references to files stored in the cluster. */
 function copiesIn(service: Service, { project }: Surroundings, copies: number): Fields {
   const { carries, count, follows, keeps, placement } = service;
   const { perRole, perHost } = count;
