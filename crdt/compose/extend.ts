@@ -52,10 +52,10 @@ class Extending {
     const name = textOf(said) ?? textIn(said, 'service') ?? '';
     const file = textIn(said, 'file') ?? from.file;
     const path = `services.${entry.key}.${field}`;
-    const place = (one: string, of: string): string => (of === '' ? one : `${one} of ${of}`);
+    const place = (one: string, of: string): string => (of === '' ? one : `${one} in ${of}`);
     const way = [...trail, place(entry.key, from.file)];
     if (way.includes(place(name, file))) {
-      const words = `${path}: ${way.join(', ')} extend each other in a circle`;
+      const words = `${path}: ${way.join(', ')} extend each other in a cycle`;
       this.#loading.errors.add(extended.at, path, words);
       return own;
     }
@@ -66,8 +66,8 @@ class Extending {
         extended.at,
         path,
         name === ''
-          ? `${path} must name a service`
-          : `${path}: there is no service ${place(name, file)}`,
+          ? `${path} must specify a service`
+          : `${path}: no such service: ${place(name, file)}`,
       );
     if (services === null || found === undefined) return own;
     const isOther = file !== from.file;

@@ -120,7 +120,8 @@ export function serviceFields(path: string): {
 export function readFields(service: ServiceReading): DesiredFields {
   for (const field of unused) {
     const entry = service.fields.get(field);
-    if (entry !== undefined) service.warn(entry.at, field, 'is not used: the service runs without');
+    if (entry !== undefined)
+      service.warn(entry.at, field, 'is ignored: the service runs without this setting');
   }
   warnOfTemplates(service);
   warnOfUnreadable(service);
@@ -146,7 +147,11 @@ function labels(service: ServiceReading): DesiredFields {
   ]);
   const names = Object.keys(found);
   for (const name of names.filter((one) => one.startsWith('trellis.')))
-    service.error(service.at('labels'), 'labels', `${name}: such labels are ours`);
+    service.error(
+      service.at('labels'),
+      'labels',
+      `${name}: labels that start with trellis. are reserved`,
+    );
   return given('labels', names.length === 0 ? undefined : found);
 }
 
@@ -212,7 +217,11 @@ function logging(service: ServiceReading): DesiredFields {
   const driver = node.entries.find(({ key }) => key === 'driver')?.value;
   const name = driver?.kind === 'scalar' ? driver.text : 'json-file';
   if (!['json-file', 'local'].includes(name)) {
-    service.warn(node, 'logging', `driver ${name} is not used: \`trellis logs\` could not read it`);
+    service.warn(
+      node,
+      'logging',
+      `driver ${name} is ignored because \`trellis logs\` could not read its output`,
+    );
     return {};
   }
   const options = node.entries.find(({ key }) => key === 'options')?.value;

@@ -35,7 +35,11 @@ export function healthOf(service: ServiceReading): DesiredFields {
   if (test === undefined) {
     // A healthcheck that contains only `disable: false` needs no warning.
     if ([...fields.keys()].some((field) => field !== 'disable'))
-      service.warn(node, 'healthcheck', 'has no `test`: the check of the image is used as it is');
+      service.warn(
+        node,
+        'healthcheck',
+        "has no `test`: the image's health check is used unchanged",
+      );
     return {};
   }
   const command = words === null ? null : commandOf(words);
@@ -43,7 +47,7 @@ export function healthOf(service: ServiceReading): DesiredFields {
     service.error(
       test,
       'healthcheck.test',
-      'must be a text, or a list with CMD, CMD-SHELL or NONE',
+      'must be a string, or a list that starts with CMD, CMD-SHELL or NONE',
     );
     return {};
   }
@@ -53,7 +57,7 @@ export function healthOf(service: ServiceReading): DesiredFields {
     service.warn(
       early.at,
       'healthcheck.start_interval',
-      `is not used: it is checked every ${interval} from the start; a shorter \`interval\` finds it healthy sooner`,
+      `is ignored: the health check runs every ${interval} from the start; use a shorter \`interval\` to detect a healthy container sooner`,
     );
   return {
     health: {
@@ -135,6 +139,6 @@ function retriesOf(service: ServiceReading, entry: MapEntry | undefined): number
   if (entry === undefined) return retriesDefault;
   const count = Number(textOf(entry.value) ?? Number.NaN);
   if (Number.isInteger(count) && count >= 0) return count === 0 ? retriesDefault : count;
-  service.error(entry.value, 'healthcheck.retries', 'must be a whole number');
+  service.error(entry.value, 'healthcheck.retries', 'must be a non-negative integer');
   return retriesDefault;
 }

@@ -55,4 +55,4 @@ export function isOfOneHost(path: string): boolean {
  * message.
  */
 export const notHere =
-  'is not on this host: the host that runs it must have it, and nothing is made in its place';
+  'does not exist on this host: it must exist on the host that runs the service, and it is not created automatically';

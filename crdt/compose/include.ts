@@ -40,12 +40,12 @@ function projectOf(
   const said = item.kind === 'map' ? entryOf(item, 'path')?.value : item;
   const paths = itemsOf(said).flatMap((path) => textOf(path) ?? []);
   const [first] = paths;
-  if (first === undefined) return refuse('must name a file');
+  if (first === undefined) return refuse('must specify a file');
   if (/^([a-z0-9+-]+:|git@)/.test(first))
-    return refuse(`${first} is not on this machine; fetch it, and name its path here`);
+    return refuse(`${first} is a remote file; download it and specify its local path`);
   if (loading.trail.includes(first)) {
     const way = [...loading.trail, first].map(shownPath);
-    return refuse(`${way.join(', which includes ')}: a circle`);
+    return refuse(`${way.join(', which includes ')}: includes must not form a cycle`);
   }
   const texts = paths.map((path) => ({ path, text: loading.files.text(path) }));
   const missing = texts.find(({ text }) => text === null);
@@ -108,8 +108,12 @@ function isFresh(
   }
   if (contentOf(other.value) !== contentOf(entry.value)) {
     const { file = '', line } = entry.at;
-    const words = `${path} is also in ${file}, line ${line}, which is included, and says something else there`;
-    errors.add(other.at, path, `${words}; rename one, or change it in compose.override.yaml`);
+    const words = `${path} is defined differently in the included file ${file}, line ${line}`;
+    errors.add(
+      other.at,
+      path,
+      `${words}; rename one of them, or override it in compose.override.yaml`,
+    );
   }
   return false;
 }

@@ -33,9 +33,13 @@ export function isService(entry: MapEntry, all: readonly MapEntry[], errors: Fil
     one.kind === 'scalar' && one.value === null;
   const above = all.slice(0, all.indexOf(entry)).findLast((one) => !fieldNames.includes(one.key));
   if (fieldNames.includes(key) && above !== undefined && isEmpty(above))
-    errors.add(at, path, `${path} is no service; if it belongs to \`${above.key}\`, indent it`);
+    errors.add(at, path, `${path} is not a service; if it belongs to \`${above.key}\`, indent it`);
   else if (besideServices.includes(key))
-    errors.add(at, path, `${path} is no service; write \`${key}\` as far left as \`services\``);
+    errors.add(
+      at,
+      path,
+      `${path} is not a service; put \`${key}\` at the same indentation level as \`services\``,
+    );
   else if (isEmpty(entry))
     errors.add(at, path, `${path} is empty; indent its fields, such as \`image\`, below it`);
   else return true;

@@ -4,10 +4,10 @@
 export const insteadOf: Readonly<Record<string, string>> = {
   cgroup_parent: 'use `cpus` and `mem_limit`',
   external_links:
-    'join the network of the other project, as `external` under `networks`, or use its name of `trellis names show`',
-  models: 'run the model as a service of its own, and name its address in `environment`',
-  post_start: 'put it into the command, or into a service of its own with `depends_on`',
-  pre_stop: 'let the program do it when it gets its `stop_signal`',
-  provider: 'run the program as a service of its own, or name its address in `environment`',
-  volumes_from: 'write the `volumes` of that service here as well',
+    "join the other project's network by declaring it `external` under `networks`, or use the name listed by `trellis names show`",
+  models: 'run the model as a separate service and set its address in `environment`',
+  post_start: 'move it into the command, or into a separate service with `depends_on`',
+  pre_stop: 'have the process do this when it receives its `stop_signal`',
+  provider: 'run the provider as a separate service, or set its address in `environment`',
+  volumes_from: 'copy the `volumes` of that service into this one',
 };

@@ -31,7 +31,7 @@ function fieldsOfJob(service: ServiceReading): DesiredFields | null {
   const { run: times, ...zone } = splitZone(schedule);
   const read = readSchedule(times);
   if ('fault' in read) {
-    const words = `${swarm}schedule ${read.fault}; \`${ours}: { run: … }\` is the same here`;
+    const words = `${swarm}schedule ${read.fault}; the Trellis equivalent is \`${ours}: { run: … }\``;
     service.error(service.at('deploy'), 'labels', words);
     return null;
   }
@@ -43,14 +43,14 @@ function warnOfMore(service: ServiceReading): void {
   const labels = schedulerLabels(service);
   const deploy = service.node('deploy');
   const at = service.at(deploy === undefined ? 'labels' : 'deploy');
-  const alone = 'is not used: a job runs as one instance, on one host';
+  const alone = 'is ignored: a job runs as a single instance on one host';
   const replicas = labels.get(`${swarm}replicas`);
   if (Number(replicas) > 1) service.warn(at, 'labels', `${swarm}replicas=${replicas} ${alone}`);
   if (/^(false|f|0)$/i.test(labels.get(`${swarm}skip-running`) ?? ''))
     service.warn(
       at,
       'labels',
-      `${swarm}skip-running=false is not used: runs of a job never overlap, and one that is due waits for the one before`,
+      `${swarm}skip-running=false is ignored: job runs never overlap, and a due run waits for the previous one to finish`,
     );
   if (textIn(deploy, 'mode') === 'global') service.warn(at, 'deploy.mode', `global ${alone}`);
   const count = textIn(deploy, 'replicas');
@@ -98,8 +98,8 @@ function warnOfCommands(service: ServiceReading): void {
     if (kind === undefined || name === undefined) continue;
     const read = readSchedule(schedule);
     const run = 'fault' in read ? '0 3 * * *' : read.text;
-    const image = kind === 'job-exec' ? 'the image and volumes of this one' : 'its image';
-    const words = `ofelia.${kind}.${name} is not run: make it a service of its own, with ${image}, its command, and \`${ours}: { run: '${run}' }\``;
+    const image = kind === 'job-exec' ? "this service's image and volumes" : 'its image';
+    const words = `ofelia.${kind}.${name} will not run: define it as a separate service with ${image}, its command, and \`${ours}: { run: '${run}' }\``;
     service.warn(service.at('labels'), 'labels', words);
   }
 }

@@ -31,7 +31,7 @@ export function limitsOf(service: ServiceReading): DesiredFields {
     service.error(service.at('mem_limit'), 'mem_limit', "must be a size such as '512m'");
   const pids = Number(textIn(limits, 'pids') ?? service.text('pids_limit') ?? 0);
   if (!Number.isInteger(pids))
-    service.error(service.at('pids_limit'), 'pids_limit', 'must be a whole number');
+    service.error(service.at('pids_limit'), 'pids_limit', 'must be an integer');
   const said = {
     ...(cpu === 0 || Number.isNaN(cpu) ? {} : { cpu }),
     ...(bytes === null || bytes <= 0 ? {} : { memory: formatSize(bytes) }),
@@ -61,12 +61,16 @@ function checkFields(service: ServiceReading): void {
     (key) => entryOf(reserved, key) !== undefined,
   );
   if (reserved !== undefined && isReserved)
-    service.warn(reserved, 'deploy.resources.reservations', 'is not used: nothing is kept free');
+    service.warn(
+      reserved,
+      'deploy.resources.reservations',
+      'is ignored: Trellis does not reserve resources',
+    );
   if (service.node('mem_reservation') !== undefined)
     service.warn(
       service.at('mem_reservation'),
       'mem_reservation',
-      'is not used: nothing is kept free',
+      'is ignored: Trellis does not reserve resources',
     );
 }
 

@@ -34,7 +34,7 @@ export function modesOf(service: ServiceReading): DesiredFields {
     const word = Object.hasOwn(words, text) ? (words as Record<string, string>)[text] : undefined;
     const mode = word ?? (hasOthers ? besideOther(service, field) : undefined);
     if (mode === undefined)
-      service.unsupported(node, field, text, `write ${Object.keys(words).join(' or ')}`);
+      service.unsupported(node, field, text, `use ${Object.keys(words).join(' or ')}`);
     else if (mode !== null) found[as] = mode;
   }
   return found;
@@ -52,8 +52,12 @@ function besideOther(service: ServiceReading, field: string): string | null | un
   const cluster = services.get(sharedService(text, containers) ?? '');
   if (cluster !== undefined) return `with:${cluster}`;
   const there = [...(kind === 'service' ? services : containers).keys()].join(', ');
-  const known = there === '' ? 'no service has a `container_name`' : `there are ${there}`;
-  service.error(service.at(field), field, `names ${text}, which is not in this file; ${known}`);
+  const known = there === '' ? 'no service has a `container_name`' : `available: ${there}`;
+  service.error(
+    service.at(field),
+    field,
+    `refers to ${text}, which is not defined in this file; ${known}`,
+  );
   return null;
 }
 

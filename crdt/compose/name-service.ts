@@ -26,7 +26,11 @@ function extraHosts(service: ServiceReading): Readonly<Record<string, string>> |
   const add = (name: string, addresses: readonly string[]): void => {
     const [address = '', ...others] = addresses.map((one) => one.replace(/^\[(.*)\]$/, '$1'));
     if (others.length > 0 || hosts.has(name))
-      service.warn(service.at('extra_hosts'), 'extra_hosts', `${name} gets one address alone`);
+      service.warn(
+        service.at('extra_hosts'),
+        'extra_hosts',
+        `has several addresses for ${name}: only the first is used`,
+      );
     if (!hosts.has(name)) hosts.set(name, address);
   };
   if (node.kind === 'map')

@@ -118,10 +118,15 @@ function commentsOn(exported: Exported, read: ReturnType<typeof readCompose>): r
   const { project, services, storage } = exported;
   const head =
     storage === undefined
-      ? `Services as a Compose file. Applied, it makes a project ${project} of its own, without their data.`
-      : `Project ${project} as a Compose file: \`trellis apply --project ${project}\` with it changes nothing.`;
+      ? `Services exported as a Compose file. Applying it creates a separate project ${project}, without their data.`
+      : `Project ${project} as a Compose file: applying it with \`trellis apply --project ${project}\` changes nothing.`;
   if ('errors' in read)
-    return [head, ...read.errors.map(({ message }) => `It cannot be applied as it is: ${message}`)];
+    return [
+      head,
+      ...read.errors.map(
+        ({ message }) => `This file cannot be applied without changes: ${message}`,
+      ),
+    ];
   const now = new Map(objectsIn(read.ok.text).services.map((service) => [service.name, service]));
   const lost = services.flatMap((service) => {
     const known = now.get(service.name) ?? now.get(clusterName(project, service.name));
@@ -134,11 +139,11 @@ function commentsOn(exported: Exported, read: ReturnType<typeof readCompose>): r
     ...(carried.length === 0
       ? []
       : [
-          `Files that travel with ${carried.join(', ')} are in the cluster, and named by hashes under \`${ours}\`: Docker Compose has none of them.`,
+          `Files mounted by ${carried.join(', ')} are stored in the cluster and referenced by hash under \`${ours}\`: Docker Compose cannot access them.`,
         ]),
     ...(lost.length === 0
       ? []
-      : ['What a Compose file cannot say, and is not in this one:', ...lost]),
+      : ['These settings cannot be expressed in a Compose file and were omitted:', ...lost]),
   ];
 }
 
