@@ -1,6 +1,7 @@
 /**
- * Images of registries, fetched once when somebody applies, so that a tag means the same on every host from then on. Where hosts have several
- * kinds of processors each needs an image of its own: they get the digest under which the registry has all of them.
+ * Fetches registry images once at apply time, so that a tag refers to the same image on every host from then on. If the
+ * hosts have different CPU architectures, each needs its own image, so the service is pinned to the registry's
+ * multi-platform digest instead.
  */
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
@@ -20,16 +21,17 @@ import { areOfSeveralKinds, hostsFor, refuseUnfit, versionLevel } from './image-
 import type { OperationContext } from '../operation.ts';
 
 export interface BroughtImages {
-  /** Of which the cluster has another one now. */
+  /** The images that were added to the cluster or updated in it. */
   readonly images: readonly string[];
   readonly puts: readonly LeafPut[];
-  /** Names versions where hosts fetch their own. */
+  /** The file, with digests pinned for images that each host pulls itself. */
   readonly file: DesiredFile;
 }
 
 /**
- * Puts what this host has into the cluster, and fetches the rest. An image that nobody can get now is left to the hosts that are to run it, and what
- * the cluster or this host has already stays. Throws CONFLICT where no host can run an image.
+ * Pushes this host's images to the cluster and fetches the rest. An image that cannot be fetched now is left for the
+ * hosts that run it to pull, and an existing version in the cluster or on this host is kept. Throws CONFLICT if no host
+ * can run an image.
  */
 export async function bringImages(
   context: OperationContext,
@@ -40,7 +42,7 @@ export async function bringImages(
   }: { readonly file: DesiredFile; readonly found: ImagesOfFile; readonly edit: Edit },
 ): Promise<BroughtImages> {
   if (here.length + due.length + far.length === 0) return { images: [], puts: [], file };
-  // An edit that would be refused fails here, before images are carried for it.
+  // Validate the edit first, so that no images are transferred for an edit that would be rejected.
   tryDocument(context, edit);
   const node = nodeOf(context);
   const rows: ImageRow[] = [];
@@ -68,7 +70,7 @@ export async function bringImages(
     platform === undefined ? [] : [[reference, platform] as const],
   );
   refuseUnfit(node, file.services, new Map(platforms));
-  // One that is carried would be for some of the hosts alone.
+  // Remove the cluster's copy of a pinned image, because it would work on only some of the hosts.
   const carried = [...versions.keys()].filter((image) => node.envView().images.has(image));
   const left = carried.map((image): LeafPut => ({
     object: 'settings',
@@ -82,13 +84,16 @@ export async function bringImages(
   };
 }
 
-/** '': there is one image for all, which can be carried. Null: it is left to the hosts. */
+/**
+ * Returns the digest reference of a multi-platform image, '' for a single-platform image that the cluster can store, or
+ * null if no version could be pinned.
+ */
 async function versionOf(
   context: OperationContext,
   node: NodeApi,
   image: string,
 ): Promise<string | null> {
-  // A name with a digest says its version itself.
+  // A reference that includes a digest is already pinned.
   if ((node.envView().needs ?? firstLevel) < versionLevel || image.includes('@')) return null;
   context.progress(`asking for ${image} at its registry`);
   const found = (await context.runtime?.atRegistry(image)) ?? null;
@@ -109,7 +114,10 @@ interface Wanted {
   readonly platform?: string;
 }
 
-/** Null: what is there is the newest, or stays since no registry answers. */
+/**
+ * Checks the registry for a newer version of an image. Returns null if the cluster's version is current, or is kept
+ * because the registry is unreachable.
+ */
 async function lookUpAnew(
   context: OperationContext,
   node: NodeApi,
@@ -154,7 +162,10 @@ async function fetchOnce(
   }
 }
 
-/** Another host may have another way to the registry, or a login there. Null: none has. */
+/**
+ * Fetches an image through another host, which may have a route to the registry or credentials for it. Returns null if
+ * no host can.
+ */
 async function fetchElsewhere(
   context: OperationContext,
   hosts: readonly HostView[],
@@ -197,7 +208,10 @@ function withVersions(file: DesiredFile, versions: ReadonlyMap<string, string>):
   return { ...file, services };
 }
 
-/** A file that says nothing of versions means those that run, for as long as it names the same images. */
+/**
+ * Keeps the running services' pinned digests for images that the file names without a version, as long as the image
+ * names are unchanged.
+ */
 export function keepVersions(
   file: DesiredFile,
   running: ReadonlyMap<string, Pick<Service, 'image' | 'imageVersion'>>,

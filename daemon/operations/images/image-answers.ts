@@ -1,23 +1,26 @@
 /*
- * Shapes of the answers about images and the volumes that they brought: types only, shared with the client's views.
- * A contract: add fields, never change or drop one.
+ * Response types for images and the volumes that they declare, shared with the CLI's views. These are a stable API: add
+ * fields, but never change or remove one.
  */
 import type { EditAnswer } from '../edit-answers.ts';
 
 export interface ImageRow {
   readonly reference: string;
-  /** Of a push with `dryRun` '' and a size of 0, where the image is yet to be packed. */
+  /**
+   * The hash of the image's manifest. In a `dryRun` push of an image that is not stored yet, this is '' and the size is
+   * 0.
+   */
   readonly manifest: string;
   readonly imageId: string;
   readonly sizeBytes: number;
-  /** System and processor that it is for, such as 'linux/arm64'. Absent: nobody has said. */
+  /** The image's OS and CPU architecture, such as 'linux/arm64'. Omitted if unknown. */
   readonly platform?: string;
-  /** Declared by the image, as '5432/tcp'. Absent: not looked at yet. */
+  /** The ports that the image exposes, such as '5432/tcp'. Omitted if the image has not been inspected yet. */
   readonly ports?: readonly string[];
 }
 
 export interface ImagesRemovedAnswer extends EditAnswer {
-  /** With `dryRun`: the images that would be removed. */
+  /** The images that were removed or, with `dryRun`, would be removed. */
   readonly removed: readonly string[];
 }
 
@@ -26,15 +29,15 @@ export interface VolumeRow {
   readonly host: string;
   readonly service: string;
   readonly instance: string;
-  /** Where it is inside. */
+  /** The volume's mount point inside the container. */
   readonly path: string;
-  /** A container has it, running or not. */
+  /** Whether a container, running or stopped, uses the volume. */
   readonly isUsed: boolean;
   readonly isHostAlive: boolean;
 }
 
 export interface VolumesRemovedAnswer {
   readonly removed: readonly string[];
-  /** One line for each that was deleted, or with `dryRun` would be. */
+  /** One line for each volume that was deleted or, with `dryRun`, would be deleted. */
   readonly plan: readonly string[];
 }

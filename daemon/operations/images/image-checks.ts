@@ -1,4 +1,7 @@
-/** Which images bring a health check, as far as the engine of this host knows them, or the cluster's copies that lie here. */
+/**
+ * Determines which images define a health check, using this host's container engine and the cluster images stored on
+ * this host.
+ */
 import { readFile } from 'node:fs/promises';
 import type { Hash } from '../../../crdt/ids.ts';
 import { hasHealthCheck } from '../../../crdt/containers/image-health.ts';
@@ -7,7 +10,7 @@ import { reasonOf } from '../../errors.ts';
 import { nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
 
-/** By image; one that nobody here knows is left out. */
+/** Returns whether each image defines a health check. Images that are not available on this host are omitted. */
 export async function imageChecks(
   context: OperationContext,
   images: readonly string[],
@@ -29,7 +32,10 @@ export async function imageChecks(
   return found;
 }
 
-/** Null: they are not on this host, and nothing is fetched for a note. */
+/**
+ * Reads the health check from an image's blobs. Returns null if they are not on this host, because a note does not
+ * justify a download.
+ */
 async function checkInBlobs({ blobs }: OperationContext, manifest: Hash): Promise<boolean | null> {
   const path = blobs.path(manifest);
   const decoded = path === null ? null : decodeManifest(await readFile(path));

@@ -1,6 +1,6 @@
 /**
- * Images and the processors of the hosts that are to run them: which hosts differ, so that each needs an image of its own, and what no host
- * can run, which is said before anything starts.
+ * Matches images against the CPU architectures of the hosts that will run them. It detects when hosts need different
+ * images, and reports images that no host can run before anything starts.
  */
 import { readInventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
@@ -10,20 +10,23 @@ import { isFor, processorIn, processorsOf } from '../../../crdt/containers/platf
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 
-/** The level with which hosts know of versions, so that each can fetch its own image of one. */
+/** The feature level from which hosts support pinned digests, so that each can pull the image for its own platform. */
 export const versionLevel = 4;
 
 export type ImageUser = Pick<Service, 'name' | 'role' | 'image'> & { readonly platform?: string };
 
 interface KnownHost {
   readonly name: string;
-  /** Processors whose programs the host runs, its own kind first. */
+  /** The CPU architectures that the host can run, native architecture first. */
   readonly processors: readonly [string, ...string[]];
-  /** False: it may have an emulator for others. */
+  /** Whether `processors` is complete. If false, the host may be able to emulate other architectures. */
   readonly areAll: boolean;
 }
 
-/** Of the services' roles. A role that no host has yet may be about to get all of them. */
+/**
+ * Returns the hosts that have the services' roles. If there are none, it returns all hosts, because the role may be
+ * about to be assigned to them.
+ */
 export function hostsFor(node: NodeApi, services: readonly ImageUser[]): readonly HostView[] {
   const all = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
   const roles = new Set(services.map(({ role }) => role));
@@ -31,7 +34,7 @@ export function hostsFor(node: NodeApi, services: readonly ImageUser[]): readonl
   return carriers.length === 0 ? all : carriers;
 }
 
-/** Hosts that have not said their processor are left out. */
+/** Returns the hosts' CPU architectures, skipping hosts that have not reported one. */
 function known(node: NodeApi, hosts: readonly HostView[]): readonly KnownHost[] {
   return hosts.flatMap(({ name, node: id }) => {
     const { architecture, emulated } = readInventoryFact(node.fact('inventory', id)?.value);
@@ -41,12 +44,15 @@ function known(node: NodeApi, hosts: readonly HostView[]): readonly KnownHost[] 
   });
 }
 
-/** One image cannot serve all of them. */
+/** Whether the hosts have different CPU architectures, so that a single image cannot run on all of them. */
 export function areOfSeveralKinds(node: NodeApi, hosts: readonly HostView[]): boolean {
   return new Set(known(node, hosts).map(({ processors: [own] }) => own)).size > 1;
 }
 
-/** `platforms`: of images, as far as they are known. Throws CONFLICT with all services that no host can run. */
+/**
+ * Throws CONFLICT listing every service whose image no host can run. `platforms` maps images to their platform, where
+ * known.
+ */
 export function refuseUnfit(
   node: NodeApi,
   services: readonly ImageUser[],
@@ -67,13 +73,16 @@ export function refuseUnfit(
   });
 }
 
-/** Of images that some hosts of their role can run and others cannot, as 'x:1 is for amd64, and h3 is arm64'. */
+/**
+ * Describes the images that some hosts with the service's role cannot run, such as 'x:1 is built for amd64, but h3 is
+ * arm64'.
+ */
 export function leftOut(
   node: NodeApi,
   services: readonly ImageUser[],
   platforms: ReadonlyMap<string, string>,
 ): readonly string[] {
-  // Below that level hosts cannot each fetch their own.
+  // Below this feature level, hosts cannot pull their own platform's image.
   if ((node.envView().needs ?? firstLevel) < versionLevel) return [];
   return [...platforms].flatMap(([image, platform]) => {
     // A service that names its platform is left alone: the operator has decided which hosts suit it.
@@ -86,7 +95,7 @@ export function leftOut(
   });
 }
 
-/** 'h1, h2 are amd64, h3 is arm64'. */
+/** Lists hosts by CPU architecture, such as 'h1, h2 are amd64, h3 is arm64'. */
 function kindWords(hosts: readonly KnownHost[]): string {
   const byKind = Map.groupBy(hosts, ({ processors: [own] }) => own);
   return [...byKind]

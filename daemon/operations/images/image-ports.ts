@@ -1,7 +1,8 @@
 /**
- * Ports that images declare, written down where an image is applied or pushed. Other hosts then know them without the image: facts
- * of the instances would not do, since every host must give such a port the same number before anything runs, and keep it while daemons
- * are dead. An image that each host fetches for itself has no entry, and its service names its ports.
+ * Records the ports that an image exposes when it is applied or pushed, so that other hosts know them without having
+ * the image. Instance status facts would not be enough: every host must assign the same number to such a port before
+ * anything runs, and keep it while daemons are down. An image that each host pulls itself has no entry, and its service
+ * must list its ports.
  */
 import { readFile } from 'node:fs/promises';
 import { portsInConfig } from '../../../crdt/containers/image-ports.ts';
@@ -14,8 +15,8 @@ import { envDoc, nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
 
 /**
- * The same writes, with the ports of the images that they are about, and of those that `services` name and nobody has looked at. `puts` are
- * of images alone.
+ * Adds writes for the exposed ports of the images in `puts`, and of the images in `services` that have not been
+ * inspected yet. `puts` must contain only image entries.
  */
 export async function withImagePorts(
   context: OperationContext,
@@ -32,7 +33,7 @@ export async function withImagePorts(
   }
   for (const { pointer, value } of puts) {
     const image = segmentsOf(pointer)[1] ?? '';
-    // One that is carried no more is each host's own from now on.
+    // An image that is removed from the cluster is pulled by each host from now on.
     if (value === null) manifests.delete(image);
     else manifests.set(image, (value as readonly Hash[])[0] as Hash);
   }
@@ -47,7 +48,7 @@ export async function withImagePorts(
   return [...puts, ...found];
 }
 
-/** By image, as far as the cluster or the engine of this host knows them. */
+/** Returns the exposed ports of each image, as far as the cluster or this host's container engine knows them. */
 export async function declaredPorts(
   context: OperationContext,
   images: readonly string[],
@@ -74,7 +75,10 @@ async function localPorts(
   }
 }
 
-/** Null: nobody has the image at the moment; the next apply looks again. */
+/**
+ * Reads an image's exposed ports from its blobs. Returns null if no host can provide them now, and the next apply tries
+ * again.
+ */
 async function portsOf(
   { blobs, signal, log }: OperationContext,
   manifest: Hash,

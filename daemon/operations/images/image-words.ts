@@ -1,4 +1,7 @@
-/** Words for images before anybody has looked for them. Light, since the command line and the page load it, too. */
+/**
+ * Formats notes about images that have not been fetched or built yet. Keep the imports light, because the CLI and the
+ * web UI load this file too.
+ */
 import type { ImageToBuild, UnseenImage } from '../desired/apply-answers.ts';
 import { waitingWords } from '../services/dependents.ts';
 

@@ -1,4 +1,4 @@
-/** `trellis image push` and `ls`: images that the cluster itself holds. */
+/** `trellis image push` and `trellis image ls`: manage the images stored in the cluster. */
 import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
 import type { Hash, HostId } from '../../../crdt/ids.ts';
@@ -22,7 +22,7 @@ import { editAndPlan } from '../planning/planning.ts';
 export const imageReference = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._/:@-]{0,511}$/);
 
 const keptMax = 1_000;
-/** From here on the cluster keeps what an image is for. */
+/** The feature level from which the cluster records each image's platform. */
 const platformLevel = 4;
 const progressEveryMs = 3_000;
 
@@ -94,7 +94,7 @@ export const imageOperations: readonly Operation[] = [
             puts: await withImagePorts(context, [putOf(node, row)]),
           }));
       const { reference } = row;
-      // Hosts run what is committed: without a plan a service that waits for the image would wait on.
+      // Hosts run only what the committed plan contains, so a service that is waiting for this image needs a new plan.
       const isPlanned = node
         .committedPlan()
         ?.inputs.services.some(({ image }) => image === reference);
@@ -118,7 +118,8 @@ async function findImages(
     if (held.has(image)) return 'cluster';
     if (runtime === null) return null;
     if ((await runtime.localImageId(image)) !== null) return 'host';
-    // Of several hosts that are asked at once each would say the same.
+    // Skip the progress message for calls from peers, because several hosts queried at once would all print the same
+    // line.
     if (context.caller.via !== 'peer') context.progress(`asking for ${image} at its registry`);
     return (await runtime.atRegistry(image)) === null ? null : 'registry';
   };
@@ -131,7 +132,7 @@ async function findImages(
   };
 }
 
-/** The writes of a push, without pushing. Rejects IMAGE_UNAVAILABLE, as the push would. */
+/** Computes the writes of a push without pushing. Rejects with IMAGE_UNAVAILABLE if the push would. */
 async function lookAtPush(
   context: OperationContext,
   node: NodeApi,
@@ -150,7 +151,7 @@ async function lookAtPush(
   return { row, puts: [expectedImage(image)] };
 }
 
-/** Blobs are stored; the edit that tells the cluster of them is left to the caller. */
+/** Stores an image's blobs. The caller must write the edit that adds the image to the cluster. */
 export async function pushImage(
   context: OperationContext,
   reference: string,
@@ -165,7 +166,7 @@ export async function pushImage(
       ? `putting image ${reference} into the cluster`
       : `fetching image ${reference} for the cluster`,
   );
-  // Where it goes quickly nobody needs to be told how far it is.
+  // Throttle progress messages, so that a fast push prints none.
   let saidMs = context.clock.monotonicMs();
   const pushed = await runtime.pushImage(reference, {
     signal: context.signal,
@@ -183,7 +184,7 @@ export async function pushImage(
   return platform == null ? row : { ...row, platform };
 }
 
-/** The edit that tells the cluster of an image whose blobs are stored. */
+/** Builds the write that adds an image to the cluster after its blobs are stored. */
 export function putOf(node: NodeApi, row: ImageRow): LeafPut {
   const { reference, manifest, imageId, sizeBytes, platform } = row;
   const isKnown = platform !== undefined && (node.envView().needs ?? firstLevel) >= platformLevel;
@@ -192,8 +193,8 @@ export function putOf(node: NodeApi, row: ImageRow): LeafPut {
 }
 
 /**
- * Resolves once two hosts have the images of the named services, where two are alive. Where a host cannot fetch one now, that is
- * said, and the host tries again by itself.
+ * Waits until two hosts have the images of the given services, if at least two are online. A host that cannot fetch an
+ * image now is reported and retries automatically.
  */
 export async function waitForCopies(
   context: OperationContext,
@@ -226,7 +227,7 @@ export function runtimeOf(context: OperationContext): ContainerRuntime {
   throw new ClusterError('ENGINE_UNREACHABLE', { endpoint: '(none)', reason });
 }
 
-/** In steps of ten: a person wants to see that it goes on, not every chunk. */
+/** Formats progress in steps of 10%, which is enough to show that the transfer is advancing. */
 function tenths(done: number, total: number): string {
   return total > 0 ? `${Math.floor((10 * done) / total) * 10} %` : '';
 }

@@ -1,4 +1,7 @@
-/** Removes images from the cluster's list. Each host then deletes the layers that no other image has: see `blob-collection.ts`. */
+/**
+ * Removes images from the cluster's image list. Each host then deletes the layers that no other image uses (see
+ * `blob-collection.ts`).
+ */
 import { z } from 'zod';
 import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
@@ -27,7 +30,7 @@ export const imageRemoveOperation: Operation = define({
   params: params({
     ...editParams,
     images: z.array(imageReference).max(imagesMax).default([]),
-    /** All images that no service or rollback needs. */
+    /** Remove all images that no service or rollback needs. */
     unused: z.boolean().default(false),
   }),
   run: async (context, given): Promise<ImagesRemovedAnswer> => {
@@ -60,8 +63,9 @@ export const imageRemoveOperation: Operation = define({
 });
 
 /**
- * Images of earlier versions that neither a service nor a rollback needs after the edit `puts`, whose plan has the inputs `next`. An image
- * that was pushed for later use stays, and so do the images of a removed service, which `history undo` may bring back.
+ * Returns the images of earlier service versions that no service or rollback needs after the edit `puts`, whose plan
+ * has the inputs `next`. Images pushed for later use are kept, as are the images of removed services, which `history
+ * undo` may restore.
  */
 function supersededImages(
   node: NodeApi,
@@ -69,7 +73,7 @@ function supersededImages(
   puts: readonly LeafPut[],
 ): readonly string[] {
   const before = node.committedPlan()?.inputs;
-  // Below the level of rollouts, the only rollback is `history undo`.
+  // At feature levels without rollouts, the only way to roll back is `history undo`, which needs the old images.
   if (before === undefined || next.changes === undefined) return [];
   const remaining = new Set(next.services.map(({ id }) => id));
   const used = usersOf({
@@ -81,12 +85,15 @@ function supersededImages(
     (image) => !needed.has(image) && node.envView().images.has(image),
   );
   if (found.length === 0) return [];
-  // Somebody else may have changed a service since `next` was made.
+  // Another operator may have changed a service since `next` was computed.
   const named = usersOf({ services: [...viewAfter(node, puts).services.values()] });
   return found.filter((image) => !named.has(image));
 }
 
-/** Writes the edit of an `apply`, and removes the images that it makes unnecessary. `next`: inputs of its plan; null if it has none. */
+/**
+ * Writes the edit of an `apply` and removes the images that it makes obsolete. `next` is the inputs of its plan, or
+ * null if there is no plan.
+ */
 export async function editAndRemoveImages(
   context: OperationContext,
   edit: Edit,
@@ -110,7 +117,7 @@ function removalPuts(node: NodeApi, images: readonly string[]): readonly LeafPut
     .map((pointer) => ({ object: 'settings', pointer, value: null }));
 }
 
-/** One user of each image, for messages. */
+/** Maps each image to one service or rollback that uses it, for error messages. */
 function usersOf({
   services,
   changes = [],

@@ -1,4 +1,7 @@
-/** `trellis volume ls` and `rm`: data of images that the engines of hosts keep, also of services that are gone. */
+/**
+ * `trellis volume ls` and `trellis volume rm`: manage the volumes that images declare. Each host's container engine
+ * keeps them even after the service is removed.
+ */
 import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostView } from '../../../crdt/model.ts';
@@ -75,7 +78,10 @@ export function volumeRows(node: NodeApi, only?: HostView): VolumeRow[] {
     .toSorted((a, b) => compareText(a.name, b.name) || compareText(a.host, b.host));
 }
 
-/** The one host that has all of them. An instance that has moved leaves volumes of one name on several. */
+/**
+ * Finds the single host that has all of the volumes. An instance that moved can leave volumes with the same name on
+ * several hosts.
+ */
 function findPlace(node: NodeApi, names: readonly string[], given?: string): HostView {
   if (given !== undefined) return findHost(node, given);
   const rows = volumeRows(node);

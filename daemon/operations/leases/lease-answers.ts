@@ -1,42 +1,48 @@
 /**
- * Shapes of the answers about leases, voters and alerts that programs parse: types only, shared with the client's views.
- * A contract: add fields, never change or drop one. Hosts are names; durations are milliseconds.
+ * Response types for leases, voters and alerts, shared with the CLI's views. These are a stable API: add fields, but
+ * never change or remove one. Hosts are identified by name, and durations are in milliseconds.
  */
 
 export interface LeaseRow {
-  /** 'service/prod/0123456789abcdef'. */
+  /** The lease's full name, such as 'service/prod/0123456789abcdef'. */
   readonly name: string;
-  /** For people: 'service db'. */
+  /** The lease's display name, such as 'service db'. */
   readonly title: string;
-  /** Services that run under it. */
+  /** The services that run under the lease. */
   readonly services: readonly string[];
-  /** Host; null: nobody that this host knows of. */
+  /** The host that holds the lease, or null if this host knows of none. */
   readonly holder: string | null;
-  /** Fencing epoch of the holder, or the newest that was heard of; 0: never held. */
+  /** The holder's fencing epoch, or the newest known epoch. 0 if the lease has never been held. */
   readonly epoch: number;
-  /** 'opening', 'active', 'frozen', 'handing-over' or 'parked' of the holder; 'acquiring' or 'waiting' here; else 'free'. */
+  /**
+   * The holder's state: 'opening', 'active', 'frozen', 'handing-over' or 'parked'. Without a holder, 'acquiring' or
+   * 'waiting' if this host is trying to get the lease, and otherwise 'free'.
+   */
   readonly state: string;
   readonly voters: readonly string[];
-  /** Of the holder's authority, as known here; renewed long before it ends. Null: not known, not held or parked. */
+  /**
+   * Time until the holder's lease expires, as known on this host. The holder renews it long before then. Null if the
+   * time is unknown, or the lease is not held or is parked.
+   */
   readonly expiresInMs: number | null;
-  /** Best first. */
+  /** The hosts that may hold the lease, in order of preference. */
   readonly candidates: readonly string[];
   readonly profile: string | null;
   readonly onLoss: string | null;
-  /** No automatic takeover: of the lease itself or of the whole environment. */
+  /** Whether automatic failover is disabled, either for this lease or for the whole environment. */
   readonly frozen: boolean;
-  /** Troubles for a person, one line each; empty when all is well. */
+  /** Problems that need attention, one line each. Empty if the lease is healthy. */
   readonly trouble: readonly string[];
 }
 
 export interface CandidateRow {
   readonly host: string;
-  /** From 1; null: it is no candidate, although it carries the role. */
+  /** The host's rank among the candidates, starting at 1. Null if the host has the role but is not a candidate. */
   readonly place: number | null;
   readonly isHolder: boolean;
-  /** Would take the lease if the holder were gone now. */
+  /** Whether the host would acquire the lease if the holder failed now. */
   readonly mayTake: boolean;
-  /** Why not. */
+  /** The reasons why the host would not acquire the lease. */
   readonly reasons: readonly CandidateReason[];
 }
 
@@ -58,31 +64,36 @@ export interface CandidateReason {
 
 export interface LeaseDetails extends Omit<LeaseRow, 'candidates'> {
   readonly env: string;
-  /** When the holder took it, ISO 8601 by the holder's clock; null: not known here. */
+  /** When the holder acquired the lease, in ISO 8601 by the holder's clock. Null if this host does not know. */
   readonly since: string | null;
   readonly candidates: readonly CandidateRow[];
-  /** A handover on its way, as the holder says; `to` null: the best of those that get ready. Null: there is none. */
+  /**
+   * The handover in progress as reported by the holder, or null if there is none. If `to` is null, the lease goes to
+   * the best candidate that becomes ready.
+   */
   readonly moving: {
     readonly to: string | null;
     readonly step: 'preparing' | 'stopping' | 'clearing' | 'settling';
   } | null;
-  /** Of the holder, as far as it could be asked. */
+  /** The state of the holder's cgroup gate, or null if the holder could not be queried. */
   readonly gate: {
     readonly host: string;
     readonly state: string;
     readonly fault: string | null;
   } | null;
   readonly timing: LeaseTiming | null;
-  /** Newest last. */
+  /** The lease's recent events, oldest first. */
   readonly history: readonly LeaseHistoryRow[];
   readonly quorum: QuorumAnswer;
-  /** Host losses, of any hosts, that it survives by itself; see `QuorumAnswer.survives`. */
+  /**
+   * How many more host failures, of any hosts, the lease tolerates without intervention. See `QuorumAnswer.survives`.
+   */
   readonly survives: number;
-  /** Which host this was answered from: the holder's where it could be asked. */
+  /** The host that produced this response, which is the holder if it could be reached. */
   readonly seenFrom: string;
 }
 
-/** Of the profile. */
+/** The durations defined by the lease's timing profile. */
 export interface LeaseTiming {
   readonly exclusionMs: number;
   readonly authorityMs: number;
@@ -96,50 +107,62 @@ export interface LeaseHistoryRow {
   readonly host: string;
   readonly what: string;
   readonly why: string;
-  /** ISO 8601 by the clock of the host that noted it. */
+  /** When the event happened, in ISO 8601 by the clock of the host that recorded it. */
   readonly at: string;
 }
 
 export interface VoterRow {
   readonly host: string;
   readonly isReachable: boolean;
-  /** The voter forgot its votes, and is silent until none can matter, or until the others have added it again. */
+  /**
+   * Whether the voter has lost its record of earlier votes. It does not vote until those votes have expired or the
+   * other voters have added it again.
+   */
   readonly isSilent: boolean;
-  /** Null: never. */
+  /** Time since the voter was last heard from, or null if it never was. */
   readonly lastHeardMs: number | null;
 }
 
 export interface QuorumAnswer {
-  /** Number of the configuration in the chain, and of its generation; null: none is known here. */
+  /**
+   * The sequence number of the voter configuration. This and `generation` are null if this host knows of no
+   * configuration.
+   */
   readonly n: number | null;
   readonly generation: number | null;
   readonly mode: 'none' | 'single' | 'pair' | 'majority';
   readonly voters: readonly VoterRow[];
   readonly hasQuorum: boolean;
-  /** Voters that must answer for a lease to change hands. */
+  /** Number of voters that must respond for a lease to move to another host. */
   readonly needed: number;
-  /** Further voters that may be lost before no lease can change hands any more; -1: that is so now. */
+  /** How many more voters can fail before leases can no longer move between hosts. -1 if they already cannot. */
   readonly survives: number;
-  /** Consequences of the loss of one more voter, in words. */
+  /** A description of what happens if one more voter fails. */
   readonly ifOneMoreGoes: string;
-  /** Why this is not seen first-hand; '' when this host's guard answers. */
+  /** Explains why this information comes from other hosts. '' if this host's guard process is responding. */
   readonly note: string;
 }
 
-/** Of `status`: one exclusive service. */
+/** One exclusive service in the output of `status`. */
 export interface ExclusiveRow {
   readonly service: string;
   readonly lease: string;
   readonly holder: string | null;
   readonly epoch: number;
   readonly state: string;
-  /** Further host losses that it survives by itself; 0: the next may stop it, -1: it is not running or nobody may take it. */
+  /**
+   * How many more host failures the service tolerates without intervention. 0 means that the next failure may stop it,
+   * and -1 that it is not running or no host can take it over.
+   */
   readonly survives: number;
-  /** The reason why it survives no more losses. */
+  /** Why the service cannot tolerate more failures than `survives`. */
   readonly limit: string;
 }
 
-/** Of `lease switch` and the others that change a holder: what `lease ls` says of it afterwards, and how it came to that. */
+/**
+ * Response of `lease switch` and the other operations that change a lease's holder: the lease's resulting state and
+ * details of the move.
+ */
 export interface MoveAnswer extends Pick<
   LeaseRow,
   'name' | 'title' | 'holder' | 'epoch' | 'voters' | 'expiresInMs'
@@ -147,19 +170,19 @@ export interface MoveAnswer extends Pick<
   readonly from: string | null;
   readonly to: string | null;
   readonly tookMs: number;
-  /** With `dryRun`: what it would do, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
 }
 
 export interface ParkAnswer {
   readonly host: string;
-  /** Titles; empty: everything that the host holds. */
+  /** The display names of the affected leases. Empty means all leases that the host holds. */
   readonly leases: readonly string[];
   readonly parked: boolean;
 }
 
 export interface YieldAnswer {
   readonly host: string;
-  /** Titles of what it held. */
+  /** The display names of the leases that the host gave up. */
   readonly leases: readonly string[];
 }

@@ -1,4 +1,7 @@
-/** Common ground of operations on leases: the guard or a clear refusal, its answers as coded errors, the way to the holder. */
+/**
+ * Helpers shared by the lease operations: reaching the guard process, converting its replies to errors, and forwarding
+ * a call to the lease's holder.
+ */
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError, errorTable } from '../../errors.ts';
 import type { ErrorCode } from '../../errors.ts';
@@ -13,17 +16,23 @@ import type { Holder, LeaseSubject, LeaseWorld } from './lease-world.ts';
 import { holderOf, hostName, statusOfLease, worldOf } from './lease-world.ts';
 import type { OperationContext } from '../operation.ts';
 
-/** Stopping, copying what is left and starting elsewhere: as long as the longest grace may be. */
+/**
+ * Timeout for moving a lease, which covers stopping the service, copying the remaining data and starting it elsewhere.
+ * It allows for the longest possible stop grace period.
+ */
 export const moveTimeLimitMs = 900_000;
 
-/** A guard that was replaced, or its daemon, is back within this: what needs it waits so long. */
+/** How long to wait for the guard process. A restarted guard or daemon reconnects within this time. */
 const guardMsMax = 5_000;
-/** Until the next one has also taken up what the one before had parked: longer than guards hold such commands off. */
+/**
+ * How long to retry a command while a new guard process restores the leases that its predecessor parked. This is longer
+ * than guards defer such commands.
+ */
 const takenUpMsMax = 15_000;
 const askAgainMs = 200;
-/** Waiting for longer than this is said. */
+/** A wait longer than this is reported to the user. */
 const quietMs = 1_000;
-/** A step that takes longer is said again so often. */
+/** Interval at which the progress message of a slow step is repeated. */
 const stillEveryMs = 10_000;
 
 export function leaseWorld(
@@ -39,7 +48,7 @@ export function leasesOf(context: OperationContext): LeaseApi {
   throw new ClusterError('GUARD_UNREACHABLE', { host, reason: 'this daemon has none yet' });
 }
 
-/** Resolves when this host's guard was heard, or has not been for `guardMsMax`. */
+/** Resolves when this host's guard process has reported its status, or after `guardMsMax` if it has not. */
 export async function waitForGuard(context: OperationContext): Promise<void> {
   const leases = leasesOf(context);
   if (leases.status() !== null) return;
@@ -60,14 +69,14 @@ export async function waitForGuard(context: OperationContext): Promise<void> {
   try {
     await until(context, { timeoutMs: guardMsMax, check: look, timedOut });
   } catch (error) {
-    // Nothing is thrown for a guard that cannot be reached: the next question to it fails with the reason that the connection knows.
+    // Ignore an unreachable guard here. The next request to it fails with the more specific connection error.
     if (!(error instanceof ClusterError) || error.code !== 'GUARD_UNREACHABLE') throw error;
   }
 }
 
 /**
- * Sends it to this host's guard, which is waited for when it has just been replaced. Refusals are thrown with the code that
- * the guard gave.
+ * Sends a command to this host's guard process, waiting for the guard if it has just restarted. A rejection is thrown
+ * with the guard's error code.
  */
 export async function command(
   context: OperationContext,
@@ -78,7 +87,7 @@ export async function command(
   await waitForGuard(context);
   const endMs = context.clock.monotonicMs() + takenUpMsMax;
   let reply = await answered(context, what, endMs);
-  // One that was started a moment ago has not heard yet what it is for, and has done nothing.
+  // A guard that has just started has not received its configuration yet and has done nothing, so it is safe to retry.
   while (
     reply === null ||
     (!reply.isOk && reply.code === 'GUARD_UNREACHABLE' && context.clock.monotonicMs() < endMs)
@@ -93,7 +102,7 @@ export async function command(
   throw refusalOf(reply, node, about);
 }
 
-/** Null: its guard was replaced before it answered, and the next one is there or was waited for. */
+/** Sends a command once. Returns null if the guard restarted before replying, after waiting for the new guard. */
 async function answered(
   context: OperationContext,
   what: GuardCommand,
@@ -102,7 +111,7 @@ async function answered(
   try {
     return await leasesOf(context).command(what, context.signal);
   } catch (error) {
-    // A switch that its guard did not live to answer is not under way any more, and asking twice does no harm.
+    // If the guard exited before replying, its switch is no longer in progress, so it is safe to request it again.
     const isLost = error instanceof ClusterError && error.code === 'GUARD_UNREACHABLE';
     if (!isLost || what.kind !== 'switch' || context.clock.monotonicMs() >= endMs) throw error;
   }
@@ -111,7 +120,7 @@ async function answered(
   return null;
 }
 
-/** People see names of hosts and leases; the guard knows only their identifiers. */
+/** Converts the guard's rejection to an error, replacing the host and lease IDs that the guard uses with names. */
 export function refusalOf(
   reply: GuardReply & { readonly isOk: false },
   node: NodeApi,
@@ -135,12 +144,13 @@ export function refusalOf(
 
 export interface LeaseCall {
   readonly env?: string | undefined;
-  /** Passed on already: the answer must come from this host. */
+  /** Set if the call was already forwarded, so this host must handle it itself. */
   readonly here: boolean;
 }
 
 /**
- * `act` on the host that holds the lease: here, or the same operation there. Fails with LEASE_NOT_HELD, HOST_UNREACHABLE.
+ * Runs `act` if this host holds the lease, and otherwise forwards the operation to the holder. Fails with
+ * LEASE_NOT_HELD or HOST_UNREACHABLE.
  */
 export async function onHolder<T>(
   context: OperationContext,
@@ -176,7 +186,10 @@ function hostAt(world: LeaseWorld, holder: Holder): Pick<HostView, 'id' | 'name'
   return { id: holder.host, name: hostName(world, holder.host) };
 }
 
-/** Without its own guard a host knows only what others say: it may well be the holder. Throws GUARD_UNREACHABLE. */
+/**
+ * Returns the lease state, waiting for the local guard unless another host is known to hold the lease. Without its
+ * guard, this host cannot tell whether it is the holder. Throws GUARD_UNREACHABLE.
+ */
 export async function worldWithHolder(
   context: OperationContext,
   call: LeaseCall,
@@ -191,7 +204,7 @@ export async function worldWithHolder(
   return leaseWorld(context, call);
 }
 
-/** Says every step that the lease takes while `act` runs, as this host sees it, and again when one takes long. */
+/** Runs `act` and reports each state change of the lease as progress, repeating the message if a step is slow. */
 export async function withSteps<T>(
   context: OperationContext,
   subject: LeaseSubject,

@@ -1,4 +1,7 @@
-/** Keeping leases through a stop of everything (park), and taking one from a host that an operator declares dead. */
+/**
+ * Operations that park leases so that they survive a complete shutdown, and that force a lease away from a host that an
+ * operator declares dead.
+ */
 import { z } from 'zod';
 import type { HostId } from '../../../crdt/ids.ts';
 import { ClusterError } from '../../errors.ts';
@@ -46,7 +49,9 @@ export const parkOperations: readonly Operation[] = [
   }),
 ];
 
-/** By then it is off, or stays on after all. */
+/**
+ * How long a host avoids acquiring leases after handing them over. By then it has shut down or is evidently staying up.
+ */
 const abstainMs = 600_000;
 
 async function yieldAll(
@@ -56,7 +61,7 @@ async function yieldAll(
   const { signal } = context;
   await waitForGuard(context);
   const link = leasesOf(context);
-  // Asks the guard anew: its last report may be older than a park of a moment ago.
+  // Refresh the guard's status, because its last report may predate a recent park.
   await link.look(signal);
   const world = leaseWorld(context, {});
   const { self } = world.node;
@@ -116,7 +121,10 @@ function parkOperation(kind: 'park' | 'unpark', summary: string): Operation {
   });
 }
 
-/** A lease is parked where it is held; without a name it is this host, or the named one. */
+/**
+ * Returns the host to run the park on: the one that was named, otherwise the lease's holder, or this host if no lease
+ * was given.
+ */
 function whereToPark(
   world: LeaseWorld,
   subject: LeaseSubject | null,
@@ -143,10 +151,10 @@ export const forceOperation: Operation = define({
     ...envParam,
     name: leaseNameParam,
     host: hostParam.optional(),
-    /** The holder that is declared dead; '': none was known. Absent: the one that is known now. */
+    /** The holder that you declare dead, or '' if no holder was known. Defaults to the currently known holder. */
     of: z.string().max(64).optional(),
     confirm: z.string().max(200).optional(),
-    /** Also where that host has nothing of its storage. */
+    /** Proceed even if the target host has none of the storage's data. */
     empty: z.boolean().default(false),
     here: z.boolean().default(false),
     dryRun: z.boolean().default(false),
@@ -217,7 +225,10 @@ async function forceActive(
   });
 }
 
-/** A holder that answers renews its lease for as long as it lives: it has to give the lease up, which a switch asks of it. */
+/**
+ * Rejects forcing a lease whose holder is online but has lost its primary data. That holder keeps renewing the lease,
+ * so it has to release it through a switch.
+ */
 function assertNotLost(world: LeaseWorld, subject: LeaseSubject): void {
   const lost = lostUnder(world, subject);
   if (lost === null || holderOf(world, subject.name) === null) return;
@@ -227,7 +238,7 @@ function assertNotLost(world: LeaseWorld, subject: LeaseSubject): void {
   });
 }
 
-/** Somebody renews it: the host that was declared dead lives. */
+/** Adds advice to a LEASE_BUSY error, which means that the host declared dead is still renewing the lease. */
 function withWayOut(error: unknown, { name, title }: LeaseSubject): unknown {
   if (!(error instanceof ClusterError) || error.code !== 'LEASE_BUSY') return error;
   const called = title.split(' ').slice(1).join(' ') || name;
@@ -240,7 +251,10 @@ function copiesUnder(world: LeaseWorld, subject: LeaseSubject): readonly CopyOn[
   return storage === null || storage.isShared === true ? [] : copiesOf(world.node, storage);
 }
 
-/** Storage begins with the files of that host: with none, or with less than another one has, only when somebody says so. */
+/**
+ * The storage continues from the target host's files. If that host has none, or older ones than another host, the
+ * operator must confirm the choice explicitly.
+ */
 function assertHasFiles(
   copies: readonly CopyOn[],
   target: { readonly id: HostId; readonly name: string },
@@ -279,7 +293,10 @@ function copyLines(copies: readonly CopyOn[], target: string): string[] {
   ];
 }
 
-/** The lease may have moved since somebody looked: whoever has it now was not declared dead. */
+/**
+ * Returns the host declared dead. Throws if the lease has since moved to another host, because the operator did not
+ * declare that one dead.
+ */
 function whoIsDead(world: LeaseWorld, { name, title }: LeaseSubject, of?: string): HostId | null {
   const holder = holderOf(world, name)?.host ?? null;
   if (of === undefined) return holder;

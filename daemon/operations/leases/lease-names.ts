@@ -1,4 +1,4 @@
-/** From what people type to one lease: its whole name, 'service db', 'service/db' or just 'db'. */
+/** Resolves what a user typed to one lease: its full name, 'service db', 'service/db' or just 'db'. */
 import { z } from 'zod';
 import { ClusterError } from '../../errors.ts';
 import { leaseLimits } from '../../lease/model.ts';
@@ -6,7 +6,7 @@ import type { LeaseSubject, LeaseWorld } from './lease-world.ts';
 
 const wordsMax = 4;
 
-/** One text, or words as they came from a command line. */
+/** A lease name, either as one string or as separate command-line arguments. */
 export const leaseNameParam = z
   .union([
     z.string().min(1).max(leaseLimits.nameCharsMax),
@@ -14,7 +14,7 @@ export const leaseNameParam = z
   ])
   .transform((given) => (typeof given === 'string' ? given : given.join(' ')).trim());
 
-/** Fails with LEASE_UNKNOWN, AMBIGUOUS, and INVALID for a service or storage that has none. */
+/** Finds a lease by name. Throws LEASE_UNKNOWN, AMBIGUOUS, or INVALID for a service or storage that has no lease. */
 export function findLease(world: LeaseWorld, text: string): LeaseSubject {
   const exact = world.subjects.find(({ name }) => name === text);
   if (exact !== undefined) return exact;
@@ -42,7 +42,10 @@ export function findLease(world: LeaseWorld, text: string): LeaseSubject {
   throw new ClusterError('LEASE_UNKNOWN', { name: text });
 }
 
-/** 'service db', 'db'; for storage also the services that follow it; for the planner of this environment 'planner'. */
+/**
+ * Returns the names that a lease can be given by, such as 'service db' and 'db'. Storage also matches the services that
+ * follow it, and this environment's planner matches 'planner'.
+ */
 function namesOf({ title, name, services }: LeaseSubject): string[] {
   const short = title.slice(title.indexOf(' ') + 1);
   const kind = name.slice(0, name.indexOf('/'));

@@ -1,4 +1,7 @@
-/** Leases as answers show them: rows, candidates with their reasons, and how many losses each survives. */
+/**
+ * Builds the API responses for leases: list rows, candidates with the reasons against them, and how many host failures
+ * each lease tolerates.
+ */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import { withHostNames } from '../../host-names.ts';
@@ -58,7 +61,10 @@ export function leaseRow(
   };
 }
 
-/** After the move, or before it when it is only planned. The holder is who `move` says: others may not have heard of it yet. */
+/**
+ * Builds the response for a completed or planned move. The holder is taken from `move`, because other hosts may not
+ * have learned of it yet.
+ */
 export function moveAnswer(
   world: LeaseWorld,
   subject: LeaseSubject,
@@ -85,7 +91,10 @@ function isFrozen(world: LeaseWorld, subject: LeaseSubject): boolean {
   return world.view.isFrozen || subject.settings?.isFrozen === true;
 }
 
-/** By an operator: nobody shall have it then. Storage is held also where nothing runs under it. */
+/**
+ * Whether an operator stopped all of the lease's services, so that no host should hold it. A storage lease is held even
+ * if nothing runs under it.
+ */
 function isStopped({ view }: LeaseWorld, { storage, services }: LeaseSubject): boolean {
   if (storage !== null || services.length === 0) return false;
   return services.every((name) => view.services.get(name)?.isEnabled === false);
@@ -114,7 +123,10 @@ function troubleOf(
   return lines;
 }
 
-/** Services of a lease that fit on no host. The lease may be held all the same, for its other services or for the storage alone. */
+/**
+ * Lists the lease's services that cannot be placed on any host. The lease may still be held, for its other services or
+ * for the storage alone.
+ */
 function placeless({ node, view }: LeaseWorld, { services }: LeaseSubject): string[] {
   const found = node.committedPlan()?.plan.unplaceable ?? [];
   return found.flatMap((one) => {
@@ -124,7 +136,7 @@ function placeless({ node, view }: LeaseWorld, { services }: LeaseSubject): stri
   });
 }
 
-/** Candidates in their order, then the other hosts of the role with what keeps them out. */
+/** Lists the candidates in order of preference, followed by the role's other hosts and why they are ineligible. */
 export function candidateRows(world: LeaseWorld, subject: LeaseSubject): CandidateRow[] {
   const holder = holderOf(world, subject.name);
   const order = candidatesOfLease(world, subject);
@@ -132,7 +144,7 @@ export function candidateRows(world: LeaseWorld, subject: LeaseSubject): Candida
   return [
     ...orderedRows(world, subject),
     ...others.map(({ host, name, reason }): CandidateRow => {
-      // 'is no candidate' explains nothing here: the row is there to say why.
+      // Drop the generic 'is no candidate' reason, because this row exists to explain why the host is not one.
       const known = reasonsAgainst(world, subject, host).filter(
         (one) => !/\bis no candidate$/.test(one.text),
       );
@@ -158,7 +170,7 @@ function orderedRows(world: LeaseWorld, subject: LeaseSubject): CandidateRow[] {
   });
 }
 
-/** Why this host would not take it now; empty: it would. */
+/** Returns the reasons why a host would not acquire the lease now. Empty if it would. */
 function reasonsAgainst(world: LeaseWorld, subject: LeaseSubject, id: HostId): CandidateReason[] {
   const host = world.hosts.get(id);
   if (host === undefined || host.liveness === 'dead' || host.liveness === 'left')
@@ -208,14 +220,14 @@ function addStorage(
   add('not-in-sync', `its copy of ${storage} is not in sync: ${detail}`);
 }
 
-/** The guard's own word, unless it says again what was found already. */
+/** Adds the reason that the host's guard reported, unless it would only repeat a reason that was already found. */
 function addUnfit(reasons: CandidateReason[], why: string): void {
   if (/did not start/i.test(why)) reasons.push({ code: 'start-failed', text: why });
   else if (reasons.length === 0)
     reasons.push({ code: 'unfit', text: why === '' ? 'it would not' : why });
 }
 
-/** How many more hosts may be lost, whichever they are, and what limits it. */
+/** Computes how many more host failures, of any hosts, a lease tolerates, and what the limiting factor is. */
 export function survivalOf(
   world: LeaseWorld,
   subject: LeaseSubject,
@@ -258,7 +270,8 @@ export function leaseDetails(world: LeaseWorld, subject: LeaseSubject): LeaseDet
     return { epoch, host: hostName(world, entry.host), what, why, at: isoOf(atWallMs) };
   });
   const self = hostName(world, world.node.self.host);
-  // Of others it says only when it was heard of.
+  // Use only this host's own entries, because entries about other hosts record when the event was learned of, not when
+  // it happened.
   const taken = history.findLast(
     ({ epoch, what, host }) => host === self && epoch === row.epoch && starts.has(what),
   );
@@ -295,7 +308,7 @@ function timingOf(profile: string | null): LeaseTiming | null {
   return { exclusionMs, authorityMs, renewMs, freezeBeforeMs, killBeforeMs };
 }
 
-/** Exclusive services that should run. */
+/** Lists the exclusive services that are supposed to be running. */
 export function exclusiveRows(world: LeaseWorld): ExclusiveRow[] {
   const quorum = quorumOf(world);
   return world.subjects
