@@ -95,13 +95,13 @@ async function versionOf(
 ): Promise<string | null> {
   // A reference that includes a digest is already pinned.
   if ((node.envView().needs ?? firstLevel) < versionLevel || image.includes('@')) return null;
-  context.progress(`asking for ${image} at its registry`);
+  context.progress(`looking up ${image} in its registry`);
   const found = (await context.runtime?.atRegistry(image)) ?? null;
   if (found === null) {
     const leaves = node.envView().images.has(image)
-      ? 'the one that the cluster has stays'
-      : 'the hosts that are to run it try by themselves';
-    context.progress(`no registry that answers has image ${image}; ${leaves}`);
+      ? 'keeping the version stored in the cluster'
+      : 'the hosts that run it will try to pull it themselves';
+    context.progress(`image ${image} was not found in any reachable registry; ${leaves}`);
     return null;
   }
   return found.platforms.length > 1 ? `${image}@${found.digest}` : '';
@@ -132,11 +132,11 @@ async function lookUpAnew(
     context.signal.throwIfAborted();
     const { message } = asClusterError(error);
     if (entry !== undefined) {
-      context.progress(`${message}; the image that the cluster has stays`);
+      context.progress(`${message}; keeping the version stored in the cluster`);
       return null;
     }
     if ((await context.runtime?.localImageId(image)) == null) throw error;
-    context.progress(`${message}; the image of this host is taken`);
+    context.progress(`${message}; using this host's version of the image`);
     return await pushImage(context, image);
   }
 }
@@ -157,7 +157,7 @@ async function fetchOnce(
     );
     const row = await fetchElsewhere(context, others, image);
     if (row === null)
-      context.progress(`${message}; the hosts that are to run it try by themselves`);
+      context.progress(`${message}; the hosts that run the image will try to pull it themselves`);
     return row;
   }
 }
@@ -188,7 +188,7 @@ async function fetchElsewhere(
   };
   const [host] = (await Promise.all(hosts.map(ask))).filter((one) => one !== null);
   if (host === undefined) return null;
-  context.progress(`${host.name} fetches image ${image} for the cluster`);
+  context.progress(`${host.name} is fetching image ${image} for the cluster`);
   try {
     const call = { group: 'image', command: 'fetch', params: { image } };
     return (await context.remote(host.id, call)) as ImageRow;

@@ -64,12 +64,12 @@ export function refuseUnfit(
     const said = known(node, hosts);
     if (platform === undefined || said.length < hosts.length || said.length === 0) return [];
     if (said.some(({ processors, areAll }) => !areAll || isFor(platform, processors))) return [];
-    return [`${service.name} is for ${processorIn(platform)}; ${kindWords(said)}`];
+    return [`${service.name} needs ${processorIn(platform)}, but ${kindWords(said)}`];
   });
   if (faults.length === 0) return;
   throw new ClusterError('CONFLICT', {
     reason: faults.join('; '),
-    todo: 'build the image for them, name one that is, or have its registry asked anew with `trellis apply --pull`; `platform` in a Compose file says for which',
+    todo: 'build or choose an image for these hosts, or check the registry again with `trellis apply --pull`; `platform` in a Compose file selects the architecture',
   });
 }
 
@@ -91,7 +91,7 @@ export function leftOut(
     const unfit = said.filter(({ processors, areAll }) => areAll && !isFor(platform, processors));
     return unfit.length === 0
       ? []
-      : [`${image} is for ${processorIn(platform)}, and ${kindWords(unfit)}`];
+      : [`${image} is built for ${processorIn(platform)}, but ${kindWords(unfit)}`];
   });
 }
 

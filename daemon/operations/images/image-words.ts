@@ -7,15 +7,15 @@ import { waitingWords } from '../services/dependents.ts';
 
 export function unseenImageWords({ image, services, waiting, isLookedFor }: UnseenImage): string {
   const known = isLookedFor
-    ? 'is neither in the cluster nor on this host, and no registry was asked'
-    : 'is not in the cluster, and neither an engine nor a registry was asked';
+    ? 'is not in the cluster or on this host (registries were not checked)'
+    : 'is not in the cluster (the container engine and registries were not checked)';
   const verb = services.length === 1 ? 'starts' : 'start';
-  const then = `${services.join(', ')} ${verb} once a host has it`;
+  const then = `${services.join(', ')} ${verb} once a host has the image`;
   return [`image ${image} ${known}: ${then}`, ...waitingWords(waiting)].join('; ');
 }
 
 export function toBuildWords({ service, image, from, isFallback }: ImageToBuild): string {
   return isFallback
-    ? `${service}: ${image} would be fetched, or built from ${from} where no registry has it`
+    ? `${service}: ${image} would be pulled, or built from ${from} if no registry has it`
     : `${service}: would be built from ${from}`;
 }

@@ -30,7 +30,7 @@ export const imageOperations: readonly Operation[] = [
   define({
     group: 'image',
     command: 'find',
-    summary: 'which images this host, the cluster or a registry has, before others are built',
+    summary: 'Check which images are available on this host, in the cluster or in a registry',
     access: 'operator',
     privilege: 'none',
     isMutation: false,
@@ -40,7 +40,7 @@ export const imageOperations: readonly Operation[] = [
   define({
     group: 'image',
     command: 'fetch',
-    summary: 'fetch an image from its registry, so that the cluster can have it from this host',
+    summary: 'Pull an image from its registry so that this host can provide it to the cluster',
     access: 'local',
     privilege: 'none',
     isMutation: false,
@@ -51,7 +51,7 @@ export const imageOperations: readonly Operation[] = [
   define({
     group: 'image',
     command: 'keep',
-    summary: 'fetch images and files of services, so that another host has them too',
+    summary: 'Download service images and files to this host as an additional copy',
     access: 'local',
     privilege: 'none',
     isMutation: false,
@@ -65,7 +65,7 @@ export const imageOperations: readonly Operation[] = [
   define({
     group: 'image',
     command: 'ls',
-    summary: 'images that the cluster holds',
+    summary: 'List the images stored in the cluster',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -78,7 +78,7 @@ export const imageOperations: readonly Operation[] = [
   define({
     group: 'image',
     command: 'push',
-    summary: 'put an image of the local engine into the cluster',
+    summary: 'Push an image from the local container engine to the cluster',
     access: 'operator',
     privilege: 'none',
     isMutation: true,
@@ -120,7 +120,7 @@ async function findImages(
     if ((await runtime.localImageId(image)) !== null) return 'host';
     // Skip the progress message for calls from peers, because several hosts queried at once would all print the same
     // line.
-    if (context.caller.via !== 'peer') context.progress(`asking for ${image} at its registry`);
+    if (context.caller.via !== 'peer') context.progress(`looking up ${image} in its registry`);
     return (await runtime.atRegistry(image)) === null ? null : 'registry';
   };
   const found = await Promise.all(
@@ -141,7 +141,7 @@ async function lookAtPush(
   const runtime = runtimeOf(context);
   const imageId = await runtime.localImageId(image);
   if (imageId === null) {
-    const reason = 'this host has no image of that name';
+    const reason = 'this host has no image with that name';
     throw new ClusterError('IMAGE_UNAVAILABLE', { image, reason });
   }
   const held = node.envView().images.get(image);
@@ -163,7 +163,7 @@ export async function pushImage(
   const runtime = runtimeOf(context);
   context.progress(
     mayPull === false
-      ? `putting image ${reference} into the cluster`
+      ? `pushing image ${reference} to the cluster`
       : `fetching image ${reference} for the cluster`,
   );
   // Throttle progress messages, so that a fast push prints none.
@@ -215,7 +215,9 @@ export async function waitForCopies(
       } catch (error) {
         const name = hosts.find(({ id }) => id === host)?.name ?? host;
         const why = asClusterError(error).message;
-        context.progress(`${name} has no copy of all images yet: ${why}; it tries again by itself`);
+        context.progress(
+          `${name} does not have a copy of all images yet: ${why}; it will retry automatically`,
+        );
       }
     }),
   );
@@ -223,7 +225,7 @@ export async function waitForCopies(
 
 export function runtimeOf(context: OperationContext): ContainerRuntime {
   if (context.runtime !== null) return context.runtime;
-  const reason = 'this daemon runs without one';
+  const reason = 'this daemon is running without a container engine';
   throw new ClusterError('ENGINE_UNREACHABLE', { endpoint: '(none)', reason });
 }
 

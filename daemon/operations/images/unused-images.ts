@@ -23,7 +23,7 @@ const imagesMax = 250;
 export const imageRemoveOperation: Operation = define({
   group: 'image',
   command: 'rm',
-  summary: 'remove images that no service uses from the cluster',
+  summary: 'Remove images that no service uses from the cluster',
   access: 'operator',
   privilege: 'none',
   isMutation: true,
@@ -36,7 +36,7 @@ export const imageRemoveOperation: Operation = define({
   run: async (context, given): Promise<ImagesRemovedAnswer> => {
     const node = nodeOf(context, given);
     if (given.unused === given.images.length > 0)
-      throw new ClusterError('INVALID', { reason: 'give either the names of images or --unused' });
+      throw new ClusterError('INVALID', { reason: 'specify either image names or --unused' });
     const { images, services } = node.envView();
     const committed = node.committedPlan()?.inputs ?? { services: [] };
     const users = new Map([

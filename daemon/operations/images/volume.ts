@@ -23,7 +23,7 @@ export const volumeOperations: readonly Operation[] = [
   define({
     group: 'volume',
     command: 'ls',
-    summary: 'data of images that hosts keep, also of services that are gone',
+    summary: 'List the volumes on each host, including those of removed services',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -37,7 +37,7 @@ export const volumeOperations: readonly Operation[] = [
   define({
     group: 'volume',
     command: 'rm',
-    summary: 'delete volumes with all that is in them',
+    summary: 'Delete volumes and all of their data',
     access: 'local',
     privilege: 'none',
     isMutation: true,
@@ -96,8 +96,8 @@ function findPlace(node: NodeApi, names: readonly string[], given?: string): Hos
   );
   const [host, ...others] = common ?? [];
   if (host !== undefined && others.length === 0) return findHost(node, host);
-  const reason = `${names.join(' and ')}: ${host === undefined ? 'not on one host' : `on ${common?.join(' and ')}`}`;
-  throw new ClusterError('CONFLICT', { reason, todo: 'say on which with --host' });
+  const reason = `${names.join(' and ')}: ${host === undefined ? 'not on the same host' : `found on ${common?.join(' and ')}`}`;
+  throw new ClusterError('CONFLICT', { reason, todo: 'specify the host with --host' });
 }
 
 async function removeHere(
@@ -114,10 +114,10 @@ async function removeHere(
     if (volume.isUsed)
       throw new ClusterError('CONFLICT', {
         reason: `${name} is in use by ${volume.instance} on ${host.name}`,
-        todo: 'delete the service first',
+        todo: 'remove the service first',
       });
-    const size = volume.bytes === null ? 'size not known' : inMiB(volume.bytes, Math.ceil);
-    return `delete ${volume.path} of ${volume.instance} on ${host.name} for good (${size}): ${name}`;
+    const size = volume.bytes === null ? 'size unknown' : inMiB(volume.bytes, Math.ceil);
+    return `permanently delete ${volume.path} of ${volume.instance} on ${host.name} (${size}): ${name}`;
   });
   if (dryRun) return { removed: [], plan };
   for (const name of names) await runtime.removeVolume(name);

@@ -45,7 +45,10 @@ export function leaseWorld(
 export function leasesOf(context: OperationContext): LeaseApi {
   if (context.leases !== null) return context.leases;
   const host = selfHost(nodeOf(context)).name;
-  throw new ClusterError('GUARD_UNREACHABLE', { host, reason: 'this daemon has none yet' });
+  throw new ClusterError('GUARD_UNREACHABLE', {
+    host,
+    reason: 'this daemon is not connected to a guard yet',
+  });
 }
 
 /** Resolves when this host's guard process has reported its status, or after `guardMsMax` if it has not. */
@@ -59,13 +62,13 @@ export async function waitForGuard(context: OperationContext): Promise<void> {
     if (leases.status() !== null) return true;
     if (!isSaid && clock.monotonicMs() >= saidMs) {
       isSaid = true;
-      context.progress('waiting for the guard of this host');
+      context.progress("waiting for this host's guard process");
     }
     return null;
   };
   const host = selfHost(nodeOf(context)).name;
   const timedOut = (): ClusterError =>
-    new ClusterError('GUARD_UNREACHABLE', { host, reason: 'it was not heard' });
+    new ClusterError('GUARD_UNREACHABLE', { host, reason: 'it has not reported its status' });
   try {
     await until(context, { timeoutMs: guardMsMax, check: look, timedOut });
   } catch (error) {
@@ -115,7 +118,7 @@ async function answered(
     const isLost = error instanceof ClusterError && error.code === 'GUARD_UNREACHABLE';
     if (!isLost || what.kind !== 'switch' || context.clock.monotonicMs() >= endMs) throw error;
   }
-  context.progress('the guard of this host was replaced meanwhile: it is asked again');
+  context.progress("this host's guard process restarted; sending the request again");
   await waitForGuard(context);
   return null;
 }
@@ -128,7 +131,9 @@ export function refusalOf(
 ): ClusterError {
   const { code, details } = reply;
   if (!Object.hasOwn(errorTable, code))
-    return new ClusterError('INTERNAL', { reason: `the guard answered ${code.slice(0, 60)}` });
+    return new ClusterError('INTERNAL', {
+      reason: `unexpected reply from the guard: ${code.slice(0, 60)}`,
+    });
   const names = hostNames(node);
   const self = names.get(node.self.host) ?? 'this host';
   const host = details['host'];
@@ -136,7 +141,7 @@ export function refusalOf(
   return new ClusterError(code as ErrorCode, {
     env: node.env,
     ...details,
-    reason: typeof why === 'string' ? withHostNames(why, names) : 'its guard gave no reason',
+    reason: typeof why === 'string' ? withHostNames(why, names) : 'the guard gave no reason',
     host: typeof host === 'string' ? (names.get(host) ?? host) : self,
     name: about.name,
   });
@@ -161,20 +166,20 @@ export async function onHolder<T>(
   const world = await worldWithHolder(context, call, subject);
   const holder = holderOf(world, subject.name);
   if (holder === null) {
-    const reason = 'nobody holds it';
+    const reason = 'it has no holder';
     throw new ClusterError('LEASE_NOT_HELD', { name: subject.title, host: 'any host', reason });
   }
   if (holder.host === world.node.self.host) return act(world, holder);
   const host = hostName(world, holder.host);
   if (call.here) {
-    const reason = `${host} has it as far as is known here`;
+    const reason = `the last known holder is ${host}`;
     throw new ClusterError('LEASE_NOT_HELD', {
       name: subject.title,
       host: selfHost(world.node).name,
       reason,
     });
   }
-  context.progress(`passed on to ${host}, which holds ${subject.title}`);
+  context.progress(`forwarding to ${host}, which holds ${subject.title}`);
   return (await runOn(context, hostAt(world, holder), {
     group: 'lease',
     command: call.operation,
@@ -223,7 +228,7 @@ export async function withSteps<T>(
   const sayAgain = (): void => {
     say();
     const forMs = clock.monotonicMs() - sinceMs;
-    if (forMs >= stillEveryMs) context.progress(`${said}, for ${Math.round(forMs / 1_000)} s`);
+    if (forMs >= stillEveryMs) context.progress(`${said} (${Math.round(forMs / 1_000)} s so far)`);
     timer = clock.setTimer(stillEveryMs, sayAgain);
   };
   say();
@@ -241,20 +246,20 @@ function stepWords(world: LeaseWorld, subject: LeaseSubject): string {
   const { title } = subject;
   const holder = holderOf(world, subject.name);
   const own = statusOfLease(world, subject.name);
-  const gate = own === null || own.gate === 'none' ? '' : `, gate ${own.gate} here`;
-  if (holder === null) return `${title}: nobody holds it${gate}`;
+  const gate = own === null || own.gate === 'none' ? '' : `, local gate ${own.gate}`;
+  if (holder === null) return `${title}: no holder${gate}`;
   const who = hostName(world, holder.host);
   const moving = own?.moving ?? null;
-  if (moving === null) return `${title}: ${who} ${holder.state}, epoch ${holder.epoch}${gate}`;
+  if (moving === null) return `${title}: ${holder.state} on ${who}, epoch ${holder.epoch}${gate}`;
   const to = moving.to === null ? 'the candidates' : hostName(world, moving.to);
   switch (moving.step) {
     case 'preparing':
-      return `${title}: ${to} ${moving.to === null ? 'get' : 'gets'} ready, ${who} goes on`;
+      return `${title}: preparing ${to}; still running on ${who}`;
     case 'stopping':
-      return `${title}: ${to} is ready, it is stopped on ${who}`;
+      return `${title}: ${to} is ready; stopping on ${who}`;
     case 'clearing':
-      return `${title}: what is left of it on ${who} ends`;
+      return `${title}: terminating the remaining processes on ${who}`;
     case 'settling':
-      return `${title}: ${to} takes over what was written last`;
+      return `${title}: copying the latest writes to ${to}`;
   }
 }

@@ -34,12 +34,12 @@ import type { CopyOn } from '../storage/storage-copies.ts';
 const hostParam = z.string().min(1).max(64);
 
 export const parkOperations: readonly Operation[] = [
-  parkOperation('park', 'keep what a host holds through a stop of everything'),
-  parkOperation('unpark', 'end the parking of what a host holds'),
+  parkOperation('park', "Park a host's leases so that it keeps them through a complete shutdown"),
+  parkOperation('unpark', "Resume normal operation of a host's parked leases"),
   define({
     group: 'lease',
     command: 'yield',
-    summary: 'hand over all that this host holds, before it is switched off',
+    summary: "Hand over all of this host's leases before it shuts down",
     access: 'local',
     privilege: 'none',
     isMutation: true,
@@ -72,7 +72,7 @@ async function yieldAll(
   });
   const isShutdown = await isSystemdStopping();
   link.abstain(abstainMs, isShutdown);
-  const reason = 'its host goes down';
+  const reason = 'its host is shutting down';
   const left = await yieldWork({
     link,
     signal,
@@ -83,7 +83,7 @@ async function yieldAll(
     progress: (text) => context.progress(text),
   });
   if (left.length > 0)
-    throw new ClusterError('HANDOVER_ABORTED', { name: 'of this host', reason: left.join('; ') });
+    throw new ClusterError('HANDOVER_ABORTED', { name: 'on this host', reason: left.join('; ') });
   const kept = isShutdown ? (await link.look(signal)).leases.filter(isHeld) : [];
   const yielded = work.filter(({ name }) => !kept.some((lease) => lease.name === name));
   return { host: selfHost(world.node).name, leases: yielded.map(({ title }) => title) };
@@ -135,14 +135,14 @@ function whereToPark(
   if (subject === null) return selfHost(world.node);
   const holder = holderOf(world, subject.name);
   if (holder !== null) return { id: holder.host, name: hostName(world, holder.host) };
-  const reason = 'nobody holds it';
+  const reason = 'it has no holder';
   throw new ClusterError('LEASE_NOT_HELD', { name: subject.title, host: 'any host', reason });
 }
 
 export const forceOperation: Operation = define({
   group: 'lease',
   command: 'force-active',
-  summary: 'take a lease from a host that you declare dead',
+  summary: 'Force a lease away from a host that you declare dead',
   access: 'admin',
   privilege: 'none',
   isMutation: true,
@@ -193,8 +193,8 @@ async function forceActive(
     return moveAnswer(world, subject, { from, to: target.name, epoch, tookMs: 0, plan });
   if (given.confirm === undefined || ![given.name, title, name].includes(given.confirm)) {
     throw new ClusterError('CONFIRMATION_NEEDED', {
-      action: `taking ${title} by force`,
-      risk: 'if its holder still runs, two hosts run it at once and data may be lost',
+      action: `forcing ${title} active`,
+      risk: 'if the current holder is still running, two hosts will run the service at the same time and data may be lost',
       confirm: JSON.stringify(given.name),
       plan,
     });
@@ -210,7 +210,7 @@ async function forceActive(
     })) as MoveAnswer;
   }
   const startedMs = context.clock.monotonicMs();
-  context.progress('waiting until no holder can have time left');
+  context.progress('waiting for any existing lease to expire');
   const reply = await withSteps(context, subject, () =>
     command(context, { kind: 'force-active', name, of }, { name: title }),
   ).catch((error: unknown) => {
@@ -233,8 +233,8 @@ function assertNotLost(world: LeaseWorld, subject: LeaseSubject): void {
   const lost = lostUnder(world, subject);
   if (lost === null || holderOf(world, subject.name) === null) return;
   throw new ClusterError('CONFLICT', {
-    reason: `${lost.host.name} answers and holds ${subject.title}, though its original is gone`,
-    todo: `go on with the newest copy: \`trellis lease switch ${lost.storage}\``,
+    reason: `${lost.host.name} is online and holds ${subject.title}, although its primary data is missing`,
+    todo: `run \`trellis lease switch ${lost.storage}\` to continue from the newest replica`,
   });
 }
 
@@ -242,7 +242,7 @@ function assertNotLost(world: LeaseWorld, subject: LeaseSubject): void {
 function withWayOut(error: unknown, { name, title }: LeaseSubject): unknown {
   if (!(error instanceof ClusterError) || error.code !== 'LEASE_BUSY') return error;
   const called = title.split(' ').slice(1).join(' ') || name;
-  const reason = `${String(error.details['reason'])}; a host that answers hands it over: \`trellis lease switch ${called}\``;
+  const reason = `${String(error.details['reason'])}; to move the lease from a host that is online, run \`trellis lease switch ${called}\``;
   return new ClusterError('LEASE_BUSY', { ...error.details, reason }, error);
 }
 
@@ -267,16 +267,18 @@ function assertHasFiles(
   const all = others.map(({ name, words }) => `${name} has ${words}`).join(', ');
   if (own?.hasFiles !== true) {
     const other =
-      best === undefined ? 'bring one of them back' : `name one: \`--host ${best.name}\``;
+      best === undefined
+        ? 'bring one of those hosts back online'
+        : `choose one of those hosts with \`--host ${best.name}\``;
     throw new ClusterError('CONFLICT', {
-      reason: `${target.name} has nothing of it; ${all}`,
-      todo: `${other}, or begin with nothing: \`--empty\``,
+      reason: `${target.name} has none of the storage's data; ${all}`,
+      todo: `${other}, or start with empty storage using \`--empty\``,
     });
   }
   if (given.isNamed || best === undefined || newer(best, own) <= 0) return;
   throw new ClusterError('CONFLICT', {
-    reason: `${best.name} has a newer copy than ${target.name}: ${all}`,
-    todo: `say which one: \`--host ${best.name}\` or \`--host ${target.name}\``,
+    reason: `${best.name} has a newer replica than ${target.name}: ${all}`,
+    todo: `choose one with \`--host ${best.name}\` or \`--host ${target.name}\``,
   });
 }
 
@@ -285,10 +287,10 @@ function copyLines(copies: readonly CopyOn[], target: string): string[] {
   const own = copies.find(({ name }) => name === target);
   const others = copies.filter((copy) => copy !== own && copy.hasFiles);
   return [
-    `it begins with what ${target} has: ${own?.words ?? 'nothing'}`,
+    `the storage starts from the data on ${target}: ${own?.words ?? 'nothing'}`,
     ...others.map(
       ({ name, words, isAlive }) =>
-        `${name} has ${words}${isAlive ? '' : ' (it does not answer)'}; what is not in the other is set aside there`,
+        `${name} has ${words}${isAlive ? '' : ' (not responding)'}; data that exists only there will be quarantined on that host`,
     ),
   ];
 }
@@ -302,7 +304,7 @@ function whoIsDead(world: LeaseWorld, { name, title }: LeaseSubject, of?: string
   if (of === undefined) return holder;
   const dead = of === '' ? null : findHost(world.node, of).id;
   if (holder === null || dead === null || holder === dead) return dead;
-  const reason = `${hostName(world, holder)} has it now, and was not declared dead`;
+  const reason = `it is now held by ${hostName(world, holder)}, which was not declared dead`;
   throw new ClusterError('LEASE_BUSY', { name: title, reason });
 }
 
@@ -310,10 +312,10 @@ function forcePlan(subject: LeaseSubject, from: string | null, to: string): stri
   const work = subject.services.length === 0 ? subject.title : subject.services.join(', ');
   return [
     from === null
-      ? `${subject.title} is taken by ${to}, although nobody is known to hold it`
-      : `${subject.title} is taken from ${from} by ${to} without asking ${from}`,
-    `if ${from ?? 'a host that cannot be seen'} still runs ${work}, two hosts run it at once and data may be lost or damaged`,
-    `make sure first that ${from ?? 'its last holder'} is switched off, or that ${work} is stopped there`,
-    'a parked holder is passed over at once, any other when its time is over; then it starts',
+      ? `${to} acquires ${subject.title}, which has no known holder`
+      : `${to} takes over ${subject.title} from ${from} without contacting ${from}`,
+    `if ${from ?? 'an unreachable host'} is still running ${work}, two hosts will run it at the same time and data may be lost or corrupted`,
+    `first make sure that ${from ?? 'the last holder'} is powered off, or that ${work} is stopped there`,
+    'the takeover happens immediately if the lease is parked, and otherwise when it expires',
   ];
 }

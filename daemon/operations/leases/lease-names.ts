@@ -30,13 +30,13 @@ export function findLease(world: LeaseWorld, text: string): LeaseSubject {
   const service = text.replace(/^service[ /]/, '');
   if (world.view.services.has(service)) {
     throw new ClusterError('INVALID', {
-      reason: `service ${service} is not exclusive, so that no lease holds it`,
+      reason: `service ${service} is not exclusive, so it has no lease`,
     });
   }
   const storage = text.replace(/^storage[ /]/, '');
   if (world.view.storage.has(storage)) {
     throw new ClusterError('INVALID', {
-      reason: `storage ${storage} is not exclusive, so that no lease holds it and nothing moves it`,
+      reason: `storage ${storage} is not exclusive, so it has no lease and cannot be moved`,
     });
   }
   throw new ClusterError('LEASE_UNKNOWN', { name: text });

@@ -108,18 +108,20 @@ function troubleOf(
   const { holder, quorum } = seen;
   const lines = placeless(world, subject);
   if (holder === null && subject.objects.length > 0 && !isStopped(world, subject)) {
-    lines.push('nobody holds it');
-    if (!orderedRows(world, subject).some((row) => row.mayTake)) lines.push('no host may take it');
+    lines.push('no host holds the lease');
+    if (!orderedRows(world, subject).some((row) => row.mayTake))
+      lines.push('no host is eligible to take over');
   }
-  if (holder?.state === 'frozen') lines.push('its time is nearly over: the workload is frozen');
+  if (holder?.state === 'frozen')
+    lines.push('the lease is about to expire, so the workload is frozen');
   if (holder !== null && statusOfLease(world, subject.name)?.gate === 'failed')
-    lines.push('its gate could not be closed');
+    lines.push('the cgroup gate could not be closed');
   if (
     quorum.mode !== 'none' &&
     !quorum.hasQuorum &&
     (subject.objects.length > 0 || holder !== null)
   )
-    lines.push('no majority of voters answers');
+    lines.push('no quorum');
   return lines;
 }
 
@@ -132,7 +134,7 @@ function placeless({ node, view }: LeaseWorld, { services }: LeaseSubject): stri
   return found.flatMap((one) => {
     const service = services.includes(one.service) ? view.services.get(one.service) : undefined;
     if (service === undefined) return [];
-    return [`${one.service}-${one.slot} fits on no host: ${whyNowhere(service, one)}`];
+    return [`${one.service}-${one.slot} cannot be placed on any host: ${whyNowhere(service, one)}`];
   });
 }
 
@@ -174,7 +176,7 @@ function orderedRows(world: LeaseWorld, subject: LeaseSubject): CandidateRow[] {
 function reasonsAgainst(world: LeaseWorld, subject: LeaseSubject, id: HostId): CandidateReason[] {
   const host = world.hosts.get(id);
   if (host === undefined || host.liveness === 'dead' || host.liveness === 'left')
-    return [{ code: 'dead', text: `it is ${host?.liveness ?? 'no member any more'}` }];
+    return [{ code: 'dead', text: `it is ${host?.liveness ?? 'no longer a member'}` }];
   const reasons: CandidateReason[] = [];
   const add = (code: CandidateReason['code'], text: string) => reasons.push({ code, text });
   const fact = world.facts.find((one) => one.host.id === id)?.fact;
@@ -182,7 +184,7 @@ function reasonsAgainst(world: LeaseWorld, subject: LeaseSubject, id: HostId): C
   if (world.view.hosts.get(id)?.isFrozen === true) add('host-frozen', 'the host is frozen');
   if (world.view.isFrozen) add('environment-frozen', 'the environment is frozen');
   if (subject.settings?.isFrozen === true) add('lease-frozen', 'the lease is frozen');
-  if ((fact?.leasePort ?? 0) === 0) add('guard-down', 'its guard does not answer');
+  if ((fact?.leasePort ?? 0) === 0) add('guard-down', 'its guard is not responding');
   else if (fact?.gateFault !== null && fact?.gateFault !== undefined && hasGate(subject))
     add('gate-fault', fact.gateFault);
   const engine = hostFactOf(world.node, host)?.engine;
@@ -215,16 +217,16 @@ function addStorage(
   const copy = fact?.storage?.find(({ name }) => name === storage);
   if (copy?.isInSync === true) return;
   const lag = copy?.lagMs ?? null;
-  const missing = copy?.progress ?? copy?.reason ?? 'it has no copy yet';
+  const missing = copy?.progress ?? copy?.reason ?? 'it has no data yet';
   const detail = lag === null ? missing : `it is ${Math.round(lag / 1_000)} s behind`;
-  add('not-in-sync', `its copy of ${storage} is not in sync: ${detail}`);
+  add('not-in-sync', `its replica of ${storage} is not in sync: ${detail}`);
 }
 
 /** Adds the reason that the host's guard reported, unless it would only repeat a reason that was already found. */
 function addUnfit(reasons: CandidateReason[], why: string): void {
   if (/did not start/i.test(why)) reasons.push({ code: 'start-failed', text: why });
   else if (reasons.length === 0)
-    reasons.push({ code: 'unfit', text: why === '' ? 'it would not' : why });
+    reasons.push({ code: 'unfit', text: why === '' ? 'it is not eligible' : why });
 }
 
 /** Computes how many more host failures, of any hosts, a lease tolerates, and what the limiting factor is. */
@@ -233,22 +235,23 @@ export function survivalOf(
   subject: LeaseSubject,
   quorum: QuorumAnswer = quorumOf(world),
 ): { survives: number; limit: string } {
-  if (holderOf(world, subject.name) === null) return { survives: -1, limit: 'nobody holds it' };
+  if (holderOf(world, subject.name) === null)
+    return { survives: -1, limit: 'no host holds the lease' };
   if (quorum.mode === 'pair')
     return {
       survives: Math.min(0, quorum.survives),
-      limit: 'two voters: nobody takes over by itself',
+      limit: 'with two voters, there is no automatic failover',
     };
   const others = orderedRows(world, subject).filter((row) => !row.isHolder);
   const takers = others.filter((row) => row.mayTake);
   if (quorum.survives <= takers.length) {
-    const limit = `${quorum.needed} of ${quorum.voters.length} voters must answer`;
+    const limit = `${quorum.needed} of ${quorum.voters.length} voters must be online`;
     return { survives: quorum.survives, limit };
   }
   if (takers.length > 0)
     return {
       survives: takers.length,
-      limit: `may be taken over by ${takers.map(({ host }) => host).join(', ')}`,
+      limit: `can fail over to ${takers.map(({ host }) => host).join(', ')}`,
     };
   const why = others.map(
     ({ host, reasons }) => `${host}: ${reasons.map(({ text }) => text).join(', ')}`,
@@ -256,7 +259,9 @@ export function survivalOf(
   return {
     survives: 0,
     limit:
-      why.length === 0 ? 'there is no other candidate' : `nobody may take over (${why.join('; ')})`,
+      why.length === 0
+        ? 'there is no other candidate'
+        : `no host can take over (${why.join('; ')})`,
   };
 }
 
