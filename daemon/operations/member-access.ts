@@ -1,4 +1,7 @@
-/** The node and the session that an operation works with, or a clear refusal: no cluster yet, removed, another environment, not logged in. */
+/**
+ * Gets the node and session for an operation, or throws a specific error if the host has no cluster, was removed or is
+ * in another environment, or if no operator is logged in.
+ */
 import { ClusterError } from '../errors.ts';
 import type { DocName, EditSession, NodeApi } from '../node-api.ts';
 import type { OperationContext } from './operation.ts';
@@ -10,14 +13,17 @@ export function nodeOf(context: OperationContext, given?: { env?: string | undef
   return node;
 }
 
-/** For what is said of other hosts: one that was put out hears none of them, and would call them all dead. Throws HOST_REMOVED. */
+/**
+ * Like `nodeOf`, but throws HOST_REMOVED on a removed host. Use it for reports about other hosts, which a removed host
+ * cannot reach and would all list as dead.
+ */
 export function memberOf(context: OperationContext, given?: { env?: string | undefined }): NodeApi {
   const node = nodeOf(context, given);
   refuseRemoved(node);
   return node;
 }
 
-/** Throws HOST_REMOVED, which says the way back. */
+/** Throws HOST_REMOVED if this host was removed. The error explains how to rejoin. */
 export function refuseRemoved(node: NodeApi): void {
   const removed = removedError(node);
   if (removed !== null) throw removed;
@@ -44,7 +50,7 @@ export function envDoc(node: Pick<NodeApi, 'env'>): DocName {
   return `env/${node.env}`;
 }
 
-/** Null while this host is a member. */
+/** Returns the error that explains why this host is no longer a member, or null if it still is one. */
 export function removedError(node: NodeApi): ClusterError | null {
   const exclusion = node.exclusion();
   if (exclusion === null) return null;

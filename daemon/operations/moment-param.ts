@@ -1,17 +1,17 @@
-/** Parameters that are a time, as people write them. */
+/** Parses time parameters in the formats that users type. */
 import { z } from 'zod';
 import { durationMs } from '../../crdt/durations.ts';
 import { exactMoment, exactMomentOf } from '../../plugins/shared/moments.ts';
 
 const clockPattern = /^\d\d:\d\d(?::\d\d(?:[.,]\d{1,9})?)?$/;
 const secondsPattern = /^\d{1,12}(?:\.\d{1,6})?$/;
-/** Clocks of hosts differ: a time of day that is only just ahead is not meant of yesterday. */
+/** Allowance for clock skew: a time of day that is only slightly in the future means today, not yesterday. */
 const aheadMsMax = 60_000;
 const dayMs = 86_400_000;
-/** Nobody means so long ago: such a number counts from 1970. */
+/** Longest accepted relative time. A larger number is probably a Unix timestamp. */
 const agoMsMax = 10 * 366 * dayMs;
 
-/** A text for `readMoment`, which gives the same for it at any later time or null. */
+/** A time in a format that `readMoment` accepts. Whether a text is valid does not depend on when it is parsed. */
 export const momentParam = z
   .string()
   .max(40)
@@ -21,8 +21,9 @@ export const momentParam = z
   });
 
 /**
- * An exact moment (`plugins/shared/moments.ts`) from ISO 8601, from a time of day, which is the last such one, or from how long ago:
- * '14:02', '5m', '90' for seconds. Null: it is none of these.
+ * Parses a time into an exact timestamp (see `plugins/shared/moments.ts`), or returns null if it is invalid. Accepts
+ * ISO 8601, a time of day such as '14:02' (its most recent occurrence), or a relative time such as '5m' or '90'
+ * (seconds).
  */
 export function readMoment(text: string, nowWallMs: number): string | null {
   if (clockPattern.test(text)) {

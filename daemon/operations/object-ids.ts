@@ -1,6 +1,7 @@
 /**
- * Ids of new configuration objects. Among equal hosts the id of a service decides where it runs: so the same login gives the same id
- * when a change is looked at and when it is made. A session writes on one host alone, so that two sides cannot make the same object.
+ * Generates IDs for new configuration objects. A service's ID breaks ties between equally suitable hosts, so IDs are
+ * deterministic per session: a dry run and the real change get the same ID. A session writes on only one host, so
+ * concurrent edits cannot create the same ID.
  */
 import { hex } from '../../crdt/ids.ts';
 import type { ObjectId } from '../../crdt/ids.ts';
@@ -12,7 +13,10 @@ import type { OperationContext } from './operation.ts';
 
 const idBytes = 8;
 
-/** Ids that no object of the document has, nor had: one that was taken back is still there, without any field. */
+/**
+ * Returns a generator of IDs that the document has never used. A reverted object still exists in the document, without
+ * any fields.
+ */
 export function objectIds(
   { caller }: Pick<OperationContext, 'caller'>,
   node: Pick<NodeApi, 'env' | 'reader'>,

@@ -1,6 +1,7 @@
 /**
- * Leases as this host knows them, from its own guard and from what all hosts publish: who holds what, and who could. Facts
- * are hints and may be old: the highest epoch wins, and at one epoch the guard's own word. Nothing is decided by it.
+ * This host's view of the leases, built from its own guard process and from the status facts of all hosts: who holds
+ * each lease and who could. Status facts may be stale, so the highest epoch wins, and the local guard wins ties. This
+ * view is informational and never decides who gets a lease.
  */
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
@@ -23,18 +24,21 @@ import type { GuardedServices } from '../hosts/host-rows.ts';
 import { keptDataOf } from '../services/bound-work.ts';
 import { groupBy } from '../services/service-rows.ts';
 
-/** A lease and what people call it. */
+/** A lease together with its display name and the objects that it covers. */
 export interface LeaseSubject {
   readonly name: LeaseName;
-  /** 'service db', 'storage dbdata', 'planner prod', 'lock backup'. */
+  /** The display name, such as 'service db', 'storage dbdata', 'planner prod' or 'lock backup'. */
   readonly title: string;
-  /** Role whose hosts are candidates; null: every host, or not known. */
+  /** The role whose hosts are candidates. Null if every host is a candidate or the role is unknown. */
   readonly role: string | null;
-  /** Storage that must be in sync; null: none. */
+  /** The storage that must be in sync on a candidate, or null if there is none. */
   readonly storage: string | null;
-  /** Services that run under it. */
+  /** The services that run under the lease. */
   readonly services: readonly string[];
-  /** Objects of the document with settings of the lease, its own object first; empty: there are none. */
+  /**
+   * The configuration objects that contain the lease's settings, starting with the lease's own object. Empty if there
+   * are none.
+   */
   readonly objects: readonly ObjectId[];
   readonly settings: Pick<LeaseSettings, 'profile' | 'onLoss' | 'isFrozen'> | null;
 }
@@ -51,9 +55,9 @@ export interface LeaseWorld {
   readonly hosts: ReadonlyMap<HostId, HostView>;
   readonly names: ReadonlyMap<string, string>;
   readonly subjects: readonly LeaseSubject[];
-  /** Of this host's guard, by name of the lease. */
+  /** The status that this host's guard reports, by lease name. */
   readonly statuses: ReadonlyMap<LeaseName, LeaseStatus>;
-  /** Claims of hosts to hold a lease, by its name. */
+  /** The hosts that claim to hold each lease, by lease name. */
   readonly claims: ReadonlyMap<LeaseName, readonly Claim[]>;
 }
 
@@ -74,7 +78,7 @@ export function worldOf(node: NodeApi, leases: LeaseApi | null): LeaseWorld {
   const byNode = new Map(node.hosts().map((host) => [host.node, host]));
   const facts = (leases?.facts() ?? []).flatMap(({ owner, ageMs, fact }) => {
     const host = byNode.get(owner);
-    // Another environment has leases and voters of its own.
+    // Ignore hosts in other environments, which have their own leases and voters.
     return host?.env === node.env ? [{ host, ageMs, fact }] : [];
   });
   const view = node.envView();
@@ -100,7 +104,10 @@ export function hostName(world: LeaseWorld, id: string): string {
   return world.names.get(id) ?? id.slice(0, 12);
 }
 
-/** Null: nobody that is known of. What a dead host claimed counts only when it is parked: park has no end. */
+/**
+ * Returns a lease's holder, or null if none is known. A dead host's claim counts only if the lease is parked, because
+ * parked leases never expire.
+ */
 export function holderOf(world: LeaseWorld, name: LeaseName): Holder | null {
   const claims: Holder[] = [];
   const own = statusOfLease(world, name);
@@ -114,10 +121,11 @@ export function holderOf(world: LeaseWorld, name: LeaseName): Holder | null {
   if (heard !== null && isStillSaid(heard, { status, self: node.self.host, isDead })) {
     const { host } = heard.owner;
     const remainMs = heard.state === 'parked' || heard.remainMs <= 0 ? null : heard.remainMs;
-    // The guard's epoch is the newest that anybody tried; the holder's own is what it says itself.
+    // Prefer the epoch that the holder reports. The guard's epoch is the highest that any host has attempted.
     const said = claimOf(world, name, host);
     const { epoch = own?.epoch ?? 0, state = heard.state } = said ?? {};
-    // A voter knows of a park at once; what its host says of itself comes later, or never again.
+    // Trust the local voter about parking: it learns of a park immediately, whereas the holder's status fact arrives
+    // later or never.
     claims.push({ host, state: heard.state === 'parked' ? 'parked' : state, epoch, remainMs });
   }
   for (const { host, epoch, state } of world.claims.get(name) ?? []) {
@@ -127,7 +135,10 @@ export function holderOf(world: LeaseWorld, name: LeaseName): Holder | null {
   return claims.toSorted((a, b) => b.epoch - a.epoch)[0] ?? null;
 }
 
-/** Services that run on although the daemon of their host is dead to this one: the guard there is heard to hold their lease. */
+/**
+ * Finds services that are still running although their host's daemon appears dead, because that host's guard process
+ * still holds their lease.
+ */
 export function guardedServices(world: LeaseWorld): GuardedServices {
   return new Map(
     world.subjects.flatMap(({ name, services }) => {
@@ -153,7 +164,10 @@ function claimsOf(facts: LeaseWorld['facts']): ReadonlyMap<LeaseName, readonly C
   return new Map([...groups].map(([name, group]) => [name, group.map(({ claim }) => claim)]));
 }
 
-/** Best first: as the guards were told, else as planning would tell them, else all that may have it by their roles. */
+/**
+ * Returns a lease's candidates in order of preference. It uses the list that the guards were given, otherwise the list
+ * that planning would give them, and otherwise all hosts with the right role.
+ */
 export function candidatesOfLease(world: LeaseWorld, subject: LeaseSubject): readonly HostId[] {
   const known = statusOfLease(world, subject.name);
   if (known !== null && known.candidates.length > 0) return known.candidates;
@@ -166,12 +180,12 @@ export function candidatesOfLease(world: LeaseWorld, subject: LeaseSubject): rea
     .map((host) => host.id);
 }
 
-/** Hosts with the role that are no candidates, and why. */
+/** Returns the hosts that have the lease's role but are not candidates, with the reason for each. */
 export function passedOverOf(world: LeaseWorld, subject: LeaseSubject): readonly PassedOver[] {
   const { role } = subject;
   const computed = computedCandidates(world, subject);
   const known = statusOfLease(world, subject.name)?.candidates ?? [];
-  // Told to the guards by what is so at the moment: a copy that is stale, a host that is drained or frozen.
+  // The guards' list also excludes hosts for temporary reasons, such as a stale replica or a drained or frozen host.
   const dropped = (known.length === 0 ? [] : (computed?.hosts ?? []))
     .filter((host) => !known.includes(host))
     .map((host) => ({ host, name: hostName(world, host), reason: 'may not take it now' }));
@@ -180,7 +194,7 @@ export function passedOverOf(world: LeaseWorld, subject: LeaseSubject): readonly
   );
 }
 
-/** A world never changes, and is asked several times about each lease. */
+/** Caches the candidates for each LeaseWorld, which is immutable and is queried several times per lease. */
 const candidatesIn = new WeakMap<LeaseWorld, Map<LeaseName, Candidates | null>>();
 
 function computedCandidates(world: LeaseWorld, subject: LeaseSubject): Candidates | null {
@@ -232,7 +246,10 @@ function subjectsOf(
   return [...found.values()].toSorted((a, b) => compareText(a.title, b.title));
 }
 
-/** Exclusive services, and exclusive storage with the services that follow it. */
+/**
+ * Returns the leases that the desired state requires: exclusive services, and exclusive storage with the services that
+ * follow it.
+ */
 function desiredSubjects(view: EnvView): LeaseSubject[] {
   const { env, services, storage } = view;
   const inputs = { env, services: [...services.values()], storage: [...storage.values()] };

@@ -1,6 +1,6 @@
 /**
- * `trellis lease …`: who holds what, who could, and moving it. Looking is answered from what this host knows; whatever
- * changes a holder runs on the holder, since only the holder can give a lease away.
+ * `trellis lease …`: shows who holds each lease and who could, and moves leases. Queries use this host's view.
+ * Operations that change the holder run on the holder, because only the holder can give up a lease.
  */
 import { z } from 'zod';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
@@ -63,7 +63,7 @@ export const leaseOperations: readonly Operation[] = [
     params: params({
       ...moveShape,
       to: hostParam.optional(),
-      /** With `here`: this host goes on with its copy, since the original on that one is gone. */
+      /** With `here`, the host that lost its primary data. This host continues from its own replica. */
       lost: hostParam.optional(),
     }),
     run: switchOver,
@@ -85,7 +85,10 @@ export const leaseOperations: readonly Operation[] = [
   forceOperation,
 ];
 
-/** From the holder where it can be asked: it alone knows its own time, gate and whole history. */
+/**
+ * Gets the details from the holder if it is reachable, because only the holder knows its remaining time, gate state and
+ * complete history.
+ */
 async function show(
   context: OperationContext,
   given: { env?: string | undefined; name: string; here: boolean },
@@ -122,7 +125,7 @@ async function switchOver(
   const subject = findLease(asked, given.name);
   if (given.here && given.lost !== undefined)
     return await takeUp(context, subject, { lost: given.lost, dryRun: given.dryRun });
-  // A holder that is asked by another host cannot ask a third one: nobody is logged in there.
+  // Skip this for forwarded calls: the holder has no login with which to call a third host.
   if (!given.here && !isFrozen(asked, subject)) {
     const found = rescueOf(asked, subject, given.to);
     if (found !== null && given.dryRun) {
@@ -162,7 +165,7 @@ function isFrozen({ view }: LeaseWorld, { settings }: LeaseSubject): boolean {
   return view.isFrozen || settings?.isFrozen === true;
 }
 
-/** Refuses what the guard would refuse, with the words for people that it does not have. */
+/** Rejects a switch that the guard would reject, with a more helpful message than the guard can give. */
 function assertTakes(
   world: LeaseWorld,
   subject: LeaseSubject,
@@ -199,8 +202,8 @@ function assertTakes(
 }
 
 /**
- * Reasons against a candidate may be out of date: a guard that was replaced is back, a container that was missing is made. The holder asks
- * the candidate itself, and hears soon what it is, or that nobody answers.
+ * Whether the reasons against a candidate may be outdated, for example because its guard has restarted or a missing
+ * container has been created. The holder then asks the candidate directly and soon gets a definite result.
  */
 function isAnswerable({ place, reasons }: CandidateRow): boolean {
   if (place === null || reasons.length === 0) return false;
@@ -212,7 +215,7 @@ function switchPlan(world: LeaseWorld, subject: LeaseSubject, to: string | undef
   const best = candidateRows(world, subject).find((row) => row.mayTake)?.host ?? null;
   const where = target ?? best ?? 'the best candidate that is ready';
   return planned(world, subject, (from) =>
-    // The lease is on the host that was named: nothing would stop, and there is nothing to confirm.
+    // The lease is already on the requested host, so nothing would stop and there is nothing to confirm.
     from === target
       ? []
       : [`stop ${workWords(subject)} on ${from} in order, and start on ${where}`],
@@ -251,8 +254,9 @@ async function release(
 }
 
 /**
- * Answers with who has it now; with nobody when nobody has it yet. Copied storage is handed over where somebody is ready for
- * it: who only takes what was given up has the copy that it happens to have, without what was written last.
+ * Releases a lease and returns its new holder, if there already is one. Replicated storage is handed over instead when
+ * a candidate is ready, because a host that acquires a released lease starts from its current replica, without the
+ * latest writes.
  */
 async function giveUp(
   context: OperationContext,
@@ -277,7 +281,7 @@ async function giveUp(
   return {};
 }
 
-/** Errors after which the work goes on where it was. */
+/** Errors after which the workload keeps running on the current holder. */
 const notHandedOver: ReadonlySet<string> = new Set(['HANDOVER_ABORTED', 'LEASE_FROZEN']);
 
 function planned(
@@ -323,7 +327,7 @@ function freezeOperation(
           reason: `${subject.title} has no settings; freeze the whole environment with \`trellis env set frozen on\``,
         });
       }
-      // One frozen object freezes the lease, so that unfreezing has to look at all of them.
+      // Any frozen object freezes the lease, so unfreezing must clear the flag on all of them.
       const objects = isFrozen ? [own] : [own, ...followers];
       return editAndPlan(context, given, {
         message: `${name} ${subject.title}`,

@@ -1,11 +1,14 @@
-/** The daemon's answer to a command that is to run under a lease, and that speaks with the guard itself from then on. */
+/**
+ * What the daemon returns to a command that runs under a lease. From then on, the command talks to the guard process
+ * directly.
+ */
 import type { LeaseDesired } from '../../lease/guard-api.ts';
 
 export interface LockTicket {
-  /** Where the guard of this host listens; root only. */
+  /** Path of the socket on which this host's guard process listens. Only root can connect to it. */
   readonly socket: string;
   readonly guardApiVersion: number;
   readonly lease: LeaseDesired;
-  /** Names of the hosts, for what the guard says of them. */
+  /** Host names by ID, for displaying the guard's messages. */
   readonly hosts: Readonly<Record<string, string>>;
 }

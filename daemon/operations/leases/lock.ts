@@ -1,6 +1,6 @@
 /**
- * Prepares `trellis lock`, which then speaks with the guard itself: the daemon is not on the way of a lease that a
- * command runs under, so that the daemon's death neither ends nor delays it.
+ * Prepares `trellis lock`, which then talks to the guard process directly. The daemon is not involved while the command
+ * holds the lease, so a daemon crash neither ends nor delays the lease.
  */
 import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
@@ -66,7 +66,7 @@ export function lockLease(
     profile: given.profile,
     self: node.self.host,
     hosts,
-    // Objects are hex digits only: the letter keeps the two apart.
+    // Object IDs contain only hex digits, so the 'l' prefix keeps lock gates from colliding with them.
     gate: gateOf(
       node.clusterId.slice(0, 8),
       `l${digest.slice(0, gateDigits)}` as ObjectId,

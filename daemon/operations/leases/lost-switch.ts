@@ -1,6 +1,7 @@
 /**
- * `lease switch` of storage whose original is gone, where no copy is in sync: nobody takes it over in order, and waiting brings no copy
- * any nearer. An operator who asks for it is told how old the newest copy is, and goes on with that.
+ * Implements `lease switch` for storage whose primary data is lost while no replica is in sync. A graceful handover is
+ * impossible and waiting cannot help, so the operator is told the age of the newest replica and the storage continues
+ * from it.
  */
 import { ClusterError } from '../../errors.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
@@ -16,13 +17,15 @@ import type { CopyOn } from '../storage/storage-copies.ts';
 
 export interface Rescue {
   readonly lost: LostOriginal;
-  /** With which it goes on. */
+  /** The replica that becomes the new primary. */
   readonly copy: CopyOn;
-  /** Work has to be stopped there first. */
+  /** Whether the host that lost the data still holds the lease, so that the workload must be stopped there first. */
   readonly isHeld: boolean;
 }
 
-/** Of the storage that the lease is about. Null: its original is there, or another host has the lease by now. */
+/**
+ * Returns the lost primary of the lease's storage. Null if the primary is intact or another host now holds the lease.
+ */
 export function lostUnder(world: LeaseWorld, subject: LeaseSubject): LostOriginal | null {
   const storage = world.view.storage.get(subject.storage ?? '');
   const lost = storage === undefined ? null : lostOriginal(world.node, storage);
@@ -30,7 +33,10 @@ export function lostUnder(world: LeaseWorld, subject: LeaseSubject): LostOrigina
   return lost === null || (holder !== null && holder.host !== lost.host.id) ? null : lost;
 }
 
-/** Null: nothing is lost, or it is handed over in order. Throws NO_CANDIDATE and LEASE_DENIED. */
+/**
+ * Chooses the replica to recover from. Returns null if nothing is lost or a graceful handover is possible. Throws
+ * NO_CANDIDATE or LEASE_DENIED.
+ */
 export function rescueOf(
   world: LeaseWorld,
   subject: LeaseSubject,
@@ -61,7 +67,10 @@ export function rescueOf(
   throw new ClusterError('NO_CANDIDATE', { name: subject.title, reason });
 }
 
-/** An operator may prefer a copy that is old, or a host on which it did not start before, to nothing. */
+/**
+ * Whether an operator can override this reason. A stale replica, or a host where the service failed to start, may be
+ * better than nothing.
+ */
 function isOfCopy({ code }: CandidateRow['reasons'][number]): boolean {
   return code === 'not-in-sync' || code === 'start-failed';
 }
@@ -71,7 +80,7 @@ function whyNot(rows: readonly CandidateRow[], name: string): string {
   return reasons.map(({ text }) => text).join(', ') || 'it is no candidate';
 }
 
-/** Steps of the switch, one line each. The first says which changes are lost. */
+/** Describes the steps of the switch, one line each. The first line says which changes are lost. */
 export function rescuePlan({ lost, copy, isHeld }: Rescue, work: string): readonly string[] {
   const [newest = copy] = lost.copies;
   const which = newest === copy ? 'the newest copy' : 'the copy';
@@ -83,7 +92,9 @@ export function rescuePlan({ lost, copy, isHeld }: Rescue, work: string): readon
   ];
 }
 
-/** `release`: gives the lease up where it is held, and answers with who has it then. */
+/**
+ * Recovers the storage from a replica. `release` releases the lease on its current holder and returns the new holder.
+ */
 export async function rescue(
   context: OperationContext,
   subject: LeaseSubject,
@@ -102,7 +113,7 @@ export async function rescue(
     const call = { group: 'lease', command: 'switch', params };
     return (await runOn(context, { id: copy.host, name: copy.name }, call)) as MoveAnswer;
   };
-  // A host that would refuse does so before anything is stopped.
+  // Do a dry run first, so that nothing is stopped if the target host would refuse.
   await take(true);
   const left = isHeld ? await release() : null;
   const done = left === null || left.to === null ? await take(false) : left;
@@ -110,7 +121,10 @@ export async function rescue(
   return { ...done, from: isHeld ? lost.host.name : null, tookMs };
 }
 
-/** On the host with the copy. `lost`: the host that has to say itself that its original is gone; from no other one anything is taken. */
+/**
+ * Promotes this host's replica. The lease is taken only from the host `lost`, and only if that host itself reports its
+ * primary data as missing.
+ */
 export async function takeUp(
   context: OperationContext,
   subject: LeaseSubject,

@@ -1,11 +1,11 @@
-/** Work of a dead host that nobody has taken over: why none of the others does, which each of them has said. */
+/** Explains why no host has taken over a dead host's services, using the reason that each candidate reported. */
 import { withMore } from '../../../crdt/listed.ts';
 import type { CandidateReason } from './lease-answers.ts';
 import { candidateRows } from './lease-rows.ts';
 import type { LeaseWorld } from './lease-world.ts';
 import type { ServiceStanding } from '../services/service-standing.ts';
 
-/** Of more, the first by order. */
+/** Maximum number of hosts named in the explanation, in candidate order. */
 const hostsNamedMax = 5;
 
 export function withRefusals(
@@ -14,7 +14,7 @@ export function withRefusals(
 ): readonly ServiceStanding[] {
   return standings.map((standing) => {
     const { row, judged, slots } = standing;
-    // An instance that waits for its files has that as its cause already.
+    // If an instance is waiting for its files, that is already its reported cause.
     const isUntaken = judged.state === 'down' && judged.awaits !== undefined;
     if (!isUntaken || slots.some(({ files }) => files !== undefined)) return standing;
     const why = refusalsOf(row.name, judged.awaits ?? '', world);
@@ -24,7 +24,10 @@ export function withRefusals(
   });
 }
 
-/** 'h1: it gives port 443 of caddy to traefik; h3: it is drained'; '' where nobody refuses. */
+/**
+ * Lists why each candidate is not taking over, such as 'h1: the host is frozen; h3: it is drained'. Returns '' if there
+ * are no reasons.
+ */
 function refusalsOf(service: string, gone: string, world: LeaseWorld): string {
   const subject = world.subjects.find(
     ({ services, objects }) => objects.length > 0 && services.includes(service),
@@ -39,7 +42,9 @@ function refusalsOf(service: string, gone: string, world: LeaseWorld): string {
   return withMore(refusals, hostsNamedMax).join('; ');
 }
 
-/** By how much a copy lags changes all the time, and what people are told must not. */
+/**
+ * Formats a reason without the replication lag, because the lag changes constantly and the message must stay stable.
+ */
 function wordsOf({ code, text }: CandidateReason): string {
   return code === 'not-in-sync' ? 'its copy is not in sync' : text;
 }

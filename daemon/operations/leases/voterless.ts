@@ -1,6 +1,6 @@
 /**
- * Exclusive work while too few voters answer here: the others may be off, or may go on without this host and run it. So nothing that this
- * host knows of its instances, or of where the plan has them, says whether it runs.
+ * Marks exclusive services as unknown while this host has no quorum. The other hosts may be down, or may be running the
+ * service without this host, so neither the known instances nor the plan show whether it is running.
  */
 import type { ServiceRow } from '../services/service-answers.ts';
 import { exclusiveServices } from '../hosts/host-rows.ts';
@@ -12,7 +12,7 @@ import { serviceStandings } from '../services/service-rows.ts';
 import type { ServiceStanding } from '../services/service-standing.ts';
 import { withRefusals } from './untaken.ts';
 
-/** Of all services, as people are told of them. */
+/** Returns the rows of all services as they are shown to users. */
 export function toldRows(world: LeaseWorld): readonly ServiceRow[] {
   const standings = serviceStandings(world.node, guardedServices(world));
   return withoutVoters(withRefusals(standings, world), world).map(({ row }) => row);
@@ -25,7 +25,7 @@ export function withoutVoters(
 ): readonly ServiceStanding[] {
   if (mode === 'none' || hasQuorum) return standings;
   const held = exclusiveServices(world.node);
-  // A lease whose last known holder is not heard may have gone to any other host since.
+  // If the last known holder is unreachable, the lease may since have moved to any other host.
   const isUnheld = (service: string): boolean => {
     const own = held.get(service);
     return own !== undefined && (own.holder === null || holderOf(world, own.lease) === null);
@@ -45,5 +45,5 @@ export function withoutVoters(
   });
 }
 
-/** Conditions that rest on what this host hears. */
+/** Service conditions that are inferred from which hosts this host can reach. */
 const guesses: ReadonlySet<string> = new Set(['starting', 'unknown', 'down']);

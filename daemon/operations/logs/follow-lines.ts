@@ -1,6 +1,7 @@
 /**
- * Output that is followed line by line, one try after the other, with the end of each. An engine may stop telling before the last words
- * of a program that ends, and these are what people look for: they are read from its log once it has told of the end.
+ * Follows an instance's output line by line across restarts, and reports each exit. The engine's stream may end before
+ * a process's final lines, which are often the most important, so they are read from the log after the exit is
+ * reported.
  */
 import type { OutputLine } from '../../../plugins/api.ts';
 import { exactMomentOf } from '../../../plugins/shared/moments.ts';
@@ -11,11 +12,11 @@ import type { EndedRun, LinesJob } from './log-lines.ts';
 import type { OperationContext } from '../operation.ts';
 import type { OutputGap } from '../wire.ts';
 
-/** The engine tells of an end a moment after the last line. */
+/** How long to wait for the engine to report an exit after the last line. */
 const endMsMax = 2_000;
 const lastWordsMax = 1_000;
 
-/** Resolves when nothing more is to be expected of it here. */
+/** Follows an instance's output, and resolves when no more is expected on this host. */
 export async function followLines(context: OperationContext, job: LinesJob): Promise<void> {
   const follower = new LineFollower(context, job);
   await followRuns(context, job, (run) => follower.follow(run));
@@ -24,7 +25,7 @@ export async function followLines(context: OperationContext, job: LinesJob): Pro
 class LineFollower {
   readonly #context: OperationContext;
   readonly #job: LinesJob;
-  /** Of the newest line or end that was told, or that is too old to be told. Exact moment; '': none is. */
+  /** Exact timestamp of the newest line or exit that was sent or was too old to send. '' if there is none. */
   #toldAt: string;
   #isFirst = true;
 
@@ -50,7 +51,7 @@ class LineFollower {
       ...(tail === undefined ? {} : { tail }),
       ...(since === '' ? {} : { since }),
     })) {
-      // Ends before the first line belong to output that was not asked for.
+      // Exits before the first line belong to output that was not requested.
       if ((isAgain || goesOn) && line.at <= since) continue;
       if (this.#isFirst && !goesOn && !hasSpoken) this.#toldAt = line.at;
       hasSpoken = true;
@@ -63,12 +64,15 @@ class LineFollower {
     this.#isFirst = false;
   }
 
-  /** While nobody listened the container may have been made anew, and its former output is in no engine any more. */
+  /**
+   * Sends the output that the client missed while disconnected. The container may have been recreated since, so the
+   * engine may no longer have that output.
+   */
   async #catchUp(containerId: string): Promise<void> {
     const { runtime, fact, options, host, io } = this.#job;
     const { instance } = fact;
     const { tail = tailDefault } = options;
-    // All that was said before these is in the log by now.
+    // Read the exits first, so that all output before them is already in the log.
     const ends = this.#newEnds();
     const found = await runtime.pastLines(
       { instance, containerId },
@@ -85,7 +89,7 @@ class LineFollower {
   async #tell(line: OutputLine): Promise<void> {
     for (const end of this.#newEnds()) if (end.endedAt < line.at) await this.#tellEnd(end);
     await sendLine(this.#job, line);
-    // Two streams of a program are not quite in order.
+    // Lines from stdout and stderr can arrive slightly out of order.
     if (line.at > this.#toldAt) this.#toldAt = line.at;
   }
 
@@ -99,7 +103,7 @@ class LineFollower {
     return endsOf(runtime.runs(fact.instance)).filter(({ endedAt }) => endedAt > this.#toldAt);
   }
 
-  /** Of the try that was followed; null: nobody tells of it in time. */
+  /** Waits for the exit of the attempt that was being followed. Returns null if it is not reported in time. */
   async #end(): Promise<EndedRun | null> {
     const { clock, signal } = this.#context;
     const untilMs = clock.monotonicMs() + endMsMax;

@@ -1,6 +1,7 @@
 /**
- * Output that is followed over restarts, updates and moves: it goes on with whatever runs next, and no line comes twice. Each host
- * sees to the containers of its own engine; the host that was asked sees to it that every host with an instance is followed.
+ * Follows output across restarts, updates and moves, continuing with each new container without repeating lines. Each
+ * host follows the containers in its own engine, and the host that received the request follows every host that has an
+ * instance.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
@@ -13,24 +14,24 @@ import { selfHost } from '../find-host.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
 import type { OperationContext } from '../operation.ts';
 
-/** Facts come a moment after the engine has done something; it is asked again after this. */
+/** Polling interval. Status facts lag slightly behind the container engine. */
 const lookMs = 250;
-/** A host that does not answer is asked again after this, then ever more rarely. */
+/** Initial delay before retrying an unreachable host. The delay grows with each failure. */
 const retryMsMin = 2_000;
 const retryMsMax = 60_000;
 
-/** One life of a container. */
+/** One run of a container, from its start to its exit. */
 export interface LogRun {
   readonly containerId: string;
-  /** When the engine started it; null: it never did. */
+  /** When the engine started the container, or null if it never did. */
   readonly startedAt: string | null;
-  /** Earlier output of the same container was read already. */
+  /** Whether earlier output of the same container has already been read. */
   readonly isAgain: boolean;
 }
 
 /**
- * Reads one run of an instance of this host after the other. Resolves when it is done, stopped, or on this host no more, and when the
- * reader has gone.
+ * Reads the consecutive runs of a local instance. Resolves when the instance has finished, was stopped or has left this
+ * host, or when the client disconnects.
  */
 export async function followRuns(
   context: OperationContext,
@@ -63,11 +64,11 @@ async function nextRun(
     );
     if (fact === undefined) return null;
     const { containerId } = fact;
-    // Also where it does not run: it may have begun and ended since the last look.
+    // Check even if the container is not running, because it may have started and exited since the last poll.
     const startedAt = containerId === '' ? null : await runtime.startedAt(containerId);
     const isAgain = containerId === last.containerId;
-    // Where nobody could say when it had started, what it said until then was read all the same.
-    // Not so the container of a job, which is made some time before it starts.
+    // If the start time was unknown, the output up to the last read has still been read. This does not hold for a job's
+    // container, which is created some time before it starts.
     const isRead =
       startedAt === last.startedAt ||
       (last.startedAt === null &&
@@ -80,9 +81,9 @@ async function nextRun(
   return null;
 }
 
-/** Nothing more is to be expected of it: a job is done, or its service was stopped or taken away. */
+/** Whether an instance will produce no more output, because its job finished or its service was stopped or removed. */
 function isOver(node: NodeApi, { service, serviceId, isDone, run }: InstanceFact): boolean {
-  // The container of the run before is done while that of a run that has begun is still being made.
+  // The previous run's container is marked as done while the container for a new run is still being created.
   const isAwaited = run !== undefined && runUnderWay(knownRuns(node).get(serviceId)) !== null;
   return (isDone === true && !isAwaited) || isStopped(node, service);
 }
@@ -97,16 +98,17 @@ export interface LogPlace {
   readonly fact: InstanceFact;
 }
 
-/** The part of an output that was not read yet, when it is followed on to another host. */
+/** The part of the output that has not been read yet, when following continues on another host. */
 export interface LogSince {
-  /** How far back; absent: all of it. */
+  /** How far back to read. If omitted, all output is read. */
   readonly sinceMs?: number;
 }
 
 /**
- * Follows all places of some services that there are and that come. `find`: those that there are now. `read` resolves when a place has no more to say,
- * with why its output is not whole, or null, and rejects with LOGIN_REQUIRED where the login is over or missing: such a place is not tried again.
- * Resolves when nothing more is to be expected; fails with LOGIN_REQUIRED when all that is left needs a login.
+ * Follows all current and future instances of the given services. `find` returns the current ones. `read` resolves when
+ * an instance has no more output, with null or the reason why its output is incomplete. It rejects with LOGIN_REQUIRED
+ * if the login is missing or has expired, and that instance is not retried. This function resolves when no more output
+ * is expected, and fails with LOGIN_REQUIRED if all remaining instances need a login.
  */
 export async function followPlaces(
   context: OperationContext,
@@ -117,7 +119,10 @@ export async function followPlaces(
   const node = nodeOf(context);
   const beganMs = context.clock.monotonicMs();
   const active = new Set<string>();
-  /** Container that was followed last in a place, until when, and how long its host is left alone when it did not answer. */
+  /**
+   * For each instance: the container followed last, when following ended, and the retry delay if its host did not
+   * respond.
+   */
   const ended = new Map<string, { containerId: string; atMs: number; restMs: number }>();
   const first = new Set(find().map(keyOf));
   const closed = new Set<string>();
@@ -127,9 +132,9 @@ export async function followPlaces(
     const isFirst = first.delete(key);
     active.add(key);
     const nowMs = context.clock.monotonicMs();
-    // Up: a host takes whole numbers, and a line may come twice rather than never.
+    // Round up, because hosts accept only integers and a duplicate line is better than a missing one.
     const sinceMs = Math.ceil(nowMs - (before?.atMs ?? beganMs));
-    // A container that was made meanwhile has said nothing before.
+    // A container that was created in the meantime has no earlier output, so read all of it.
     const isNew = before?.containerId !== place.fact.containerId && ranMs(node, place) < sinceMs;
     const reason = await read(place, isFirst ? null : isNew ? {} : { sinceMs }).catch(
       (error: unknown) => {
@@ -138,7 +143,7 @@ export async function followPlaces(
         return null;
       },
     );
-    // Where the way to its host broke, the same container may have more to say.
+    // If the connection to the host failed, the same container may have more output.
     const containerId = reason === null ? place.fact.containerId : '';
     const restMs =
       reason === null ? 0 : Math.min(retryMsMax, Math.max(retryMsMin, 2 * (before?.restMs ?? 0)));
@@ -146,7 +151,10 @@ export async function followPlaces(
     active.delete(key);
   };
   const works: Promise<void>[] = [];
-  /** Of places that broke. The first ends all of them: a promise that fails while nobody waits for it ends the daemon. */
+  /**
+   * Errors from individual instances. The first one stops the loop. They are collected because an unhandled rejection
+   * would crash the daemon.
+   */
   const faults: unknown[] = [];
   while (!context.signal.aborted && faults.length === 0) {
     const places = find();
@@ -160,7 +168,8 @@ export async function followPlaces(
         works.push(follow(place).catch((error: unknown) => void faults.push(error)));
       }
     }
-    // Between the death of a host and the start on another one there is no place at all.
+    // Between a host's failure and the restart on another host there are no instances, which does not mean that the
+    // service is done.
     const areDone = places.length > 0 && places.every(({ fact }) => isOver(node, fact));
     if (active.size === 0 && (areDone || services.every((service) => isStopped(node, service))))
       break;
@@ -174,7 +183,7 @@ export async function followPlaces(
   if (faults.length > 0) throw asClusterError(faults[0]);
 }
 
-/** Of a call to another host: the same call can never succeed later. */
+/** Whether a remote call failed for lack of a login, in which case retrying cannot succeed. */
 export function needsLogin(error: unknown): boolean {
   return asClusterError(error).code === 'LOGIN_REQUIRED';
 }
@@ -187,7 +196,7 @@ function hasRun({ fact }: LogPlace): boolean {
   return fact.state === 'running' || fact.lastEnd !== undefined;
 }
 
-/** How long it has run, by the clock of its host. */
+/** How long an instance has been running, by its host's clock. */
 function ranMs(node: NodeApi, { host, fact }: LogPlace): number {
   const view = node.hosts().find(({ id }) => id === host.id);
   if (view === undefined) return 0;
@@ -195,7 +204,7 @@ function ranMs(node: NodeApi, { host, fact }: LogPlace): number {
   return Math.max(0, (atMs ?? fact.sinceMs) - fact.sinceMs) + ageMs;
 }
 
-/** Something has changed, or may have; also when the reader has gone. */
+/** Resolves after one polling interval, or as soon as the client disconnects. */
 export function change(context: OperationContext): Promise<void> {
   const { clock, signal } = context;
   return new Promise((resolve) => {

@@ -1,6 +1,6 @@
 /**
- * Output of a job: it is where the run was, and not where the job stands by now. Once that host has given the container up, the lines in
- * the record of a failed run are all that is left.
+ * Finds a job's output, which is on the host where the run happened and not necessarily on the job's current host. Once
+ * that host has removed the container, only the lines saved in a failed run's record remain.
  */
 import type { RunRecord } from '../../jobs/runs.ts';
 import type { StreamIo } from '../operation.ts';
@@ -11,13 +11,13 @@ import type { LineOptions } from './log-lines.ts';
 
 export interface MeantRun {
   readonly run: RunRecord;
-  /** Runs that its host has begun since: the number of the try there. */
+  /** Number of later runs on the same host, which is this run's attempt number there. */
   readonly attempt: number;
 }
 
-/** `runs`: newest first. Null: no such run is known. */
+/** Selects the run for an attempt number from `runs` (newest first), or returns null if there is no such run. */
 export function runMeant(runs: readonly RunRecord[], attempt = 0): MeantRun | null {
-  // A run that was left out is recorded as lost in the moment of its start, and has written nothing.
+  // A skipped run is recorded as lost at its start time and has no output.
   const begun = runs.filter(
     ({ state, startedMs, endedMs }) => state !== 'lost' || endedMs !== startedMs,
   );
@@ -26,12 +26,12 @@ export function runMeant(runs: readonly RunRecord[], attempt = 0): MeantRun | nu
   return { run, attempt: begun.slice(0, attempt).filter(({ host }) => host === run.host).length };
 }
 
-/** The container in this place is the one in which the run was. */
+/** Whether the instance's current container is the one in which the run happened. */
 export function holdsRun({ host, fact }: LogPlace, run: RunRecord): boolean {
   return host.id === run.host && fact.run === run.number && fact.state !== 'created';
 }
 
-/** Exclusive work that stands by has no tries to ask for. */
+/** Filters out standby instances of exclusive services, which have no attempts to show. */
 export function withoutStandbys(places: readonly LogPlace[]): readonly LogPlace[] {
   const tried = places.filter(
     ({ fact }) => typeof fact.lease !== 'string' || !['created', 'waiting'].includes(fact.state),
@@ -39,7 +39,7 @@ export function withoutStandbys(places: readonly LogPlace[]): readonly LogPlace[
   return tried.length === 0 ? places : tried;
 }
 
-/** Sends the lines that the record has, and returns what to say of the rest. */
+/** Sends the lines saved in a run's record, and returns an explanation of why the rest is unavailable. */
 export async function sendKept(
   { output = [] }: RunRecord,
   to: {

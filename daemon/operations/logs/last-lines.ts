@@ -1,4 +1,7 @@
-/** The last lines that a program has written, wherever it ran: what people need first when it has ended. */
+/**
+ * Fetches the last lines of an instance's output from whichever host it ran on. They are the first thing that users
+ * need after a process exits.
+ */
 import { reasonOf } from '../../errors.ts';
 import type { InstanceRow } from '../services/service-answers.ts';
 import { findHost, runOn } from '../find-host.ts';
@@ -9,10 +12,10 @@ import type { OutputChunk } from '../wire.ts';
 const linesMax = 10;
 const lineCharsMax = 400;
 const bytesMax = 1 << 20;
-/** Long, since the host of the program may be busy; the caller waits for the lines. */
+/** The timeout is generous because the instance's host may be busy. The caller waits for the lines. */
 const waitMsMax = 10_000;
 
-/** Never rejects: without them the answer is still worth having. */
+/** Returns the last lines of output. It never rejects, because the caller's response is still useful without them. */
 export async function lastLines(
   context: OperationContext,
   { host, instance, containerId }: Pick<InstanceRow, 'host' | 'instance' | 'containerId'>,

@@ -1,6 +1,6 @@
 /**
- * Output line by line, over the tries of an instance on this host: what was said before a moment, in one try alone, and where one has
- * ended. What is still to come: `follow-lines.ts`.
+ * Reads a local instance's output line by line across its attempts, optionally limited to a time range or one attempt,
+ * and reports each exit. Following new output is in `follow-lines.ts`.
  */
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { ContainerRuntime, InstanceRun, OutputLine } from '../../../plugins/api.ts';
@@ -10,7 +10,7 @@ import { readMoment } from '../moment-param.ts';
 import type { OperationContext, StreamIo } from '../operation.ts';
 import type { OutputChunk, OutputEnd, OutputText } from '../wire.ts';
 
-/** Of former output, unless a number is given. */
+/** Default number of past lines to send. */
 export const tailDefault = 10_000;
 
 export interface LineOptions {
@@ -33,28 +33,28 @@ export interface LinesJob {
   readonly io: StreamIo;
 }
 
-/** Bytes do for everything else. */
+/** Whether the options require reading line by line. Otherwise raw bytes are streamed. */
 export function isByLine({ text, ends, before, after, attempt }: LineOptions): boolean {
   const isPart = before !== undefined || after !== undefined || attempt !== undefined;
   return text === true || ends === true || isPart;
 }
 
-/** Throws INVALID for what nobody can follow. */
+/** Throws INVALID if `follow` is combined with options that select only past output. */
 export function assertFollowable({ follow, before, attempt = 0 }: LineOptions): void {
   if (!follow || (before === undefined && attempt === 0)) return;
   const what = before === undefined ? 'an earlier try' : 'output before a moment';
   throw new ClusterError('INVALID', { reason: `${what} is over: it cannot be followed` });
 }
 
-/** Exact moments; null: no bound. */
+/** A time range of exact timestamps, in which null means unbounded. */
 interface Span {
   readonly after: string | null;
   readonly before: string | null;
-  /** When the try that is meant has ended: told with its output. */
+  /** When the requested attempt exited. The exit is reported along with its output. */
   readonly endedAt: string | null;
 }
 
-/** Throws CONFLICT when there was no such try. */
+/** Computes the time range to read. Throws CONFLICT if the requested attempt does not exist. */
 export function spanOf(
   context: OperationContext,
   { runtime, fact, host, options }: LinesJob,
@@ -89,7 +89,7 @@ function laterOf(a: string | null, b: string | null): string | null {
   return a === null || (b !== null && b > a) ? b : a;
 }
 
-/** Sends all output until now. Fails as `spanOf` does. */
+/** Sends the output written so far. Throws the same errors as `spanOf`. */
 export async function sendPast(context: OperationContext, job: LinesJob): Promise<void> {
   const { runtime, fact, options } = job;
   const { after, before, endedAt } = spanOf(context, job);
@@ -97,7 +97,7 @@ export async function sendPast(context: OperationContext, job: LinesJob): Promis
   const { instance, containerId } = fact;
   const { signal } = context;
   const lines = await runtime.pastLines({ instance, containerId }, { after, before, tail, signal });
-  // Older ends belong to lines that were not asked for yet.
+  // Skip exits before the first returned line, because they belong to output that was not requested.
   const now = exactMomentOf(context.clock.wallMs());
   const first = lines.length < tail ? (after ?? '') : (lines[0]?.at ?? now);
   const ends = endsOf(runtime.runs(instance)).filter(

@@ -1,6 +1,7 @@
 /**
- * `trellis logs`, `exec` and `shell`: for instances wherever they run. The host that is asked finds the owner in the facts
- * and has it do the work; only the owner touches its engine. `instance/…` are the parts that run on the owner.
+ * `trellis logs`, `exec` and `shell` for instances on any host. The host that receives the request finds the instance's
+ * host in the status facts and forwards the call, because only that host accesses its container engine. The
+ * `instance/…` operations are the parts that run there.
  */
 import { z } from 'zod';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
@@ -36,7 +37,7 @@ import type {
 import type { ContainerRuntime } from '../../../plugins/api.ts';
 
 const tailLinesMax = 100_000;
-/** Instances whose output is followed at once. */
+/** Maximum number of instances whose output is followed at once. */
 const followedMax = 256;
 const attemptMax = 1_000;
 const commandWordsMax = 1_000;
@@ -49,27 +50,29 @@ const outputBytesMax = 64 << 10;
 const logsShape = {
   follow: z.boolean().default(false),
   tail: z.int().min(0).max(tailLinesMax).optional(),
-  /** How far back. */
+  /** How far back to read, in milliseconds. */
   sinceMs: z.int().min(0).optional(),
   timestamps: z.boolean().default(false),
-  /** Lines with their times instead of bytes: `OutputText`. */
+  /** Send timestamped lines (`OutputText`) instead of raw bytes. */
   text: z.boolean().optional(),
-  /** Also tells when a program has ended: `OutputEnd`. */
+  /** Also report when a process exits (`OutputEnd`). */
   ends: z.boolean().optional(),
-  /** Only output from before this moment: to read on backwards, the time of the oldest line that one has. */
+  /** Only return output from before this time. To page backward, pass the time of the oldest line received. */
   before: momentParam.optional(),
-  /** Only output since this moment: to go on after a break, the time of the newest line that one has. */
+  /**
+   * Only return output from after this time. To resume after a disconnect, pass the time of the newest line received.
+   */
   after: momentParam.optional(),
-  /** One try alone: 0 the present or last one, 1 the one before. */
+  /** Only return the output of one attempt: 0 is the current or most recent one, and 1 is the one before it. */
   attempt: z.int().min(0).max(attemptMax).optional(),
 };
 const execShape = {
   cmd: z.array(z.string().max(wordCharsMax)).min(1).max(commandWordsMax),
   isTty: z.boolean().default(false),
   environment: z.record(z.string(), z.string()).default({}),
-  /** Name or number, also with a group: 'www-data', '1000:1000'. Absent: that of the container. */
+  /** User name or ID, optionally with a group, such as 'www-data' or '1000:1000'. Defaults to the container's user. */
   user: z.string().min(1).max(userCharsMax).optional(),
-  /** Directory of the container. Absent: its own. */
+  /** Working directory inside the container. Defaults to the container's working directory. */
   workdir: z.string().min(1).max(pathCharsMax).optional(),
   columns: z.int().min(1).max(10_000).optional(),
   rows: z.int().min(1).max(10_000).optional(),
@@ -84,9 +87,12 @@ const serviceLogsShape = {
   ...whichShape,
   ...logsShape,
   service: whichShape.service.optional(),
-  /** In the place of `service`: all services of a Compose project, or of another file that is named by its path. */
+  /** Instead of `service`, select all services of a Compose project, or of another file given by its path. */
   project: z.string().min(1).max(projectCharsMax).optional(),
-  /** One moment for all, or one for each by 'HOST/INSTANCE': each has been quiet for a time of its own. */
+  /**
+   * Only return output from after this time: either one time for all instances, or one per 'HOST/INSTANCE', since each
+   * instance's last line has a different time.
+   */
   after: z.union([momentParam, z.record(z.string().max(300), momentParam)]).optional(),
 };
 
@@ -154,7 +160,10 @@ interface Which {
   readonly instance?: string | undefined;
 }
 
-/** Instances that have a container on a live host, this host's first. `isPast`: also those that have none now. */
+/**
+ * Returns the instances that have a container on an online host, local ones first. With `isPast`, instances that
+ * currently have no container are included.
+ */
 function instancesThere(node: NodeApi, given: Which, isPast = false): Found[] {
   const wanted = given.host === undefined ? null : findHost(node, given.host);
   const found: Found[] = [];
@@ -171,7 +180,7 @@ function instancesThere(node: NodeApi, given: Which, isPast = false): Found[] {
   return found.toSorted((a, b) => isSelf(b) - isSelf(a));
 }
 
-/** The same, and at least one. Throws NOT_FOUND. */
+/** Like `instancesThere`, but throws NOT_FOUND if there are no instances. */
 function findInstances(context: OperationContext, given: Which, isPast = false): Found[] {
   const node = nodeOf(context);
   const found = instancesThere(node, given, isPast);
@@ -189,7 +198,9 @@ function findInstances(context: OperationContext, given: Which, isPast = false):
   });
 }
 
-/** In the words of `status`; null: it may just be about to start. */
+/**
+ * Explains why no instance is running, with the same wording as `status`. Returns null if one may be about to start.
+ */
 function whyNoneRuns(
   context: OperationContext,
   service: string,
@@ -215,7 +226,7 @@ async function serviceLogs(
   const { env: _, service: __, project: ___, before, after, ...others } = typed;
   const { host, instance, ...rest } = others;
   const given: Which = { services: servicesMeant(node, typed), host, instance };
-  // Once for all hosts: it may say how long ago.
+  // Resolve relative times once here, so that all hosts use the same timestamp.
   const exact = (text: string): string => readMoment(text, context.clock.wallMs()) ?? text;
   const options: LogsParams = {
     ...rest,
@@ -258,13 +269,13 @@ async function serviceLogs(
   return { ...result(), failed };
 }
 
-/** Null: no single job is meant, or it has had no such run. */
+/** Returns the requested job run, or null if the request is not for a single job or the run does not exist. */
 function jobRunMeant(node: NodeApi, { services }: Which, attempt?: number): MeantRun | null {
   const job = services.length === 1 ? node.envView().services.get(services[0] ?? '') : undefined;
   return job?.run === undefined ? null : runMeant(knownRuns(node).get(job.id) ?? [], attempt);
 }
 
-/** Output of a job from the host of the run that is meant, or what is left of it. */
+/** Sends a job run's output from the host where it ran, or the saved lines if the output is gone. */
 async function runLogs(
   context: OperationContext,
   { given, meant, options }: { given: Which; meant: MeantRun; options: LogsParams },
@@ -279,7 +290,8 @@ async function runLogs(
   let hasSpoken = false;
   if (one !== undefined) {
     const isThere = holdsRun(one, run) || run.state === 'running';
-    // Bytes come from the present container alone; tries also from those that were made anew since.
+    // Raw bytes come only from the current container, whereas reading by attempt also covers containers that were since
+    // recreated.
     const isOfTry = options.attempt !== undefined || (!isThere && !isByLine(options));
     const send: StreamIo['send'] = (message) => {
       hasSpoken = true;
@@ -297,7 +309,10 @@ async function runLogs(
   return { ...result(), failed: [gone] };
 }
 
-/** Throws INVALID unless one of both is named, and NOT_FOUND for a project that is not there. */
+/**
+ * Returns the requested services. Throws INVALID unless exactly one of `service` and `project` is given, and NOT_FOUND
+ * for an unknown project.
+ */
 function servicesMeant(
   node: NodeApi,
   { service, project }: Pick<ServiceLogsParams, 'service' | 'project'>,
@@ -308,7 +323,7 @@ function servicesMeant(
   throw new ClusterError('INVALID', { reason: 'name either a service or a project' });
 }
 
-/** Of hosts that are dead, unless another one runs the same by now. */
+/** Lists the instances on dead hosts, except those that now run on another host. */
 function silentInstances(node: NodeApi, given: Which, found: readonly Found[]): FailedLog[] {
   const there = new Set(found.map(({ fact }) => fact.instance));
   return node
@@ -325,7 +340,10 @@ function silentInstances(node: NodeApi, given: Which, found: readonly Found[]): 
     );
 }
 
-/** Null, or why its output is not whole: one host that does not answer must not hide the output of the others. */
+/**
+ * Reads one instance's output. Returns null, or the reason why the output is incomplete, so that one unreachable host
+ * does not hide the output of the others.
+ */
 async function readOne(
   context: OperationContext,
   job: { one: Found; options: LogsParams; io: StreamIo },
@@ -341,13 +359,14 @@ async function readOne(
     }
     return null;
   } catch (error) {
-    // A fault of this host spoils the whole answer; a try that it does not know of spoils nothing.
+    // A local error fails the whole request, unless a specific attempt was requested, which this host may simply not
+    // have.
     if (isHere && options.attempt === undefined) throw error;
     const isOlder = !isHere && asClusterError(error).code === 'USAGE';
     const reason = isOlder ? olderWords : reasonOf(error);
     context.progress(`${instance} on ${one.host.name}: ${reason}`);
     if (options.follow && needsLogin(error)) throw error;
-    // The same question would get the same answer.
+    // Do not retry a host with an older release, because it would reject the request again.
     return isOlder && options.follow ? null : reason;
   }
 }
@@ -443,7 +462,7 @@ async function localExec(
   const { columns, rows } = given;
   if (given.isTty && columns !== undefined && rows !== undefined) {
     await session.resize(columns, rows).catch((error: unknown) => {
-      // A short command may be over already.
+      // A short command may already have exited.
       context.log.debug('exec.not-resized', { reason: reasonOf(error) });
     });
   }
@@ -451,14 +470,14 @@ async function localExec(
   const input = passInput(context, io, session);
   for await (const chunk of session.output) await sendChunk(io, { host, instance }, chunk);
   const exitCode = await session.exitCode();
-  // The caller may keep its input open; what it still sends has nowhere to go.
+  // Do not wait for the input to close. The caller may keep it open, and further input is discarded.
   void input;
   return { exitCode, host, instance, ...result() };
 }
 
 type Session = Awaited<ReturnType<ContainerRuntime['exec']>>;
 
-/** Ends with the caller's input. A command that has ended already is no fault. */
+/** Forwards the caller's input until it ends. It is not an error if the command has already exited. */
 async function passInput(context: OperationContext, io: StreamIo, session: Session): Promise<void> {
   try {
     for await (const message of io.input) {
@@ -473,7 +492,7 @@ async function passInput(context: OperationContext, io: StreamIo, session: Sessi
   }
 }
 
-/** `isPast`: also where it has no container now. */
+/** Finds an instance on this host. With `isPast`, it is found even if it currently has no container. */
 function localInstance(
   context: OperationContext,
   instance: string,
@@ -510,7 +529,10 @@ const noInput: AsyncIterable<unknown> = {
 
 const collectedMax = 10_000;
 
-/** Without a stream (a plain POST) the newest messages are collected and given as the result, with how many went before. */
+/**
+ * Returns the call's stream. For a plain POST without one, the newest messages are collected and returned in the
+ * result, with the number that were dropped.
+ */
 export function ioOf(context: OperationContext): {
   io: StreamIo;
   result: () => Collected;

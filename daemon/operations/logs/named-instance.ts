@@ -1,4 +1,4 @@
-/** An instance in the place of a service: `trellis ps` shows names such as 'site-0', and people type what they see. */
+/** Accepts an instance name in place of a service name, because users copy names such as 'site-0' from `trellis ps`. */
 import type { NodeApi } from '../../node-api.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
 import { serviceNamed } from '../services/named-service.ts';
@@ -8,7 +8,10 @@ interface Asked {
   readonly instance?: string | undefined;
 }
 
-/** The same with the service of that instance; unchanged where a service has the name. */
+/**
+ * If `service` is really an instance name, returns the request with that instance and its service. A service with that
+ * name takes precedence.
+ */
 export function withNamedInstance<T extends Asked>(node: NodeApi, asked: T): T {
   const name = asked.service;
   if (name === undefined || asked.instance !== undefined) return asked;
