@@ -33,10 +33,10 @@ export function assertEnv(node: Pick<NodeApi, 'env' | 'hosts'>, env: string | un
   if (env === undefined || env === node.env) return;
   if (!node.hosts().some((host) => host.env === env))
     throw new ClusterError('INVALID', {
-      reason: `no host is in an environment ${env}; this one is in ${node.env}, and \`trellis env ls\` lists all`,
+      reason: `environment ${env} has no hosts; this host is in ${node.env}; run \`trellis env ls\` to list all environments`,
     });
   throw new ClusterError('INVALID', {
-    reason: `this host is in environment ${node.env}, not ${env}; ask a host of that one`,
+    reason: `this host is in environment ${node.env}, not ${env}; run the command on a host in that environment`,
   });
 }
 
@@ -57,10 +57,10 @@ export function removedError(node: NodeApi): ClusterError | null {
   if (exclusion.how === 'surplus') {
     return new ClusterError('CONFLICT', {
       reason:
-        'this host is kept out of the cluster: its invitation allowed fewer hosts, or another host has its id',
-      todo: 'run `trellis leave` on it, then join with a new invitation',
+        'this host is excluded from the cluster: its invitation was used more often than allowed, or another host has the same ID',
+      todo: 'run `trellis leave` on this host, then join with a new invitation',
     });
   }
-  const reason = exclusion.how === 'left' ? 'it has left' : exclusion.reason;
+  const reason = exclusion.how === 'left' ? 'it left the cluster' : exclusion.reason;
   return new ClusterError('HOST_REMOVED', { cluster: node.clusterName, reason });
 }

@@ -17,7 +17,7 @@ export const momentParam = z
   .max(40)
   .refine((text) => readMoment(text, Date.now()) !== null, {
     error:
-      'must be a time such as 14:02:11 or 2026-12-20T14:02:11Z, in UTC unless it says otherwise, or how long ago, such as 5m',
+      'must be a time such as 14:02:11 or 2026-12-20T14:02:11Z (UTC unless a time zone is given), or a relative time such as 5m',
   });
 
 /**

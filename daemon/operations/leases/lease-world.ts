@@ -188,7 +188,7 @@ export function passedOverOf(world: LeaseWorld, subject: LeaseSubject): readonly
   // The guards' list also excludes hosts for temporary reasons, such as a stale replica or a drained or frozen host.
   const dropped = (known.length === 0 ? [] : (computed?.hosts ?? []))
     .filter((host) => !known.includes(host))
-    .map((host) => ({ host, name: hostName(world, host), reason: 'may not take it now' }));
+    .map((host) => ({ host, name: hostName(world, host), reason: 'is not currently eligible' }));
   return [...(computed?.passedOver ?? []), ...dropped].filter(
     ({ host }) => role !== null && world.hosts.get(host)?.roles.includes(role) === true,
   );

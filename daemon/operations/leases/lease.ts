@@ -34,7 +34,7 @@ export const leaseOperations: readonly Operation[] = [
   define({
     group: 'lease',
     command: 'ls',
-    summary: 'leases and who holds them',
+    summary: 'List leases and their holders',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -45,7 +45,7 @@ export const leaseOperations: readonly Operation[] = [
   define({
     group: 'lease',
     command: 'show',
-    summary: 'everything about one lease',
+    summary: 'Show the details of a lease',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -55,7 +55,7 @@ export const leaseOperations: readonly Operation[] = [
   define({
     group: 'lease',
     command: 'switch',
-    summary: 'let another host take over, in order',
+    summary: 'Hand a lease over to another host gracefully',
     access: 'operator',
     privilege: 'none',
     isMutation: true,
@@ -71,7 +71,7 @@ export const leaseOperations: readonly Operation[] = [
   define({
     group: 'lease',
     command: 'release',
-    summary: 'stop what runs under a lease and give it up',
+    summary: "Stop a lease's services and release the lease",
     access: 'operator',
     privilege: 'none',
     isMutation: true,
@@ -79,8 +79,8 @@ export const leaseOperations: readonly Operation[] = [
     params: params(moveShape),
     run: release,
   }),
-  freezeOperation('freeze', true, 'no automatic takeover of a lease; fencing goes on'),
-  freezeOperation('unfreeze', false, 'automatic takeover of a lease again'),
+  freezeOperation('freeze', true, 'Disable automatic failover for a lease; fencing stays active'),
+  freezeOperation('unfreeze', false, 'Enable automatic failover for a lease again'),
   ...parkOperations,
   forceOperation,
 ];
@@ -189,7 +189,7 @@ function assertTakes(
   const host = target.name;
   const row = rows.find((one) => one.host === host);
   if (row === undefined) {
-    const reason = 'it is no candidate';
+    const reason = 'it is no candidate for this lease';
     throw new ClusterError('LEASE_DENIED', { name, host, reason });
   }
   const [first] = row.reasons;
@@ -218,7 +218,7 @@ function switchPlan(world: LeaseWorld, subject: LeaseSubject, to: string | undef
     // The lease is already on the requested host, so nothing would stop and there is nothing to confirm.
     from === target
       ? []
-      : [`stop ${workWords(subject)} on ${from} in order, and start on ${where}`],
+      : [`gracefully stop ${workWords(subject)} on ${from} and start it on ${where}`],
   );
 }
 
@@ -230,12 +230,12 @@ async function release(
   const subject = findLease(asked, given.name);
   if (given.dryRun) {
     return planned(asked, subject, (from) => [
-      `stop ${workWords(subject)} on ${from} and give ${subject.title} up`,
+      `stop ${workWords(subject)} on ${from} and release ${subject.title}`,
       candidateRows(asked, subject).some((row) => row.mayTake)
-        ? 'another candidate may take over; this host does not for 15 s'
+        ? 'another candidate may take over; this host will not reacquire the lease for 15 s'
         : candidatesOfLease(asked, subject).length > 1
-          ? 'no other candidate may take it now: it is down for 15 s at least'
-          : 'there is no other candidate: it is down for 15 s at least',
+          ? 'no other candidate is currently eligible: the service will be down for at least 15 s'
+          : 'there is no other candidate: the service will be down for at least 15 s',
     ]);
   }
   const call = { ...given, operation: 'release', params: {} };
@@ -274,7 +274,7 @@ async function giveUp(
       return await ask({ kind: 'switch', name, to: null, reason });
     } catch (error) {
       if (!(error instanceof ClusterError) || !notHandedOver.has(error.code)) throw error;
-      context.progress(`nobody takes it over (${error.message}): it is given up`);
+      context.progress(`no host could take over (${error.message}); releasing the lease`);
     }
   }
   await ask({ kind: 'release', name, reason });
@@ -302,7 +302,7 @@ function planned(
 }
 
 export function workWords({ services, title }: LeaseSubject): string {
-  return services.length === 0 ? `what runs under ${title}` : services.join(', ');
+  return services.length === 0 ? `the workload of ${title}` : services.join(', ');
 }
 
 function freezeOperation(
@@ -324,7 +324,7 @@ function freezeOperation(
       const [own, ...followers] = subject.objects;
       if (own === undefined) {
         throw new ClusterError('INVALID', {
-          reason: `${subject.title} has no settings; freeze the whole environment with \`trellis env set frozen on\``,
+          reason: `${subject.title} cannot be frozen individually; freeze the whole environment with \`trellis env set frozen on\``,
         });
       }
       // Any frozen object freezes the lease, so unfreezing must clear the flag on all of them.

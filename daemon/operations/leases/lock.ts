@@ -26,7 +26,7 @@ export function lockOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'lock',
       command: 'prepare',
-      summary: 'what a command under a lease has to tell the guard',
+      summary: 'Get the details that a command needs to request a lock from the guard process',
       access: 'local',
       privilege: 'none',
       isMutation: true,
@@ -35,8 +35,11 @@ export function lockOperations(tools: HostTools): readonly Operation[] {
         ...envParam,
         name: z
           .string()
-          .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, 'letters, digits, dots, dashes; at most 63')
-          .describe('name of the lock'),
+          .regex(
+            /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/,
+            'must be up to 63 letters, digits, dots, underscores and hyphens',
+          )
+          .describe('Name of the lock'),
         profile: z.enum(['fast', 'wan', 'fenced']).default('fast'),
       }),
       run: (context, given): Promise<LockTicket> => {

@@ -54,16 +54,17 @@ export function rescueOf(
   const copy = target === null ? able[0] : able.find(({ host }) => host === target.id);
   if (copy !== undefined) return { lost, copy, isHeld };
   const { path, host } = lost;
-  const back = `put ${path} back on ${host.name}, or begin with nothing there: \`mkdir ${path}\``;
+  const back = `restore ${path} on ${host.name}, or run \`mkdir ${path}\` there to start with empty storage`;
   if (target !== null) {
-    const why = target.id === host.id ? `${path} is gone there` : whyNot(rows, target.name);
-    const other = able[0] === undefined ? back : `${able[0].name} has a copy`;
+    const why =
+      target.id === host.id ? `${path} is missing on that host` : whyNot(rows, target.name);
+    const other = able[0] === undefined ? back : `${able[0].name} has a replica`;
     const reason = `${why}; ${other}`;
     throw new ClusterError('LEASE_DENIED', { name: subject.title, host: target.name, reason });
   }
   const others = rows.filter(({ isHolder }) => !isHolder).map((row) => row.host);
   const why = others.map((name) => `${name}: ${whyNot(rows, name)}`).join('; ');
-  const reason = `the original on ${host.name} is gone, and no other host can go on with a copy (${why}); ${back}`;
+  const reason = `the primary data on ${host.name} is missing, and no other host can continue from a replica (${why}); ${back}`;
   throw new ClusterError('NO_CANDIDATE', { name: subject.title, reason });
 }
 
@@ -83,12 +84,14 @@ function whyNot(rows: readonly CandidateRow[], name: string): string {
 /** Describes the steps of the switch, one line each. The first line says which changes are lost. */
 export function rescuePlan({ lost, copy, isHeld }: Rescue, work: string): readonly string[] {
   const [newest = copy] = lost.copies;
-  const which = newest === copy ? 'the newest copy' : 'the copy';
+  const which = newest === copy ? 'the newest replica' : 'the replica';
   const newer = newest === copy ? '' : ` (the one on ${newest.name} is newer)`;
   const from = lost.host.name;
   return [
-    `the original on ${from} is gone; ${which}, on ${copy.name}, ${ageWords(copy)}${newer}: it goes on with that`,
-    isHeld ? `stop ${work} on ${from}, and start on ${copy.name}` : `start ${work} on ${copy.name}`,
+    `the primary data on ${from} is missing; ${which}, on ${copy.name}, ${ageWords(copy)}${newer} and becomes the primary`,
+    isHeld
+      ? `stop ${work} on ${from} and start it on ${copy.name}`
+      : `start ${work} on ${copy.name}`,
   ];
 }
 
@@ -103,7 +106,7 @@ export async function rescue(
 ): Promise<MoveAnswer> {
   const startedMs = context.clock.monotonicMs();
   context.progress(
-    `the original on ${lost.host.name} is gone: going on with the copy on ${copy.name}, which ${ageWords(copy)}`,
+    `the primary data on ${lost.host.name} is gone: continuing from the replica on ${copy.name}, which ${ageWords(copy)}`,
   );
   const take = async (dryRun: boolean): Promise<MoveAnswer> => {
     const given = { name: subject.name, lost: lost.host.id, dryRun };
@@ -136,8 +139,8 @@ export async function takeUp(
   const lost = lostUnder(world, subject);
   const of = findHost(world.node, given.lost);
   if (lost?.host.id !== of.id || !lost.copies.some(({ host }) => host === self.id)) {
-    const reason = `${self.name} knows of no original that is gone on ${of.name}, or has no copy`;
-    throw new ClusterError('CONFLICT', { reason, todo: 'look at `trellis storage ls`' });
+    const reason = `${self.name} has no replica, or has not learned that the primary data on ${of.name} is missing`;
+    throw new ClusterError('CONFLICT', { reason, todo: 'run `trellis storage ls` to check' });
   }
   const move = { from: of.name, to: self.name, epoch: 0, tookMs: 0 };
   if (given.dryRun) return moveAnswer(world, subject, { ...move, plan: [] });

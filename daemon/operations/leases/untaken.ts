@@ -19,7 +19,7 @@ export function withRefusals(
     if (!isUntaken || slots.some(({ files }) => files !== undefined)) return standing;
     const why = refusalsOf(row.name, judged.awaits ?? '', world);
     if (why === '') return standing;
-    const cause = `${row.cause ?? `${row.name} does not run`}; ${why}`;
+    const cause = `${row.cause ?? `${row.name} is not running`}; ${why}`;
     return { ...standing, row: { ...row, cause }, judged: { ...judged, cause } };
   });
 }
@@ -46,5 +46,5 @@ function refusalsOf(service: string, gone: string, world: LeaseWorld): string {
  * Formats a reason without the replication lag, because the lag changes constantly and the message must stay stable.
  */
 function wordsOf({ code, text }: CandidateReason): string {
-  return code === 'not-in-sync' ? 'its copy is not in sync' : text;
+  return code === 'not-in-sync' ? 'its replica is not in sync' : text;
 }

@@ -34,8 +34,8 @@ export function withoutVoters(
     const { row, judged } = standing;
     if (!guesses.has(row.condition) || !isUnheld(row.name)) return standing;
     const said = {
-      cause: `nobody here can say whether ${row.name} runs: too few voters answer`,
-      todo: 'bring hosts back, or their network',
+      cause: `cannot determine whether ${row.name} is running: no quorum`,
+      todo: 'bring the offline hosts back online, or check the network',
     };
     return {
       ...standing,

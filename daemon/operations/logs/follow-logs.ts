@@ -46,7 +46,7 @@ export async function followRuns(
     run = await nextRun(context, { ...of, instance }, { ...run, readMs: context.clock.wallMs() })
   ) {
     if (of.fact.run === undefined && (run.isAgain || run.containerId !== containerId))
-      context.progress(`${instance} on ${selfHost(nodeOf(context)).name} was started again`);
+      context.progress(`${instance} on ${selfHost(nodeOf(context)).name} restarted`);
     await read(run);
     if (context.signal.aborted) return;
   }
@@ -176,7 +176,7 @@ export async function followPlaces(
     const isLeft = (place: LogPlace): boolean =>
       !closed.has(keyOf(place)) && !isOver(node, place.fact);
     if (active.size === 0 && closed.size > 0 && !places.some(isLeft))
-      throw new ClusterError('LOGIN_REQUIRED', { action: 'output of other hosts' });
+      throw new ClusterError('LOGIN_REQUIRED', { action: 'reading logs from other hosts' });
     await change(context);
   }
   if (faults.length === 0) await Promise.all(works);

@@ -54,8 +54,8 @@ export async function sendKept(
   const lines = output.slice(Math.max(0, output.length - (options.tail ?? output.length)));
   for (const line of lines) await sendLine({ host, fact: { instance }, options, io }, line);
   const fate = to.isHostSilent
-    ? `is on ${host}, which does not answer`
-    : `was on ${host} and is gone`;
-  const kept = lines.length === 0 ? '' : '; only its last lines were kept';
+    ? `is on ${host}, which is not responding`
+    : `is no longer available on ${host}`;
+  const kept = lines.length === 0 ? '' : '; only the last lines were saved';
   return { instance, host, reason: `the output of that run ${fate}${kept}`, isGone: true };
 }

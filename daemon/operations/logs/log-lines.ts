@@ -42,8 +42,10 @@ export function isByLine({ text, ends, before, after, attempt }: LineOptions): b
 /** Throws INVALID if `follow` is combined with options that select only past output. */
 export function assertFollowable({ follow, before, attempt = 0 }: LineOptions): void {
   if (!follow || (before === undefined && attempt === 0)) return;
-  const what = before === undefined ? 'an earlier try' : 'output before a moment';
-  throw new ClusterError('INVALID', { reason: `${what} is over: it cannot be followed` });
+  const what = before === undefined ? 'an earlier attempt' : 'output that ends at a given time';
+  throw new ClusterError('INVALID', {
+    reason: `cannot follow ${what}, because it receives no new lines`,
+  });
 }
 
 /** A time range of exact timestamps, in which null means unbounded. */
@@ -73,8 +75,8 @@ export function spanOf(
   const run = runs[place];
   if (run === undefined)
     throw new ClusterError('CONFLICT', {
-      reason: `${host} remembers ${runs.length} tries of ${fact.instance}, the present one included`,
-      todo: 'ask for a later one',
+      reason: `${host} has records of only ${runs.length} attempts of ${fact.instance}, including the current one`,
+      todo: 'request a more recent attempt',
     });
   const begin = runs[place - 1]?.endedAt ?? null;
   const { endedAt } = run;

@@ -104,7 +104,7 @@ export const logsOperations: readonly Operation[] = [
   define({
     group: 'service',
     command: 'logs',
-    summary: 'output of the instances of a service',
+    summary: "Show the logs of a service's instances",
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -115,7 +115,7 @@ export const logsOperations: readonly Operation[] = [
   define({
     group: 'service',
     command: 'exec',
-    summary: 'run a command in an instance',
+    summary: 'Run a command in an instance of a service',
     access: 'local',
     privilege: 'none',
     isMutation: true,
@@ -126,7 +126,7 @@ export const logsOperations: readonly Operation[] = [
   define({
     group: 'instance',
     command: 'logs',
-    summary: 'output of one instance of this host',
+    summary: 'Show the logs of an instance on this host',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -142,7 +142,7 @@ export const logsOperations: readonly Operation[] = [
   define({
     group: 'instance',
     command: 'exec',
-    summary: 'run a command in one instance of this host',
+    summary: 'Run a command in an instance on this host',
     access: 'local',
     privilege: 'none',
     isMutation: true,
@@ -192,7 +192,7 @@ function findInstances(context: OperationContext, given: Which, isPast = false):
   const why = given.instance === undefined ? whyNoneRuns(context, service) : null;
   if (why !== null) throw new ClusterError('CONFLICT', why);
   throw new ClusterError('NOT_FOUND', {
-    kind: given.instance === undefined ? 'instance of a service' : 'instance',
+    kind: given.instance === undefined ? 'running service' : 'instance',
     name: given.instance ?? service,
     list: `trellis ps ${service}`,
   });
@@ -207,14 +207,14 @@ function whyNoneRuns(
 ): { reason: string; todo: string } | null {
   const world = worldOf(nodeOf(context), context.leases);
   const row = toldRows(world).find(({ name }) => name === service);
-  const todo = row?.todo ?? `look with \`trellis ps ${service}\``;
+  const todo = row?.todo ?? `run \`trellis ps ${service}\` for details`;
   if (row?.condition === 'done')
-    return { reason: row.cause ?? `${service} is a job, and done`, todo };
+    return { reason: row.cause ?? `${service} is a job that has finished`, todo };
   if (row?.condition === 'stopped')
     return { reason: `${service} is stopped`, todo: `run \`trellis service start ${service}\`` };
   const cause = row?.cause ?? null;
   if (row?.condition === 'unknown' && cause !== null) return { reason: cause, todo };
-  return cause === null ? null : { reason: `no instance of ${service} runs: ${cause}`, todo };
+  return cause === null ? null : { reason: `no instance of ${service} is running: ${cause}`, todo };
 }
 
 async function serviceLogs(
@@ -320,7 +320,7 @@ function servicesMeant(
   if (service !== undefined && project === undefined) return [serviceNamed(node, service)];
   if (service === undefined && project !== undefined)
     return servicesOfProject(node, project).map(({ name }) => name);
-  throw new ClusterError('INVALID', { reason: 'name either a service or a project' });
+  throw new ClusterError('INVALID', { reason: 'specify either a service or a project' });
 }
 
 /** Lists the instances on dead hosts, except those that now run on another host. */
@@ -372,7 +372,7 @@ async function readOne(
 }
 
 const olderWords =
-  'its release gives output as it came and nothing more; upgrade that host, or ask without lines, tries and moments';
+  'its release supports only raw log output; upgrade that host, or omit the options for lines, attempts and time ranges';
 
 async function localLogs(
   context: OperationContext,
@@ -425,7 +425,7 @@ async function serviceExec(
   );
   const one = running.find(({ fact }) => fact.health !== 'unhealthy') ?? running[0];
   if (one === undefined) {
-    const todo = `look with \`trellis ps ${service}\``;
+    const todo = `run \`trellis ps ${service}\` for details`;
     const reason = `no instance of ${service} is running`;
     throw new ClusterError('CONFLICT', whyNoneRuns(context, service) ?? { reason, todo });
   }
@@ -438,8 +438,8 @@ async function serviceExec(
   } catch (error) {
     const isNew = options.user !== undefined || options.workdir !== undefined;
     if (!isNew || asClusterError(error).code !== 'USAGE') throw error;
-    const reason = `${one.host.name} runs an earlier release, which starts commands only as the user and in the directory of the container`;
-    const todo = 'upgrade that host, or leave --user and --workdir out';
+    const reason = `${one.host.name} runs an older release that cannot set the user or working directory of a command`;
+    const todo = 'upgrade that host, or omit --user and --workdir';
     throw new ClusterError('CONFLICT', { reason, todo }, error);
   }
 }
@@ -506,7 +506,7 @@ function localInstance(
     throw new ClusterError('NOT_FOUND', { kind: 'instance', name: instance, list: 'trellis ps' });
   }
   if (context.runtime === null) {
-    const reason = 'this daemon runs without one';
+    const reason = 'this daemon is running without a container engine';
     throw new ClusterError('ENGINE_UNREACHABLE', { endpoint: '(none)', reason });
   }
   return { node, runtime: context.runtime, fact };
