@@ -1,4 +1,7 @@
-/** Lines of an instance's hosts file that are its own: its name, what its service says besides, and what its host knows. */
+/**
+ * Builds the instance-specific lines of a hosts file: the instance's hostname, its service's extra hosts, and entries
+ * inherited from the host.
+ */
 import { readFile } from 'node:fs/promises';
 import { hostname as nameOfHost } from 'node:os';
 import type { ContainerSettings } from '../../crdt/containers/container-settings.ts';
@@ -7,13 +10,16 @@ import type { DesiredInstance, DesiredView } from '../api.ts';
 
 export interface OwnHosts {
   readonly hostname: string;
-  /** Null: its name is left to the engine, which knows the address. */
+  /** The address for the hostname, or null to let the engine's DNS resolve it. */
   readonly address: string | null;
-  /** Further lines: address and name. */
+  /** Additional entries as address and name pairs. */
   readonly more: readonly (readonly [string, string])[];
 }
 
-/** Instance in whose network it is, and whose names it therefore has; itself for most. */
+/**
+ * Returns the instance whose network namespace, and therefore hosts file, this instance uses. Usually that is the
+ * instance itself.
+ */
 export function namesOwner(
   { instance, settings }: Pick<DesiredInstance, 'instance' | 'settings'>,
   { instances }: Pick<DesiredView, 'instances'>,
@@ -23,7 +29,7 @@ export function namesOwner(
   return other?.instance ?? instance;
 }
 
-/** `gateway`: this host's address on the bridge of its containers. */
+/** Builds an instance's own hosts entries. `gateway` is this host's address on the container bridge. */
 export async function ownHosts(
   settings: ContainerSettings = {},
   known: {
@@ -48,7 +54,10 @@ export async function ownHosts(
   return { hostname, address: hasOwnAddress(settings) ? address : null, more: said };
 }
 
-/** Without its own loopback, and without the names of services, which stand in every hosts file of ours. */
+/**
+ * Parses the host's /etc/hosts, skipping loopback entries and service names, which every generated hosts file already
+ * has.
+ */
 function linesOfHost(text: string, virtualAddress: string): (readonly [string, string])[] {
   return text.split('\n').flatMap((line) => {
     const [address = '', ...names] = line.replace(/#.*/, '').trim().split(/\s+/);

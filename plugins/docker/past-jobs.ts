@@ -1,6 +1,6 @@
 /**
- * How jobs have ended, kept beside the data that they have changed: whoever goes on with a copy of the data goes on with this too,
- * and a copy of before the end has not got it. One small file at the top of the storage, where no part may have such a name.
+ * Records job results in the storage that the jobs modified, so that a result is replicated together with its data and
+ * an older replica does not have it. The record is one small file with a reserved name at the top of the storage.
  */
 import { randomBytes } from 'node:crypto';
 import { rename, rm, writeFile } from 'node:fs/promises';
@@ -10,14 +10,17 @@ import type { DesiredInstance, DesiredView } from '../api.ts';
 import { readJson } from './files.ts';
 
 export interface PastJob {
-  /** See `DesiredInstance`. */
+  /** The job's spec hash. See `DesiredInstance.work`. */
   readonly work: string;
   readonly end: InstanceEnd;
 }
 
 const fileName = '.trellis-ended.json';
 
-/** Null: no data of this instance goes from host to host, or a program has all of the storage and might mind the file. */
+/**
+ * Returns the path of the replicated storage in which a job's result is recorded. Null if there is none, or if a
+ * container mounts the entire storage and might be confused by the extra file.
+ */
 export function travellingStorage(
   { exclusive }: DesiredInstance,
   view: Pick<DesiredView, 'instances' | 'storage'>,
@@ -30,7 +33,7 @@ export function travellingStorage(
   return isAll ? null : storage.path;
 }
 
-/** By instance. */
+/** Reads the job results in a storage, by instance name. */
 export function pastJobs(storage: string): Readonly<Record<string, PastJob>> {
   const { jobs } = (readJson(join(storage, fileName)) ?? {}) as { jobs?: unknown };
   if (typeof jobs !== 'object' || jobs === null) return {};
@@ -41,7 +44,10 @@ export function pastJobs(storage: string): Readonly<Record<string, PastJob>> {
   );
 }
 
-/** Only of `instances` is anything kept. Rejects where the storage is missing: it is not for this file to make it. */
+/**
+ * Records a job's result, and drops the results of instances not in `instances`. Rejects if the storage directory is
+ * missing, and never creates it.
+ */
 export async function keepPastJob(
   storage: string,
   { instance, job }: { readonly instance: string; readonly job: PastJob },

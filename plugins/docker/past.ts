@@ -1,6 +1,7 @@
 /**
- * Earlier tries of this host's instances: how each began and ended, and the last lines of containers that were made
- * anew since, because the engine deletes its log with a container. A small directory for each instance; it goes with the instance.
+ * Keeps the run history of this host's instances: when each run started and exited, and the last log lines of recreated
+ * containers, because the engine deletes a log with its container. Each instance has a small directory, which is
+ * removed with the instance.
  */
 import { rmSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
@@ -17,19 +18,19 @@ import type { LastEnds } from './last-ends.ts';
 import { type RunEnd, type Runs, withEnd, withFound, withStart } from './run-list.ts';
 import type { FoundRun } from './seen.ts';
 
-/** Kept of all former containers of an instance together; the newest stay. */
+/** The limit on saved log lines across all previous containers of an instance. The newest lines are kept. */
 export const keptLinesMax = 1_000;
 export const keptBytesMax = 256 << 10;
-/** A container waits for this before it is made anew. */
+/** The timeout for saving a container's log, which delays its recreation. */
 const keepMsMax = 3_000;
 
 export interface PastOptions {
-  /** Nobody else writes there. */
+  /** A directory used only for this history. */
   readonly dir: string;
   readonly context: Pick<PluginContext, 'clock' | 'log'>;
-  /** How the program of a container has ended just now. */
+  /** Describes how a container's process has just exited. */
   readonly howOf: LastEnds['howOf'];
-  /** Newest lines of a container, oldest first. */
+  /** Reads a container's most recent log lines, oldest first. */
   readonly read: (
     containerId: string,
     options: { tail: number; signal: AbortSignal },
@@ -46,9 +47,9 @@ export class Past {
     this.#options = options;
   }
 
-  /** Oldest first. */
+  /** Returns an instance's runs, oldest first. */
   runs(instance: string): Runs {
-    // Labels may be copied to containers that somebody else has made.
+    // Validate the name, because it comes from a label that may have been copied to an unmanaged container.
     if (!instancePattern.test(instance)) return [];
     const known = this.#runs.get(instance);
     if (known !== undefined) return known;
@@ -57,12 +58,12 @@ export class Past {
     return read;
   }
 
-  /** Of containers that were made anew since, oldest first. */
+  /** Returns the saved log lines of an instance's previous containers, oldest first. */
   lines(instance: string): readonly OutputLine[] {
     return this.#read(instance, 'lines') as readonly OutputLine[];
   }
 
-  /** Empty: there is none, it is damaged, or a later release has written it in another way. */
+  /** Reads a history file. Returns an empty list if it is missing, damaged, or in the format of a later release. */
   #read(instance: string, what: 'runs' | 'lines'): readonly unknown[] {
     const kept = (readJson(this.#pathOf(instance, what)) ?? {}) as Record<string, unknown>;
     const list = kept[what];
@@ -79,7 +80,7 @@ export class Past {
     this.#take(instance, withEnd(this.runs(instance), end));
   }
 
-  /** Takes over the engine's own record of a container. */
+  /** Merges the engine's own record of a container's last run into the history. */
   found(id: string, instance: string, { startedAt, endedAt, exitCode }: FoundRun): void {
     const end = endedAt === null ? null : this.#endOf(id, endedAt, exitCode);
     this.#take(instance, withFound(this.runs(instance), { startedAt, end }));
@@ -89,14 +90,20 @@ export class Past {
     return { at, exitCode, ...this.#options.howOf(id, exitCode) };
   }
 
-  /** A container that was started at `startedAt` gets the traffic of the one before it, which only ends what it has begun. */
+  /**
+   * Ends the previous run when a container started at `startedAt` takes over its traffic, although the old container
+   * may still be draining.
+   */
   replaced(instance: string, startedAt: string): void {
     const at = exactMomentOf(Date.parse(startedAt) - 1);
     const end = { at, exitCode: null, text: 'replaced by Trellis', isOwn: true } as const;
     this.#take(instance, withEnd(this.runs(instance), end));
   }
 
-  /** Before the engine removes a container that is made anew. Never rejects: what it said is worth less than its successor. */
+  /**
+   * Saves a container's log before it is recreated. Never rejects, because the new container matters more than the old
+   * log.
+   */
   async keep(instance: string, containerId: string): Promise<void> {
     const { read, context } = this.#options;
     const signal = AbortSignal.timeout(keepMsMax);
@@ -110,7 +117,7 @@ export class Past {
     }
   }
 
-  /** Deletes what is left of all others. `isNeeded` is asked at the moment of removal. */
+  /** Deletes the history of instances for which `isNeeded`, called right before each removal, returns false. */
   async keepOnly(isNeeded: (instance: string) => boolean): Promise<void> {
     const names = await readdir(this.#options.dir).catch((error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT') return [];
@@ -123,13 +130,13 @@ export class Past {
     }
   }
 
-  /** The host leaves: nothing is written any more. */
+  /** Stops all further writes. Called when the host leaves the cluster. */
   async forget(): Promise<void> {
     this.#isForgotten = true;
     await this.written();
   }
 
-  /** All that was said so far is on disk, or could not be written. */
+  /** Resolves when all queued writes have finished or failed. */
   async written(): Promise<void> {
     await Promise.all(this.#writes.values());
   }
@@ -143,7 +150,7 @@ export class Past {
     );
   }
 
-  /** One after the other for each file, so that the newest is what stays. */
+  /** Writes a history file. Writes to the same file run in order, so the newest wins. */
   async #write(instance: string, what: 'runs' | 'lines', text: string): Promise<void> {
     const path = this.#pathOf(instance, what);
     const before = this.#writes.get(path) ?? Promise.resolve();

@@ -1,15 +1,15 @@
 /**
- * Containers of one instance that stand beside each other while it is replaced. The one that serves has the instance's own name; the
- * next one, which has to prove itself, ends in `.next`; one that only ends its connections, in `.old`. Names alone say how far a
- * replacement has come, so that a daemon that is started anew carries on.
+ * Tracks the containers that an instance has side by side during a replacement. The active one has the instance's own
+ * name, the new one on trial ends in `.next`, and a draining one ends in `.old`. The names alone show the replacement's
+ * progress, so a restarted daemon can resume it.
  *
- * An address and a hosts file belong to a container for its life, and outlast its change of name: they are kept by place, and
- * containers of an instance take turns on its places.
+ * A container keeps its address and hosts file for life, even when it is renamed. They are stored under an address key
+ * (a "place"), and an instance's containers rotate through its keys.
  */
 import type { DesiredInstance } from '../api.ts';
 import { type Self, containerNameOf, isOurs, label } from './labels.ts';
 
-/** As much of a container as tells what it is. */
+/** The fields needed to identify a container. */
 interface Labelled {
   readonly names: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
@@ -17,19 +17,22 @@ interface Labelled {
 
 type Role = 'serving' | 'next' | 'old';
 
-/** Two that end their connections, one that serves, and the next one. */
+/** The maximum number of containers per instance: two draining, one active and one new. */
 const placesMax = 4;
 
 export function nextNameOf(containerName: string): string {
   return `${containerName}.next`;
 }
 
-/** `taken`: one that was replaced before may still end its connections. */
+/**
+ * Returns the name for a replaced container. Set `taken` if an earlier one is still draining under the plain `.old`
+ * name.
+ */
 export function oldNameOf(containerName: string, id: string, taken: boolean): string {
   return `${containerName}.old${taken ? `.${id.slice(0, 8)}` : ''}`;
 }
 
-/** By name; null: somebody has renamed or copied it, or it is not ours. */
+/** Determines a container's role from its name. Null if it was renamed or copied, or is not managed by Trellis. */
 export function roleOf({ names, labels }: Labelled, self: Self): Role | null {
   if (!isOurs(labels, self)) return null;
   const own = containerNameOf(self, labels[label.instance] ?? '');
@@ -38,21 +41,21 @@ export function roleOf({ names, labels }: Labelled, self: Self): Role | null {
   return names.some((name) => name.startsWith(`${own}.old`)) ? 'old' : null;
 }
 
-/** Part that a container plays by its name; null: it serves. */
+/** Returns the replacement role that a container's name indicates, or null for the active container. */
 export function besideOf(name: string): 'next' | 'old' | null {
   const word = besideEnd.exec(name)?.[1];
   if (word === undefined) return null;
   return word.startsWith('old') ? 'old' : 'next';
 }
 
-/** Name of the container that serves, beside which this one is. */
+/** Returns the name of the instance's active container, given the name of any of its containers. */
 export function servingNameOf(name: string): string {
   return name.replace(besideEnd, '');
 }
 
 const besideEnd = /\.(next|before|old(\.[0-9a-f]+)?)$/;
 
-/** Instance to which a place belongs: 'site-0' of 'site-0.2'. */
+/** Returns the instance that an address key belongs to, such as 'site-0' for 'site-0.2'. */
 export function instanceOf(place: string): string {
   return place.replace(/\.\d+$/, '');
 }
@@ -63,18 +66,18 @@ function placeOf({ labels }: Pick<Labelled, 'labels'>): string {
 
 export class Places {
   readonly #self: Self;
-  /** Of containers that serve or are to, by instance. */
+  /** The address key of each instance's current or future active container. */
   #serving: ReadonlyMap<string, string> = new Map();
-  /** Descriptions that containers which serve were made from, by instance. */
+  /** The spec hash of each instance's active container. */
   #specs: ReadonlyMap<string, string> = new Map();
-  /** Places that have a container, by instance. */
+  /** The address keys that are in use by a container, by instance. */
   #taken: ReadonlyMap<string, ReadonlySet<string>> = new Map();
 
   constructor(self: Self) {
     this.#self = self;
   }
 
-  /** Takes in what the engine has now. */
+  /** Updates the state from the engine's current container list. */
   follow(containers: readonly Labelled[]): void {
     const serving = new Map<string, string>();
     const next = new Map<string, string>();
@@ -91,7 +94,7 @@ export class Places {
       serving.set(instance, place);
       specs.set(instance, container.labels[label.spec] ?? '');
     }
-    // One that is made anew after its container was removed must not get the address of one that still ends its connections.
+    // An instance without an active container must not reuse the address of one that is still draining.
     for (const [instance, places] of taken)
       if (!serving.has(instance))
         serving.set(instance, next.get(instance) ?? freeAmong(instance, places) ?? instance);
@@ -100,17 +103,17 @@ export class Places {
     this.#taken = taken;
   }
 
-  /** Of the container that serves, or is to. */
+  /** Returns the address key of an instance's current or future active container. */
   of(instance: string): string {
     return this.#serving.get(instance) ?? instance;
   }
 
-  /** For one more container; null: too many are there already. */
+  /** Returns a free address key for one more container, or null if the instance already has too many. */
   free(instance: string): string | null {
     return freeAmong(instance, this.#taken.get(instance) ?? new Set());
   }
 
-  /** All that have a container, or are to have one. */
+  /** Returns all of an instance's address keys that have a container or are about to. */
   all({
     instance: name,
     replacement,

@@ -1,15 +1,17 @@
 /**
- * Lines of a container's hosts file that lead plain names of services, such as `db`, to their own addresses. Pure.
+ * Builds the hosts file lines that map short service names, such as `db`, to service addresses. No side effects.
  *
- * Names that other lines have stay with those. So do names that mean a service of the container's own project: where the engine
- * answers for one there is no line at all, since the file comes before DNS.
+ * Names that appear on other lines are skipped, and services in the container's own project take precedence. A name
+ * that Docker's DNS resolves gets no line, because the hosts file would override DNS.
  */
 import type { DesiredInstance, ServiceRoute } from '../api.ts';
 
-/** Names that distributions give to addresses of IPv6. */
+/** Names that Linux distributions reserve for IPv6 addresses. */
 const othersNames = ['ip6-localnet', 'ip6-mcastprefix', 'ip6-allnodes', 'ip6-allrouters'];
 
-/** `own`: the container's host name, and lines of the file that are not about services. */
+/**
+ * Builds the lines for short service names. `own` contains the container's hostname and the file's non-service lines.
+ */
 export function plainNames(
   routes: readonly ServiceRoute[],
   own: { readonly hostname: string; readonly lines: readonly string[] },

@@ -1,9 +1,11 @@
 /**
- * The docker plugin: this host's containers, network, images and their state. Read `diff.ts` first; what is in which file:
- * engine (connection), network and subnets, images with registry and image-export, containers with lifecycle and tasks (doing),
- * spec with settings, namespaces and host-parts (what the engine is asked), joined (what shares the network of another container),
- * observe with health (seeing), exclusive with gates, gate-processes and restarts (what runs under a lease), sessions (logs,
- * exec).
+ * The docker plugin, which manages this host's containers, networks and images and reports their state. Start reading
+ * at `diff.ts`, which decides what to do.
+ *
+ * `engine.ts` is the connection to Docker. `containers.ts`, `lifecycle.ts` and `tasks.ts` carry out the actions, and
+ * `spec.ts` builds the create options. `observe.ts` and `health.ts` track the actual state. `exclusive.ts` and
+ * `gates.ts` handle containers that run under a lease. `network.ts` and `images.ts` cover networks and images, and
+ * `sessions.ts` provides logs and exec.
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -56,20 +58,27 @@ import { Turns } from './turns.ts';
 import { Volumes } from './volumes.ts';
 
 export interface RunningDocker extends RunningPlugin {
-  /** For operations: logs, exec, images, state of the engine. */
+  /** Gives the daemon access to logs, exec, images and the engine's state. */
   readonly runtime: ContainerRuntime;
-  /** The fact that was last published. */
+  /** Returns the most recently published status fact. */
   facts(): InstancesFact;
-  /** Of now: known before anything was published. */
+  /** Returns the engine's current state, which is available before any status fact is published. */
   engineState(): EngineState;
   readonly exclusive: ExclusiveControl;
-  /** Ends what this host ran as another member; resolves with the names of those containers. Rejects as the engine does. */
+  /**
+   * Removes the containers of this host's previous identities and resolves to their names. Rejects if an engine call
+   * fails.
+   */
   endFormerLife(): Promise<readonly string[]>;
-  /** Members that this host was, as far as something of theirs was found. */
+  /** Returns this host's previous identities, as far as their containers were found. */
   formerHosts(): readonly FormerHost[];
-  /** Addresses of containers by place (see `places.ts`), also of those that are about to be made. */
+  /**
+   * Returns container addresses by address key (see `places.ts`), including those of containers about to be created.
+   */
   addresses(): Readonly<Record<string, string>>;
-  /** Of the networks that services share here; null: the engine has not said yet. */
+  /**
+   * Returns the bridges of the networks that services share on this host, or null until the engine has reported them.
+   */
   sharedBridges(): readonly string[] | null;
 }
 
@@ -77,7 +86,9 @@ export interface DockerPlugin extends Plugin<DockerConfig> {
   start(context: PluginContext, config: DockerConfig): Promise<RunningDocker>;
 }
 
-/** `forwarding`: what leads fixed ports to containers; without it the engine publishes them. */
+/**
+ * Creates the docker plugin. `forwarding` forwards fixed ports to containers; without it, the engine publishes them.
+ */
 export function dockerPlugin(forwarding: () => PortForwarding | null = () => null): DockerPlugin {
   return {
     name: 'docker',
@@ -107,7 +118,7 @@ interface Parts {
   readonly past: Past;
 }
 
-/** Needs no engine: with none, or a hung one, the plugin waits for it. */
+/** Starts the plugin. This succeeds even if the engine is down or hung; the plugin then waits for it. */
 async function start(
   context: PluginContext,
   config: DockerConfig,
@@ -250,13 +261,17 @@ async function lookAround(parts: Around): Promise<void> {
   const { network, context, view } = parts;
   await parts.volumes.look();
   parts.observer.changed();
-  // Containers that are only held ready use no network, so that a clean-up takes it; the first start would fail.
+  // Standby containers do not count as using the network, so a prune can remove it, and their first start would then
+  // fail.
   if ((view()?.instances.length ?? 0) > 0 && !(await network.isThere()))
     context.requestReconcile(`network ${network.name} is gone`);
   await collectGarbage(parts);
 }
 
-/** `takeLocal` puts a layer into the blob plane where another local image has it: such a layer need not cross the network. */
+/**
+ * Opens the built-in registry. `takeLocal` copies a layer from another local image into the blob store, which avoids
+ * downloading it.
+ */
 async function openRegistry(
   context: PluginContext,
   takeLocal: (hash: Hash, signal: AbortSignal) => Promise<void>,
@@ -304,7 +319,7 @@ const filterOf = ({ clusterId, hostId }: PluginContext['self']): readonly string
 const repositoryOf = ({ clusterId, hostId }: PluginContext['self']): string =>
   `trellis.internal/${clusterId.slice(0, 8)}-${hostId.slice(0, 4)}`;
 
-/** Until it has worked. */
+/** Wraps a function so that it runs on each call until it has succeeded once. */
 function once(work: () => Promise<void>): () => Promise<void> {
   let isDone = false;
   return async () => {
@@ -313,7 +328,10 @@ function once(work: () => Promise<void>): () => Promise<void> {
   };
 }
 
-/** Nobody waits for these: a fault is told when the turn of the instance has come, and the image is asked for again. */
+/**
+ * Pulls upcoming images in the background. Errors are only logged; they are reported when the instance's rollout step
+ * pulls the image again.
+ */
 function fetchAhead(
   { engine, images, context }: Pick<Parts, 'engine' | 'images' | 'context'>,
   { instances }: DesiredView,
@@ -327,7 +345,10 @@ function fetchAhead(
   }
 }
 
-/** `view` is asked at every decision: it may change while this runs. */
+/**
+ * Removes unused images, networks and files. `view` is called for every decision, because the desired state may change
+ * in the meantime.
+ */
 async function collectGarbage(
   parts: Pick<Parts, 'images' | 'hosts' | 'surroundings' | 'containers' | 'observer' | 'past'> & {
     context: PluginContext;
@@ -335,7 +356,7 @@ async function collectGarbage(
   },
 ): Promise<void> {
   const { view, images, observer } = parts;
-  // Before the first view everything would look unused.
+  // Until the first desired state arrives, everything would look unused.
   if (view() === null) return;
   const desired = (): readonly DesiredInstance[] => view()?.instances ?? [];
   await parts.containers.tidyCommands({ instances: desired() });
@@ -359,7 +380,10 @@ async function collectGarbage(
   await parts.past.keepOnly(isHere);
 }
 
-/** Everything of ours on this engine and in the state directory. Rejects ENGINE_UNREACHABLE. */
+/**
+ * Removes everything that Trellis created in this engine and in the state directory. Rejects with ENGINE_UNREACHABLE if
+ * the engine is down.
+ */
 async function purge(
   parts: Parts,
   { self, stateDir }: PluginContext,
@@ -404,7 +428,7 @@ function isBehindClosedGate(
   return lease !== undefined && !gates.isOpen(lease);
 }
 
-/** Of one container; see `logs` for `isClosed`. */
+/** Reads one container's log as lines. See `logs` for `isClosed`. */
 async function* linesOf(
   engine: Engine,
   containerId: string,
@@ -441,7 +465,7 @@ function runtimeOf({
         try {
           yield* linesOf(engine, containerId, options, isClosed(containerId));
         } catch (error) {
-          // The container was made anew a moment ago, and its lines are among the former ones.
+          // The container was just recreated, and its lines are now among the saved ones.
           if (!(error instanceof PluginError) || error.code !== 'NOT_FOUND') throw error;
         }
       };
@@ -482,7 +506,10 @@ function runtimeOf({
   };
 }
 
-/** A command in a frozen container would hang until it is thawed. */
+/**
+ * Builds the error for an exec in a container whose lease is held elsewhere. A command in a frozen container would hang
+ * until it is thawed.
+ */
 function notHeld(containerId: string): PluginError {
   const reason = 'its lease is not held on this host, so nothing may run in it';
   return new PluginError(
@@ -492,7 +519,7 @@ function notHeld(containerId: string): PluginError {
   );
 }
 
-/** Taking a layer from a local image is a short cut: when it fails, it is fetched. */
+/** Reusing a layer from a local image is only an optimization. If it fails, the layer is downloaded. */
 function ignoreLocal(context: PluginContext): (error: unknown) => void {
   return (error) => context.log.debug('docker.local-layer', { reason: reasonOf(error) });
 }

@@ -3,7 +3,10 @@ import type { Observed, Wanted } from './diff.ts';
 import { label } from './labels.ts';
 import { unpublished } from './published.ts';
 
-/** Of containers that run and were made for another address, which is no reason to make them anew. */
+/**
+ * Reports running containers whose ports were published on a different host address. They are not recreated
+ * automatically.
+ */
 export function unpublishedPorts(
   wanted: readonly Wanted[],
   containers: readonly Observed[],

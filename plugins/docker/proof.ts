@@ -1,4 +1,7 @@
-/** Has a new container prove that it serves: looks at it until it has for long enough, is given up, or is wanted no more. */
+/**
+ * Runs the trial of a new container: polls it until it has been ready for long enough, has failed, or is no longer
+ * desired.
+ */
 import type { DesiredInstance, PluginContext } from '../api.ts';
 import { type Engine, pause } from './engine.ts';
 import { type Expected, lookAt } from './serving.ts';
@@ -6,27 +9,30 @@ import { Trial } from './trial.ts';
 
 const lookMs = 200;
 
-/** `startedAt`: it serves since then. `unwanted`: nothing is said of it. */
+/**
+ * The result of a trial. `startedAt` is the start time of the successful run, and 'unwanted' means that the trial was
+ * canceled without a result.
+ */
 export type Outcome = { readonly refusal: string } | { readonly startedAt: string } | 'unwanted';
 
 export interface Candidate {
   readonly instance: DesiredInstance;
-  /** Identifier or name. */
+  /** The container's ID or name. */
   readonly container: string;
   readonly expected: Expected;
-  /** Is it to be tried still? */
+  /** Whether the trial should continue. */
   isWanted(): boolean;
-  /** False: nobody would send traffic to it yet. */
+  /** Whether the container is eligible to receive traffic yet. */
   isReady(): boolean;
-  /** Nothing else serves: it need not be watched before it gets traffic. */
+  /** Whether no other container is serving, in which case the observation period is skipped. */
   isAlone(): boolean;
-  /** Called when it begins to serve, when it does so no more, and when the reason for that is another one. */
+  /** Called when the container becomes ready, stops being ready, or is not ready for a new reason. */
   onState(state: 'starting' | 'watched', fault: string | null): void;
-  /** Called when its program has ended and the engine leaves it at that. */
+  /** Called when the container has exited and the engine will not restart it. */
   onOver(): Promise<void>;
 }
 
-/** Rejects as the engine does, and with the signal. */
+/** Runs the trial. Rejects if an engine call fails or the signal aborts. */
 export async function prove(
   candidate: Candidate,
   { engine, context }: { readonly engine: Engine; readonly context: Pick<PluginContext, 'clock'> },
@@ -34,7 +40,7 @@ export async function prove(
 ): Promise<Outcome> {
   const { instance, container, expected } = candidate;
   const { healthTimeoutMs = 0, watchMs = 0 } = instance.replacement ?? {};
-  // Within its start period nobody holds a bad answer against it.
+  // Failed checks do not count during the start period, so allow at least that long.
   const limitMs = Math.max(healthTimeoutMs, instance.health?.startPeriodMs ?? 0);
   const nowMs = (): number => context.clock.monotonicMs();
   const trial = new Trial({ watchMs, untilMs: nowMs() + limitMs });
@@ -43,7 +49,7 @@ export async function prove(
     signal.throwIfAborted();
     if (!candidate.isWanted()) return 'unwanted';
     const look = await lookAt(engine, instance, { container, expected });
-    // The container may have been ended on purpose while the engine answered.
+    // Check again, because the container may have been stopped on purpose during the inspection.
     if (!candidate.isWanted()) return 'unwanted';
     if (look === null) throw new Error(`the new container of ${instance.instance} was removed`);
     const verdict = trial.judge(look, nowMs());

@@ -1,9 +1,10 @@
 /**
- * Fixed ports that the engine publishes: those that no rules of ours can lead to a container. Label `trellis.bind` says how a
- * container was made: its own address and these ports. Pure.
+ * Determines which fixed ports the engine must publish because Trellis cannot forward them with its own rules. The
+ * `trellis.bind` label records a container's address and those ports. No side effects.
  *
- * An address of the host that comes or goes makes no container anew, because everything would be gone that was written beside its
- * mounts: rules lead new addresses to old containers, and where there are none an operator is told.
+ * Adding or removing a host address never recreates a container, because that would lose everything written outside its
+ * mounts. Forwarding rules route new addresses to existing containers, and where that is not possible, the operator is
+ * notified.
  */
 import { isHostAddress } from '../../crdt/addresses/host-address.ts';
 import type { PortReach, ServicePort } from '../../crdt/objects.ts';
@@ -11,16 +12,19 @@ import { hasOwnAddress } from '../../crdt/containers/shared-namespaces.ts';
 import type { DesiredInstance, FixedPort, PortForwarding } from '../api.ts';
 
 export interface Publishing {
-  /** Where members reach this host. */
+  /** The address at which other cluster members reach this host. */
   readonly advertise: string;
-  /** Null: there are no rules of ours. */
+  /** The port forwarding provider, or null if Trellis has no forwarding rules here. */
   readonly forwarding: PortForwarding | null;
-  /** An engine does not start what it is to publish at an address that its host does not have. Absent: this host has all. */
+  /**
+   * Whether this host has an address. The engine cannot start a container that publishes a port on a missing address.
+   * Defaults to true for all addresses.
+   */
   readonly isHere?: (address: string) => boolean;
 }
 
 export interface PublishedPort {
-  /** As the engine writes it, e.g. '80/tcp'. */
+  /** The container port in Docker's notation, such as '80/tcp'. */
   readonly key: string;
   readonly hostIp: string;
   readonly hostPort: number;
@@ -36,7 +40,7 @@ export function published(instance: DesiredInstance, publishing: Publishing): Pu
   );
 }
 
-/** Of an instance; with what the view says of such a port elsewhere. */
+/** Returns an instance's fixed host ports, with where each can be reached from. */
 export function fixedPortsOf({
   ports,
   publish,
@@ -45,7 +49,7 @@ export function fixedPortsOf({
   port: ServicePort;
   fixed: FixedPort;
 }[] {
-  // In the network of its host its ports are there already, and without an address nothing can lead to it.
+  // A container on the host's network needs no forwarding, and one without an address cannot be forwarded to.
   if (!hasOwnAddress(settings)) return [];
   return ports.flatMap((port) => {
     const reach: PortReach | 'host' = publish?.[port.name] ?? 'host';
@@ -55,7 +59,7 @@ export function fixedPortsOf({
   });
 }
 
-/** Label `trellis.bind`. */
+/** Builds the value of the `trellis.bind` label. */
 export function bindOf(
   instance: DesiredInstance,
   { address, ...publishing }: Publishing & { address: string },
@@ -64,7 +68,7 @@ export function bindOf(
   return [address, ...ports.toSorted()].join(' ');
 }
 
-/** Why a container that was made with the label `had` cannot be kept; null: it can. */
+/** Returns why a container with the `trellis.bind` label `had` must be recreated, or null if it can be kept. */
 export function bindFault(
   had: string | undefined,
   { bind, instance }: { readonly bind: string; readonly instance: DesiredInstance },
@@ -81,7 +85,10 @@ export function bindFault(
   return isWider ? 'its ports are open to too many' : null;
 }
 
-/** Ports that the engine should publish for a container and does not, because it was made for another address. */
+/**
+ * Returns the ports that the engine should publish for a container but does not, because it was created for a different
+ * address.
+ */
 export function unpublished(had: string | undefined, bind: string): string[] {
   const ports = new Set((had ?? '').split(' '));
   return bind

@@ -1,4 +1,6 @@
-/** Why an image could not be pulled, in words for people: what engines say of it names sockets and requests. Pure. */
+/**
+ * Translates image pull errors, which talk about sockets and HTTP requests, into messages for users. No side effects.
+ */
 
 import { PluginError } from '../api.ts';
 import { imageUnavailable, reasonOf } from './errors.ts';
@@ -11,7 +13,7 @@ function registry(text: string): string {
 
 const noSpace = 'no space is left for it';
 
-/** The first that fits counts: an answer of a registry may name its address, too. */
+/** Known pull errors. The first match wins, because a registry's response may also contain connection details. */
 const faults: readonly (readonly [RegExp, (text: string) => string])[] = [
   [/no space left on device/i, () => noSpace],
   [
@@ -42,27 +44,38 @@ const faults: readonly (readonly [RegExp, (text: string) => string])[] = [
   ],
 ];
 
-/** Null: it is in no words that are known. */
+/** Returns a readable message for a known pull error, or null for an unknown one. */
 export function pullFaultWords(said: string): string | null {
   return faults.find(([pattern]) => pattern.test(said))?.[1](said) ?? null;
 }
 
-/** The only fault of a host itself that a pull from the cluster may meet; null: another one. */
+/**
+ * Returns a readable message if the disk is full, the only local cause for a failed pull from the cluster. Null for
+ * other errors.
+ */
 export function spaceWords(said: string): string | null {
   return /no space left on device/i.test(said) ? noSpace : null;
 }
 
-/** Is the disk full? Another pull would fetch everything again and fail in the same way, until somebody makes room. */
+/**
+ * Whether a pull failed because the disk is full. A retry would download everything again and fail the same way until
+ * space is freed.
+ */
 export function isForSpace(reason: string | null): boolean {
   return reason?.endsWith(noSpace) === true;
 }
 
-/** The same fault says the same each time: without the port that the engine happened to ask from. */
+/**
+ * Removes the engine's ephemeral source port from an error, so that the same problem always produces the same message.
+ */
 export function withoutOwnPort(said: string): string {
   return said.replaceAll(/\b(read|write) (tcp|udp) \S+->/g, '$1 $2 ');
 }
 
-/** `wordsFor`: of what an engine says of a registry. The one that hands out the cluster's images is ours, and nobody's business. */
+/**
+ * Converts a pull error to IMAGE_UNAVAILABLE. `wordsFor` translates the engine's registry errors. The built-in registry
+ * is an implementation detail, so its secret path is removed.
+ */
 export function toUnavailable(
   image: string,
   error: unknown,
@@ -81,7 +94,7 @@ export function toUnavailable(
     : imageUnavailable(image, words, error, said);
 }
 
-/** The path of our registry must not get into logs and messages. */
+/** Removes the built-in registry's secret path, which must not appear in logs or messages. */
 export function withoutSecret(text: string): string {
   return text.replaceAll(/(127\.0\.0\.1:\d+\/)[0-9a-f]{32}/g, '$1…');
 }

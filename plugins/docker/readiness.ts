@@ -1,12 +1,13 @@
 /**
- * Says whether the containers under a lease could be started on this host now, from what the daemon wants and what was last seen. Pure.
+ * Determines whether a lease's containers could start on this host now, from the desired state and the last observed
+ * state. No side effects.
  */
 import type { DesiredInstance, DesiredView } from '../api.ts';
 import { joinedIds, joinedText, needsOneOf } from './joined.ts';
 import { label } from './labels.ts';
 import { bindFault } from './published.ts';
 
-/** An instance's container, as it was last seen. */
+/** The last observed state of an instance's container. */
 export interface SeenContainer {
   readonly id: string;
   readonly labels: Readonly<Record<string, string>>;
@@ -14,11 +15,11 @@ export interface SeenContainer {
   readonly state: string;
 }
 
-/** The wishes of the daemon, and the containers as they were last seen. */
+/** Access to the desired state and the last observed containers. */
 export interface Known {
   view(): DesiredView | null;
   seen(instance: string): SeenContainer | null;
-  /** Address and ports with which the instance's container is to be made here. */
+  /** Returns the address and ports that the instance's container should have on this host. */
   bindOf(instance: DesiredInstance, view: DesiredView): string;
 }
 
@@ -26,7 +27,10 @@ export function instancesOf(lease: string, view: DesiredView): DesiredInstance[]
   return view.instances.filter(({ exclusive }) => exclusive?.lease === lease);
 }
 
-/** See `ExclusiveControl`. `faultMs`: a container that could not be made for so long is not waited for. */
+/**
+ * Implements `ExclusiveControl.isReadyButForFaults`. A container whose creation has been failing for `faultMs` is no
+ * longer waited for.
+ */
 export function isReadyButForFaults(
   lease: string,
   parts: Known & { readonly failingMs: (instance: string) => number },
@@ -48,7 +52,10 @@ export function isReadyButForFaults(
   );
 }
 
-/** See `ExclusiveControl`. `later`: why this host need not get ready yet, if so. */
+/**
+ * Implements `ExclusiveControl.unpreparedReason`. `later` is the reason why preparation is deferred on this host, if it
+ * is.
+ */
 export function unpreparedReason(
   lease: string,
   parts: Known & {
@@ -58,7 +65,7 @@ export function unpreparedReason(
 ): string | null {
   const view = parts.view();
   const wanted = view === null ? [] : instancesOf(lease, view);
-  // Storage that nothing follows is held for itself.
+  // A storage can hold a lease by itself, without any instances.
   const isKnown = wanted.length > 0 || view?.storage?.some((storage) => storage.lease === lease);
   if (view === null || isKnown !== true) return 'this host has not been told to hold it ready';
   for (const instance of wanted) {
@@ -78,7 +85,7 @@ export function unpreparedReason(
   return null;
 }
 
-/** The container was made for the instance as it is wanted now, and for the containers that it shares something with. */
+/** Whether the container matches the instance's current spec and the containers whose namespaces it shares. */
 export function fits(
   instance: DesiredInstance,
   { labels }: SeenContainer,

@@ -1,9 +1,9 @@
 /**
- * A read-only image registry on loopback over the blob store: how an engine gets an image that the cluster holds.
+ * A read-only image registry on loopback, backed by the blob store. The engine pulls cluster images from it.
  *
- * The engine pulls by digest and asks for exactly the layers it lacks; each is fetched from other hosts at that moment
- * (the blob plane shares, resumes and verifies transfers), and the engine verifies every digest again. Only what was
- * offered is served, under a path that other users of this machine cannot guess. See ADR 3.
+ * The engine pulls by digest and requests only the layers that it is missing. Each is then fetched from other hosts
+ * (the blob store shares, resumes and verifies transfers), and the engine verifies every digest again. Only offered
+ * images are served, under a path that other local users cannot guess. See ADR 3.
  */
 import { randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
@@ -19,13 +19,13 @@ import { readJson, writeFileAtomic } from './files.ts';
 
 export const manifestMediaType = 'application/vnd.oci.image.manifest.v1+json';
 
-/** Beyond this many connections new ones are refused; an engine opens about four per pull. */
+/** The maximum number of open connections. An engine opens about four per pull. */
 const connectionsMax = 64;
 
 export interface Offer {
-  /** As the engine must name it: '127.0.0.1:PORT/SECRET@sha256:...'. */
+  /** The reference that the engine must pull: '127.0.0.1:PORT/SECRET@sha256:...'. */
   readonly reference: string;
-  /** Ends the offer. Idempotent. */
+  /** Stops serving the image. Safe to call more than once. */
   withdraw(): void;
 }
 
@@ -35,7 +35,7 @@ export class Registry {
   readonly #server: Server;
   readonly #name: string;
   readonly #port: number;
-  /** Hash to how many offers name it, per kind. */
+  /** How many offers refer to each manifest and each content blob. */
   readonly #manifests = new Map<Hash, number>();
   readonly #contents = new Map<
     Hash,
@@ -56,7 +56,7 @@ export class Registry {
     this.#port = parts.port;
   }
 
-  /** Listens on the port of last time, or on another when that is taken. */
+  /** Starts the registry on the port that it used last time, or on another one if that is in use. */
   static async open(options: {
     fetch: Blobs['fetch'];
     log: PluginContext['log'];
@@ -72,7 +72,8 @@ export class Registry {
     const server = createServer((request, response) => handle(request, response));
     server.maxConnections = connectionsMax;
     server.requestTimeout = 30_000;
-    // Engines try TLS first. Those with containerd's image store go on without it only after an answer that is HTTP.
+    // Engines try TLS first. With the containerd image store, they fall back to plain HTTP only after receiving an HTTP
+    // response.
     server.on('clientError', (_, socket) => {
       if (socket.writable) socket.end('HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n');
       else socket.destroy();
@@ -88,7 +89,7 @@ export class Registry {
     return registry;
   }
 
-  /** Serves one image until withdrawn. */
+  /** Serves one image until the offer is withdrawn. */
   offer(image: {
     manifest: Hash;
     contents: readonly Hash[];
@@ -208,7 +209,9 @@ async function sendFile(
   await pipeline(createReadStream(path, { start, end }), response);
 }
 
-/** One range of the form 'bytes=a-b', 'bytes=a-' or 'bytes=-n'; anything else is ignored, as HTTP allows. */
+/**
+ * Parses a single range of the form 'bytes=a-b', 'bytes=a-' or 'bytes=-n'. Anything else is ignored, as HTTP allows.
+ */
 export function parseRange(
   header: string | undefined,
   size: number,

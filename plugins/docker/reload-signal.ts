@@ -1,4 +1,4 @@
-/** Tells the program of a container that its files have new content: by a signal, or by a command that runs beside it. */
+/** Tells a container's process to reload its files, with a signal or by running a command in the container. */
 import { readFile } from 'node:fs/promises';
 import type { ContainerFiles } from '../files-api.ts';
 import type { Engine } from './engine.ts';
@@ -8,7 +8,7 @@ import { exec } from './sessions.ts';
 const commandMsMax = 60_000;
 const outputCharsMax = 4_000;
 
-/** Returns why the program has not taken it; null: nothing is known against it. Rejects as the engine does. */
+/** Triggers the reload. Returns why it failed, or null if no failure is known. Rejects if an engine call fails. */
 export async function tellToReload(
   engine: Engine,
   container: { readonly id: string; readonly pid: number },
@@ -16,7 +16,8 @@ export async function tellToReload(
   signal: AbortSignal,
 ): Promise<string | null> {
   if (typeof reload !== 'string') return await runCommand(engine, container.id, reload, signal);
-  // Docker takes any signal that it sends for a stop by hand, and from then on starts that container no more by itself (moby#41302).
+  // Signal the process directly if possible. Docker treats any signal that it sends as a manual stop, and then no
+  // longer restarts the container automatically (moby#41302).
   if (await isProcessOf(container)) process.kill(container.pid, `SIG${reload}`);
   else
     await engine.call(`send ${reload} to a container`, (abortSignal) =>
@@ -25,7 +26,7 @@ export async function tellToReload(
   return null;
 }
 
-/** False also where the engine's processes are not those that this daemon sees, or may signal. */
+/** Whether the PID belongs to this container. False if the daemon cannot see or signal the engine's processes. */
 async function isProcessOf({ id, pid }: { id: string; pid: number }): Promise<boolean> {
   if (pid <= 1 || process.getuid?.() !== 0) return false;
   const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '');

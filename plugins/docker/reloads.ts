@@ -1,6 +1,7 @@
 /**
- * New content for containers that go on running. An instance gets it in its turn, as it would get a new container: the content is
- * written, the program is told, and it has to go on serving. If it does not, it gets the former content back and the revision is refused.
+ * Updates the files of running containers without recreating them. Each instance is updated in its own rollout step:
+ * the content is written, the process is told to reload, and it must stay ready. If it does not, the previous content
+ * is restored and the revision is marked as failed.
  */
 import type { DesiredInstance, DesiredView, PluginContext } from '../api.ts';
 import { PluginError } from '../api.ts';
@@ -21,9 +22,11 @@ import { Trial } from './trial.ts';
 import type { Tries } from './tries.ts';
 
 const lookMs = 200;
-/** A program answers with its former content for a moment after it was told. */
+/**
+ * The minimum observation time, because a process keeps serving its previous content briefly after a reload request.
+ */
 const watchMsMin = 1_000;
-/** After the host or its engine has failed. */
+/** The delay before retrying after a host or engine error. */
 const retryMs = 5_000;
 const toldMax = 100;
 
@@ -39,13 +42,13 @@ interface Parts {
 
 type WithFiles = DesiredInstance & { readonly files: ContainerFiles };
 
-/** The container as it was found before it got other content. */
+/** The container's state before its files were changed. */
 interface Before {
   readonly expected: Expected;
   readonly look: Look | null;
 }
 
-/** `unwanted`: nothing is said of the content. */
+/** The result of a reload. 'unwanted' means that it was canceled without a result. */
 type Outcome = 'serves' | 'unwanted' | { readonly refusal: string };
 
 export class Reloads {
@@ -54,7 +57,7 @@ export class Reloads {
   #wanted: ReadonlyMap<string, DesiredInstance> = new Map();
   readonly #running = new Set<string>();
   readonly #failed = new Map<string, { readonly error: unknown; readonly atMs: number }>();
-  /** For the next reconcile to report. */
+  /** Changes for the next reconcile to report. */
   readonly #told: string[] = [];
   #stopping = new AbortController();
 
@@ -63,18 +66,21 @@ export class Reloads {
     this.#given = parts.surroundings.given;
   }
 
-  /** Gives up what is under way; the next daemon finds it by the record. */
+  /** Aborts the reloads in progress. The next daemon resumes them from their records on disk. */
   stop(): void {
     this.#stopping.abort();
     this.#stopping = new AbortController();
   }
 
-  /** Names of the containers that are being reloaded. */
+  /** Returns the names of the containers that are being reloaded. */
   pending(): readonly string[] {
     return [...this.#running].flatMap((name) => this.#wanted.get(name)?.containerName ?? []);
   }
 
-  /** Undoes changes by hand, and begins the reloads whose turn it is. `isBusy`: other work is under way on that container. */
+  /**
+   * Reverts manual file changes and starts the reloads that are due. `isBusy` says whether another task is working on a
+   * container.
+   */
   async look(
     { view, containers }: { view: DesiredView; containers: readonly Observed[] },
     batch: Batch,
@@ -99,7 +105,8 @@ export class Reloads {
         batch.failures.push({ item: made.instance, code, message, details, isTransient: true });
       }
     }
-    // Work under way may be making a container of a description that is wanted no more.
+    // Clean up only when idle, because a running task may be creating a container from a spec that is no longer
+    // desired.
     if (view.isEarly !== true && !view.instances.some((one) => isBusy(one.containerName)))
       await this.#given.keepOnly([...view.instances, ...containers.map(describedBy)]);
   }
@@ -113,7 +120,7 @@ export class Reloads {
         await this.#given.note(instance, { ...taken, revision });
       return;
     }
-    // A container that goes back to content which it has had needs no turn.
+    // Reverting to the content that the container already had does not need a rollout step.
     const isBack = taken?.hash === instance.files.hash;
     if (!isBack && (replacement?.mayBegin === false || this.#parts.tries.isRefused(instance)))
       return;
@@ -126,12 +133,12 @@ export class Reloads {
     void this.#reload(instance, container);
   }
 
-  /** Behind a closed gate a container may be frozen. */
+  /** Whether the container can be queried. Behind a closed cgroup gate it may be frozen. */
   #mayAsk({ exclusive }: DesiredInstance): boolean {
     return exclusive === undefined || this.#parts.gates.isOpen(exclusive.lease);
   }
 
-  /** Never rejects. */
+  /** Runs one reload in the background. Never rejects. */
   async #reload(instance: WithFiles, container: Observed): Promise<void> {
     const { context, situations, onChange } = this.#parts;
     const { instance: name } = instance;
@@ -151,7 +158,7 @@ export class Reloads {
     }
   }
 
-  /** Returns what was done, for people; null: nothing lasting. */
+  /** Applies the new content. Returns a description of the change for users, or null if it was canceled. */
   async #change(
     instance: WithFiles,
     container: Observed,
@@ -199,7 +206,10 @@ export class Reloads {
     return { expected, look: await lookAt(engine, instance, { container: id, expected }) };
   }
 
-  /** `startedAt` null: it does not run, and reads its files when it starts. */
+  /**
+   * Tells the process to reload. `startedAt` is null if it is not running, in which case it reads the files when it
+   * starts.
+   */
   async #tell(
     { files }: WithFiles,
     id: string,
@@ -229,10 +239,10 @@ export class Reloads {
     const untilMs = nowMs() + healthTimeoutMs;
     const trial = new Trial({ watchMs: Math.max(watchMs, watchMsMin), untilMs });
     const { expected, look: last } = was;
-    // A program that has served until now gets no time to start: it is given up after a few bad answers.
+    // A process that was ready until now gets no start period, so it fails after a few failed checks.
     if (last?.fault === null && last.startedAt === startedAt)
       trial.judge({ ...last, restarts: 0 }, nowMs());
-    // The trial ends by `untilMs` and its watch at the latest.
+    // The loop ends at the latest after `untilMs` plus the observation time.
     for (;;) {
       signal.throwIfAborted();
       const now = this.#wanted.get(instance.instance);
@@ -243,7 +253,7 @@ export class Reloads {
       if (look.isDone) return 'serves';
       if (!look.isRunning || look.startedAt !== startedAt)
         return { refusal: `it ended after the reload${look.isRunning ? '' : `, ${look.fault}`}` };
-      // Ends of earlier days say nothing of this content.
+      // Ignore earlier restarts, which have nothing to do with this content.
       const verdict = trial.judge({ ...look, restarts: 0 }, nowMs());
       if (verdict === 'serves' || typeof verdict === 'object') return verdict;
       await pause(lookMs, signal);
@@ -255,7 +265,10 @@ export function describedBy({ labels }: Pick<Observed, 'labels'>): Described {
   return { instance: labels[label.instance] ?? '', spec: labels[label.spec] ?? '' };
 }
 
-/** After a try that was cut short nobody knows which content the program has read. */
+/**
+ * Whether the process must be told to reload. After an interrupted attempt it always must, because its loaded content
+ * is unknown.
+ */
 function isToBeTold({ files }: ContainerFiles, before: Taken | null): boolean {
   return files.some(
     ({ onChange, hash }, index) =>

@@ -1,8 +1,9 @@
 /**
- * Replaces a container that serves without an outage: the new one is made and proves itself beside it, then takes over its name, and with
- * that its traffic. Until then the old one is not touched, so that a new one which does not serve does no harm.
+ * Replaces a container without downtime. The new container runs on trial alongside the old one, and then takes over its
+ * name and traffic. The old one is untouched until then, so a new container that fails does no harm.
  *
- * The containers that are there say how far a replacement has come: a next container of the wanted description is carried on with, whoever made it.
+ * The existing containers show a replacement's progress: a `.next` container with the desired spec is reused, even if
+ * an earlier daemon created it.
  */
 import type { DesiredInstance, DesiredView, PluginContext } from '../api.ts';
 import { PluginError } from '../api.ts';
@@ -26,7 +27,10 @@ const words = {
   watched: 'the new one serves, and is watched before it gets traffic',
 } as const;
 
-/** The host stays busy until its rules lead to the new container, so that `--wait` does not end before; but no longer than this. */
+/**
+ * Limits how long the host stays busy until its forwarding rules point to the new container. This keeps `--wait` from
+ * returning too early.
+ */
 const ledAway = { leastMs: 0, rulesMsMax: 10_000 };
 
 interface Parts {
@@ -44,11 +48,11 @@ interface Parts {
 
 export interface SeenState {
   isRunning(containerId: string): boolean;
-  /** False: the container has not passed its check yet, so that it would get no traffic. */
+  /** Whether the container has passed its health check and would therefore receive traffic. */
   isKnownWell(containerId: string): boolean;
 }
 
-/** Makes and starts a container of the instance, whose address and hosts file are kept under `place`. */
+/** Creates and starts a container for the instance, with its address and hosts file stored under the key `place`. */
 export type Make = (instance: DesiredInstance, view: DesiredView, place: string) => Promise<void>;
 
 export class Replacement {
@@ -59,13 +63,16 @@ export class Replacement {
     this.#parts = parts;
   }
 
-  /** Gives up what is under way; containers stay as they are. */
+  /** Aborts the replacements in progress and leaves their containers as they are. */
   stop(): void {
     this.#stopping.abort();
     this.#stopping = new AbortController();
   }
 
-  /** Returns what was done, for people. Rejects when the host or its engine fails, which says nothing of the new description. */
+  /**
+   * Replaces the container and returns a description of the result. Rejects on a host or engine error, which does not
+   * count against the new spec.
+   */
   async run(
     { instance, old, view }: { instance: DesiredInstance; old: Observed; view: DesiredView },
     make: Make,
@@ -80,7 +87,7 @@ export class Replacement {
       await tries.forget(instance);
       outcome = await this.#prove(instance, next, old);
     } catch (error) {
-      // The engine found no program to run in its image, say.
+      // A PROGRAM_FAULT, such as a missing executable in the image, fails the new version.
       if (!(error instanceof PluginError) || error.code !== 'PROGRAM_FAULT') throw error;
       outcome = { refusal: error.message };
     }
@@ -89,7 +96,7 @@ export class Replacement {
       past.replaced(instance.instance, outcome.startedAt);
       await this.#takeOver(instance, next, old);
       situations.settle(instance.instance, null);
-      // Without this a neighbour may ask the old one until its end, and no longer.
+      // If this fails, other containers may keep resolving the old one, but only until it stops.
       await networks.takeNames(old.id).catch((error: unknown) => {
         context.log.warn('docker.names-not-taken', { container: name, reason: reasonOf(error) });
       });
@@ -112,7 +119,7 @@ export class Replacement {
     return all.find(({ names }) => names.includes(nextNameOf(containerName))) ?? null;
   }
 
-  /** Made before the daemon was started anew, or now. */
+  /** Returns the new container, reusing one from before a daemon restart or creating it now. */
   async #nextOf(instance: DesiredInstance, view: DesiredView, make: Make): Promise<Observed> {
     const { lifecycle, places, context } = this.#parts;
     const name = nextNameOf(instance.containerName);
@@ -159,18 +166,19 @@ export class Replacement {
     const own = all.find(({ id }) => id === old.id);
     if (own !== undefined && roleOf(own, this.#parts.context.self) === 'serving') {
       const isRenamed = await this.#rename(old.id, oldNameOf(name, old.id, isTaken));
-      // Docker 20.10 says "not found" also of a container that waits for its next start. That one has no connections to end.
+      // Docker 20.10 also returns "not found" for a container that is waiting to be restarted. It has no connections to
+      // drain, so remove it now.
       if (!isRenamed) await this.#parts.lifecycle.retire(instance.instance, own);
     }
     await this.finish(next);
   }
 
-  /** Gives a next container that has proved itself the name of the one that serves. */
+  /** Renames a new container that passed its trial to the active container's name. */
   async finish(next: Observed): Promise<void> {
     await this.#rename(next.id, servingNameOf(nameOf(next)));
   }
 
-  /** False: the engine does not find it. */
+  /** Renames a container. Returns false if the engine cannot find it. */
   async #rename(id: string, name: string): Promise<boolean> {
     const { engine } = this.#parts;
     try {

@@ -1,44 +1,46 @@
 /**
- * When exclusive containers are started again: the engine's restart policy is off for them, because only a lease may
- * start them, so what ends by itself while its lease is held is started by the plugin, after growing pauses, for as long as
- * the lease is held. Many programs end until their database answers: only one that does not come up for about half a minute,
- * or that the engine refuses, counts as failing on this host. Pure: times come in.
+ * Schedules the restarts of exclusive containers. Docker's restart policy is off for them, because they may only start
+ * under a lease, so the plugin restarts them with backoff while the lease is held. Many processes exit until their
+ * database is available, so a container only counts as failing on this host if it does not come up for about 30 seconds
+ * or the engine refuses to start it. The current time is always passed in.
  */
 
-/** Under which lease and from which description it was started: another one begins anew. */
+/** The lease epoch and spec that a container is started with. A change of either resets its restart history. */
 export interface Attempt {
   readonly epoch: number;
   readonly spec: string;
-  /** Ending sooner than this after its start counts as not having come up, milliseconds. */
+  /** A container that exits within this many milliseconds of its start has failed to come up. */
   readonly startPeriodMs: number;
 }
 
 interface History {
   readonly key: string;
   startedMs: number | null;
-  /** Short runs in a row. */
+  /** The number of consecutive short runs. */
   shortRuns: number;
   dueMs: number;
-  /** Set once it counts as failing here, until a run is long enough. */
+  /** Why the container counts as failing on this host. Cleared once a run lasts long enough. */
   failure: string | null;
 }
 
 export const restartPauseMsMin = 500;
 export const restartPauseMsMax = 30_000;
-/** Short runs in a row after which it counts as failing here: about half a minute, by the pauses between them. */
+/**
+ * A container counts as failing after this many consecutive short runs, which takes about 30 seconds with the backoff.
+ */
 export const shortRunsMax = 7;
 
 export class Restarts {
   readonly #histories = new Map<string, History>();
 
-  /** Call when an instance is being started. */
+  /** Records that an instance is being started. */
   started(instance: string, attempt: Attempt, nowMs: number): void {
     this.#of(instance, attempt).startedMs = nowMs;
   }
 
   /**
-   * Call when an instance does not run although it should. Returns when it may be started, in the clock of `nowMs`: not later
-   * than now means at once.
+   * Call this when an instance should be running but is not. Returns when it may be started, on the same clock as
+   * `nowMs`. A time that is not in the future means immediately.
    */
   dueMs(instance: string, attempt: Attempt, nowMs: number): number {
     const history = this.#of(instance, attempt);
@@ -46,13 +48,15 @@ export class Restarts {
     return history.dueMs;
   }
 
-  /** Whether the instance was started under this attempt, and has not been seen to end since. */
+  /** Whether the instance was started in this attempt and has not been seen to exit since. */
   hasBegun(instance: string, attempt: Attempt): boolean {
     const history = this.#histories.get(instance);
     return history?.key === keyOf(attempt) && history.startedMs !== null;
   }
 
-  /** The engine refuses to start it: seldom a matter of a moment. */
+  /**
+   * Records that the engine refused to start the container. This is rarely temporary, so the longest backoff applies.
+   */
   refused(instance: string, attempt: Attempt, now: { why: string; nowMs: number }): void {
     const history = this.#of(instance, attempt);
     history.startedMs = null;
@@ -60,7 +64,7 @@ export class Restarts {
     history.dueMs = now.nowMs + restartPauseMsMax;
   }
 
-  /** Why it fails here; null: it does not, or has come up by now. */
+  /** Returns why the instance is failing on this host, or null if it is not or has come up by now. */
   failureOf(instance: string, attempt: Attempt, nowMs: number): string | null {
     const history = this.#histories.get(instance);
     if (history?.key !== keyOf(attempt)) return null;
@@ -68,7 +72,7 @@ export class Restarts {
     return ranMs >= attempt.startPeriodMs ? null : history.failure;
   }
 
-  /** Call when an instance was stopped on purpose, or is wanted no more. */
+  /** Clears the history of an instance that was stopped on purpose or is no longer desired. */
   forget(instance: string): void {
     this.#histories.delete(instance);
   }

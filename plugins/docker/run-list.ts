@@ -1,13 +1,13 @@
 /**
- * The tries of one instance, oldest first, from what the engine tells: events as they happen, and its own record of a container for what
- * happened while nobody listened. Both may tell of the same thing, in either order. Pure.
+ * Builds an instance's list of runs, oldest first, from engine events and from the engine's own record of what happened
+ * while the daemon was not listening. Both may report the same start or exit, in either order. No side effects.
  */
 import type { InstanceRun } from '../api.ts';
 
 export type Runs = readonly InstanceRun[];
 
 const runsMax = 20;
-/** An event and the engine's own record of the same thing differ by less. */
+/** An event and the engine's record describe the same occurrence if their times differ by less than this. */
 const sameMs = 2_000;
 const unseen = { exitCode: null, text: 'ended, and nobody saw how' } as const;
 
@@ -30,7 +30,9 @@ export function withEnd(runs: Runs, { at, ...end }: RunEnd): Runs {
   return [...runs, { startedAt: null, endedAt: at, ...end }].slice(-runsMax);
 }
 
-/** Takes over the engine's own record of a container: its last start, and its last end, which may have been before that. */
+/**
+ * Merges the engine's record of a container: its last start and its last exit, which may be earlier than that start.
+ */
 export function withFound(
   runs: Runs,
   found: { readonly startedAt: string; readonly end: RunEnd | null },
