@@ -138,7 +138,7 @@ async function start(
       parts.network.doubt();
       parts.containers.drift.forget();
       observer.relist();
-      context.requestReconcile('the engine is there');
+      context.requestReconcile('connected to the container engine');
     },
     onState: () => observer.changed(),
   });
@@ -264,7 +264,7 @@ async function lookAround(parts: Around): Promise<void> {
   // Standby containers do not count as using the network, so a prune can remove it, and their first start would then
   // fail.
   if ((view()?.instances.length ?? 0) > 0 && !(await network.isThere()))
-    context.requestReconcile(`network ${network.name} is gone`);
+    context.requestReconcile(`network ${network.name} was removed`);
   await collectGarbage(parts);
 }
 
@@ -511,10 +511,10 @@ function runtimeOf({
  * until it is thawed.
  */
 function notHeld(containerId: string): PluginError {
-  const reason = 'its lease is not held on this host, so nothing may run in it';
+  const reason = 'cannot run commands in this container because this host does not hold its lease';
   return new PluginError(
     'CONFLICT',
-    { reason, todo: 'ask on its holder: `trellis lease ls`' },
+    { reason, todo: 'use the host that holds the lease, which `trellis lease ls` shows' },
     `${containerId}: ${reason}`,
   );
 }

@@ -19,8 +19,8 @@ export function unpublishedPorts(
     if (container?.state !== 'running') return [];
     const missing = unpublished(container.labels[label.bind], bind);
     if (missing.length === 0) return [];
-    const reason = `${instance.instance} is not reached at ${missing.join(', ')}, because it was made for another address`;
-    const todo = `run \`trellis service restart ${instance.service}\`, which makes it anew`;
+    const reason = `${instance.instance} is not reachable at ${missing.join(', ')} because its container was created for a different address`;
+    const todo = `run \`trellis service restart ${instance.service}\` to recreate it`;
     return [
       {
         item: instance.instance,

@@ -82,7 +82,7 @@ export function bindFault(
     const only = reach === 'loopback' ? '127.0.0.1' : isHostAddress(reach) ? reach : null;
     return ips.some((ip) => (only === null ? ip === '0.0.0.0' && !isPublic : ip !== only));
   });
-  return isWider ? 'its ports are open to too many' : null;
+  return isWider ? 'its ports are exposed more widely than configured' : null;
 }
 
 /**

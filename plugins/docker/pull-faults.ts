@@ -16,28 +16,29 @@ const noSpace = 'no space is left for it';
 /** Known pull errors. The first match wins, because a registry's response may also contain connection details. */
 const faults: readonly (readonly [RegExp, (text: string) => string])[] = [
   [/no space left on device/i, () => noSpace],
+  [/toomanyrequests|too many requests/i, (text) => `${registry(text)} is rate-limiting requests`],
   [
-    /toomanyrequests|too many requests/i,
-    (text) => `${registry(text)} takes no more requests for now`,
+    /no matching manifest for|no match for platform/i,
+    () => "it was not built for this host's CPU architecture",
   ],
-  [/no matching manifest for|no match for platform/i, () => 'it is made for other processors'],
   [
     /pull access denied|requested access to the resource is denied|insufficient_scope/i,
-    () => 'there is no such image, or it is for those alone who log in with `docker login`',
+    () => 'it does not exist or requires `docker login`',
   ],
   [
     /unauthorized|authentication required|no basic auth credentials/i,
-    (text) => `${registry(text)} wants a login: run \`docker login\` on its hosts`,
+    (text) =>
+      `${registry(text)} requires authentication: run \`docker login\` on the service's hosts`,
   ],
   [
     /manifest unknown|manifest for \S+ not found|name unknown|: not found$/i,
-    () => 'there is no such image',
+    () => 'it does not exist in its registry',
   ],
   [
     /server gave HTTP response to HTTPS client/i,
-    (text) => `${registry(text)} does not speak HTTPS`,
+    (text) => `${registry(text)} does not support HTTPS`,
   ],
-  [/x509: /i, (text) => `${registry(text)} has a certificate that is not trusted`],
+  [/x509: /i, (text) => `${registry(text)} has an untrusted certificate`],
   [
     /dial tcp|proxyconnect|i\/o timeout|TLS handshake timeout|Client\.Timeout|deadline exceeded|connection re(fused|set)|: EOF$/i,
     (text) => `${registry(text)} cannot be reached`,

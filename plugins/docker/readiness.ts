@@ -67,20 +67,21 @@ export function unpreparedReason(
   const wanted = view === null ? [] : instancesOf(lease, view);
   // A storage can hold a lease by itself, without any instances.
   const isKnown = wanted.length > 0 || view?.storage?.some((storage) => storage.lease === lease);
-  if (view === null || isKnown !== true) return 'this host has not been told to hold it ready';
+  if (view === null || isKnown !== true)
+    return 'this host has not been assigned as a standby for it';
   for (const instance of wanted) {
     if (!instance.isEnabled) continue;
     const seen = parts.seen(instance.instance);
     const isThere = seen !== null && fits(instance, seen, view, parts);
     const fault = isThere ? null : parts.faultOf(instance.instance);
-    if (fault !== null) return `${instance.instance} cannot be made: ${fault}`;
+    if (fault !== null) return `cannot create ${instance.instance}: ${fault}`;
     const later = isThere ? undefined : parts.later;
     if (later !== undefined) return later;
-    if (seen === null) return `${instance.containerName} is not made yet`;
-    if (!isThere) return `${instance.containerName} is being made anew`;
+    if (seen === null) return `${instance.containerName} has not been created yet`;
+    if (!isThere) return `${instance.containerName} is being recreated`;
     const { heldBackBy } = instance.exclusive ?? {};
     if (heldBackBy !== undefined)
-      return `${instance.service} is still on ${heldBackBy} as it was before it came under this lease`;
+      return `${instance.service} is still on ${heldBackBy} with its configuration from before it needed this lease`;
   }
   return null;
 }

@@ -50,9 +50,9 @@ async function runCommand(
     const code = await session.exitCode();
     const last = said.trim().split('\n').at(-1)?.trim() ?? '';
     if (code === 0) return null;
-    return shortAnswer(`${command[0]} ended with ${code}${last === '' ? '' : `: ${last}`}`);
+    return shortAnswer(`${command[0]} exited with code ${code}${last === '' ? '' : `: ${last}`}`);
   } catch (error) {
     if (!late.aborted) throw error;
-    return `${command[0]} did not end within ${commandMsMax / 1_000} s`;
+    return `${command[0]} did not finish within ${commandMsMax / 1_000} s`;
   }
 }

@@ -101,7 +101,7 @@ export class Reloads {
           await this.#follow(instance as WithFiles, container);
       } catch (error) {
         const { code = 'INTERNAL', details = {} } = error instanceof PluginError ? error : {};
-        const message = `files of ${made.instance}: ${reasonOf(error)}`;
+        const message = `cannot update the files of ${made.instance}: ${reasonOf(error)}`;
         batch.failures.push({ item: made.instance, code, message, details, isTransient: true });
       }
     }
@@ -144,7 +144,7 @@ export class Reloads {
     const { instance: name } = instance;
     const { signal } = this.#stopping;
     try {
-      situations.settle(name, { state: 'waiting', reason: 'gets new content of its files' });
+      situations.settle(name, { state: 'waiting', reason: 'is reloading its files' });
       const told = await this.#change(instance, container, signal);
       if (told !== null && this.#told.length < toldMax) this.#told.push(told);
       this.#failed.delete(name);
@@ -154,7 +154,7 @@ export class Reloads {
       this.#running.delete(name);
       situations.settle(name, null);
       onChange();
-      if (!signal.aborted) context.requestReconcile(`files of ${name} were worked on`);
+      if (!signal.aborted) context.requestReconcile(`finished updating the files of ${name}`);
     }
   }
 
@@ -170,7 +170,7 @@ export class Reloads {
     await this.#given.fetch(instance);
     if (!this.#mayAsk(instance)) {
       await this.#given.give(instance);
-      return `gave ${containerName} new content`;
+      return `updated the files of ${containerName}`;
     }
     const before = this.#given.takenBy(instance);
     const isTold = isToBeTold(instance.files, before);
@@ -186,7 +186,7 @@ export class Reloads {
     if (outcome === 'serves' || before === null || before.hash === hash) {
       await this.#given.note(instance, { files, hash, revision });
       if (tries.refusalOf(instance.instance)?.revision === revision) await tries.forget(instance);
-      return isTold ? `reloaded ${containerName}` : `gave ${containerName} new content`;
+      return isTold ? `reloaded ${containerName}` : `updated the files of ${containerName}`;
     }
     await this.#given.write(instance, before.files, files);
     await tries.refuse(instance, outcome.refusal);
@@ -196,7 +196,7 @@ export class Reloads {
       hash: before.hash,
       revision: before.revision,
     });
-    return `${containerName} has its former files again: with the new ones it did not serve (${outcome.refusal})`;
+    return `restored the previous files of ${containerName} because it was not ready with the new ones (${outcome.refusal})`;
   }
 
   async #lookBefore(instance: WithFiles, { id, labels }: Observed): Promise<Before> {
@@ -252,7 +252,9 @@ export class Reloads {
       if (look === null) return 'unwanted';
       if (look.isDone) return 'serves';
       if (!look.isRunning || look.startedAt !== startedAt)
-        return { refusal: `it ended after the reload${look.isRunning ? '' : `, ${look.fault}`}` };
+        return {
+          refusal: `the process exited after the reload${look.isRunning ? '' : `, ${look.fault}`}`,
+        };
       // Ignore earlier restarts, which have nothing to do with this content.
       const verdict = trial.judge({ ...look, restarts: 0 }, nowMs());
       if (verdict === 'serves' || typeof verdict === 'object') return verdict;

@@ -23,8 +23,8 @@ import type { Traffic } from './traffic.ts';
 import type { Tries } from './tries.ts';
 
 const words = {
-  starting: 'the new one is starting',
-  watched: 'the new one serves, and is watched before it gets traffic',
+  starting: 'is starting its new container',
+  watched: 'has a new container that is ready and is being monitored before it receives traffic',
 } as const;
 
 /**
@@ -107,11 +107,11 @@ export class Replacement {
     next ??= await this.#find(instance);
     if (next !== null) await lifecycle.remove(next, instance.stopGraceMs);
     if (typeof outcome !== 'object' || !('refusal' in outcome))
-      return `kept ${name}: it is wanted otherwise by now`;
+      return `kept ${name}: the desired configuration changed during the replacement`;
     await tries.refuse(instance, outcome.refusal);
     situations.settle(instance.instance, null);
-    context.requestReconcile(`the new ${name} did not serve`);
-    return `kept ${name}: the new one did not serve (${outcome.refusal})`;
+    context.requestReconcile(`the new container for ${name} did not become ready`);
+    return `kept ${name}: the new container did not become ready (${outcome.refusal})`;
   }
 
   async #find({ containerName }: DesiredInstance): Promise<Observed | null> {
@@ -133,10 +133,10 @@ export class Replacement {
     if (found !== null) await lifecycle.remove(found, instance.stopGraceMs);
     const place = places.free(instance.instance);
     if (place === null)
-      throw new Error(`containers before ${instance.instance} still end their connections`);
+      throw new Error(`previous containers of ${instance.instance} are still draining`);
     await make({ ...instance, containerName: name }, view, place);
     const made = await this.#find(instance);
-    if (made === null) throw new Error(`${name} was removed while it was made`);
+    if (made === null) throw new Error(`${name} was removed while it was being created`);
     return made;
   }
 

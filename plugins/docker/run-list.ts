@@ -9,7 +9,7 @@ export type Runs = readonly InstanceRun[];
 const runsMax = 20;
 /** An event and the engine's record describe the same occurrence if their times differ by less than this. */
 const sameMs = 2_000;
-const unseen = { exitCode: null, text: 'ended, and nobody saw how' } as const;
+const unseen = { exitCode: null, text: 'exited for an unknown reason' } as const;
 
 export interface RunEnd extends Pick<InstanceRun, 'exitCode' | 'text' | 'isOwn'> {
   readonly at: string;
