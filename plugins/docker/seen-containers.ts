@@ -1,6 +1,6 @@
 /**
- * This host's containers as they were last seen, and the questions to the engine that keep them so. Exclusive ones are only ever
- * listed: the engine's answers to everything else may hang behind a closed gate.
+ * Caches the last observed state of this host's containers, and queries the engine to keep it current. Exclusive
+ * containers are only ever listed, because any other call may hang behind a closed cgroup gate.
  */
 import type { ContainerInfo } from 'dockerode';
 import type { PluginContext } from '../api.ts';
@@ -14,23 +14,29 @@ import type { Past } from './past.ts';
 import { besideOf } from './places.ts';
 import { type Seen, engineAnswerOf, toSeen, toSeenListed } from './seen.ts';
 
-/** As many as may be started at one time: the engine answers for one that is being started when that is done. */
+/**
+ * Matches the limit on concurrent starts, because an inspection of a starting container blocks until the start
+ * finishes.
+ */
 const inspectsMax = 16;
-/** Looks at a list for what an event has announced, and the time between two: longer when an engine takes its time. */
+/**
+ * How many times, and how often, to poll the container list until it reflects an event. The interval grows if the
+ * engine is slow.
+ */
 const listLooksMax = 150;
 const quickLooks = 40;
 const listLookMs = 25;
 const slowLookMs = 250;
 
-/** A question to the engine about one container. */
+/** A pending engine query about one container. */
 interface Question {
-  /** The container's state in the list; '' when something has happened since. */
+  /** The container's state in the list, or '' if it has changed since. */
   readonly listed: string;
-  /** By the list alone: see `exclusive.ts`. */
+  /** True to use only the container list instead of an inspection. See `exclusive.ts`. */
   readonly isListed: boolean;
-  /** By the newest event; undefined: there was none. */
+  /** Whether the container is running according to the latest event, or undefined if there was none. */
   isRunning: boolean | undefined;
-  /** Something has happened since it was asked. */
+  /** True if the container has changed since the query was sent. */
   isStale: boolean;
 }
 
@@ -62,7 +68,7 @@ export class SeenContainers {
     this.#past = parts.past;
   }
 
-  /** Asks no more. */
+  /** Stops querying the engine. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -79,19 +85,19 @@ export class SeenContainers {
     this.#all.delete(id);
   }
 
-  /** Events may have been lost: each is asked for again at the next look. */
+  /** Marks all containers for inspection at the next scan, because events may have been lost. */
   doubt(): void {
     for (const [id, seen] of this.#all) this.#all.set(id, { ...seen, listed: '' });
   }
 
-  /** A container in the network of another one has the address of that. */
+  /** Returns a container's address. One that shares another container's network has that container's address. */
   addressOf({ joins, address }: Seen): string | null {
     return joins === null ? address : (this.#all.get(joins)?.address ?? null);
   }
 
   /**
-   * One question per container at a time: answers cannot overtake each other, and a burst of events costs one more
-   * question and not one each. Never rejects.
+   * Refreshes a container's state. Only one query per container runs at a time, so responses stay in order and a burst
+   * of events causes just one more query. Never rejects.
    */
   inspect(id: string, how: Omit<Question, 'isStale'>): Promise<void> {
     const running = this.#inspecting.get(id);
@@ -130,7 +136,10 @@ export class SeenContainers {
     this.#remember(toSeen(info, this.#network, entry.isStale ? '' : entry.listed));
   }
 
-  /** The engine sends an event a moment before its list shows what has happened. */
+  /**
+   * Polls the container list until it matches the latest event. The engine sends events shortly before its list
+   * reflects them.
+   */
   async #listUntilTrue(id: string, entry: Question): Promise<void> {
     for (let looks = 0; looks < listLooksMax && !this.#isStopped; looks++) {
       await this.#listOne(id);
@@ -151,7 +160,7 @@ export class SeenContainers {
     else this.take(info);
   }
 
-  /** As the engine's list has it. */
+  /** Records a container's state from the engine's list. */
   take(info: ContainerInfo): void {
     const wallMs = this.#context.clock.wallMs();
     const before = this.#all.get(info.Id);
@@ -168,7 +177,7 @@ export class SeenContainers {
       this.#past.found(seen.id, seen.labels[label.instance] ?? '', seen.run);
   }
 
-  /** A list does not tell what a check of the engine's has got. Never rejects. */
+  /** Fetches the output of Docker's own health check, which the container list does not include. Never rejects. */
   async askWhy({ id, labels }: EngineEvent): Promise<void> {
     if (!this.#gates.isOpen(labels[label.lease] ?? '')) return;
     try {
@@ -180,7 +189,7 @@ export class SeenContainers {
       const seen = this.#all.get(id);
       if (seen !== undefined) this.#all.set(id, { ...seen, engineAnswer: engineAnswerOf(info) });
     } catch (error) {
-      // The container's gate has closed meanwhile, or it is gone: nobody asks for its health any more.
+      // The container's cgroup gate has closed or the container is gone, so its health no longer matters.
       this.#context.log.debug('docker.inspect-failed', { id, reason: reasonOf(error) });
     }
   }

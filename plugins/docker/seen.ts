@@ -1,4 +1,4 @@
-/** One container as the engine describes it, in our words. Pure. */
+/** Converts the engine's description of a container to the plugin's own representation. No side effects. */
 import type { ContainerInfo, ContainerInspectInfo } from 'dockerode';
 import type { InstanceEnd, InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import { exactMoment } from '../shared/moments.ts';
@@ -6,44 +6,50 @@ import { endOf } from './ends.ts';
 import { withoutMountOptions } from './errors.ts';
 
 export interface FoundRun {
-  /** Exact moments. */
+  /** The run's start and exit times, as exact timestamps. */
   readonly startedAt: string;
   readonly endedAt: string | null;
-  /** Null: it runs again, and the engine has forgotten. */
+  /** The exit code, or null if the container has restarted and the engine no longer has it. */
   readonly exitCode: number | null;
 }
 
-/** Memory of a container between two looks. */
+/** The cached state of a container between scans. */
 export interface Seen {
   readonly id: string;
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly address: string | null;
-  /** Container in whose network it is; null: another or none. */
+  /** The container whose network namespace this one shares, or null if there is none. */
   readonly joins: string | null;
   readonly isOnHostNetwork: boolean;
   readonly state: InstanceFact['state'];
   readonly isRunning: boolean;
-  /** Why it does not run, if not because its program has ended. */
+  /** Why the container is not running, for causes other than its process exiting. */
   readonly reason: string | undefined;
-  /** How its program ended, while it does not run. */
+  /** How the container's process exited, while it is not running. */
   readonly ended: InstanceEnd | null;
-  /** Last start and last end of the program, as the engine keeps them; null: it never ran, or only a list was read. */
+  /** The last start and exit according to the engine. Null if the container never ran or was only listed. */
   readonly run: FoundRun | null;
-  /** The engine is about to start it again by itself. */
+  /** True if the engine is about to restart the container automatically. */
   readonly isLooping: boolean;
   readonly engineHealth: InstanceFact['health'];
-  /** Last answer to the engine's own check, while that is not good; null also where only a list was read. */
+  /**
+   * The last output of Docker's own health check while it is failing. Null otherwise, or if the container was only
+   * listed.
+   */
   readonly engineAnswer: string | null;
   readonly sinceMs: number;
   readonly startedMs: number;
   readonly restarts: number;
   readonly image: string;
-  /** Row of the engine's list when the container was inspected; the same again means nothing changed. */
+  /**
+   * The container's entry in the engine's list at the time of inspection. If it is unchanged, no new inspection is
+   * needed.
+   */
   readonly listed: string;
 }
 
-/** A container as the engine describes it, in our words. */
+/** Converts the result of a container inspection. */
 export function toSeen(info: ContainerInspectInfo, network: string, listed: string): Seen {
   const { State: state } = info;
   const isRunning = state.Running && !state.Restarting && !state.Paused;
@@ -68,8 +74,8 @@ export function toSeen(info: ContainerInspectInfo, network: string, listed: stri
 }
 
 /**
- * The same from a list, which knows neither times nor what is behind words like 'Exited (137) 2 minutes ago'. Times are
- * when we saw it change.
+ * Converts a container list entry, which has no exact times or details beyond a status such as 'Exited (137) 2 minutes
+ * ago'. Times are when the daemon observed the change.
  */
 export function toSeenListed(
   info: ContainerInfo,
@@ -104,7 +110,10 @@ interface Endpoint {
   readonly IPAddress?: string;
 }
 
-/** `network`: the one that rules lead to. What has no way out is in others alone, whose names begin like that. */
+/**
+ * Finds a container's address. `network` is the Trellis bridge network. A container without external access is only on
+ * shared networks, whose names start with that name.
+ */
 function placeOf(
   info: Pick<ContainerInfo, 'NetworkSettings'> & {
     HostConfig?: { NetworkMode?: string | undefined };
@@ -132,7 +141,7 @@ function runOf(state: ContainerInspectInfo['State']): FoundRun | null {
 
 type Situation = Pick<Seen, 'state' | 'reason' | 'ended' | 'isLooping'>;
 
-/** So an engine calls one that it is removing, too. */
+/** The reason for a dead container. The engine also reports a container as dead while removing it. */
 export const deadReason = 'DEAD: the engine could not remove it';
 
 function without(state: Seen['state'], reason?: string): Situation {
@@ -165,7 +174,7 @@ function stateOf({ State: state, HostConfig, Created }: ContainerInspectInfo): S
   });
   const isLooping = state.Restarting;
   const word = isStarted && !isLooping ? 'exited' : 'failed';
-  // The engine could not start it, for a reason that lies outside of it.
+  // The engine could not start the container, for a reason outside the container.
   if (state.Error !== '' && ended.why === undefined)
     return { ...without(word, `ENGINE_REFUSED: ${withoutMountOptions(state.Error)}`), isLooping };
   return { ...without(word), ended, isLooping };
@@ -175,17 +184,17 @@ function healthOf(status: string | undefined): InstanceFact['health'] {
   return status === 'healthy' || status === 'unhealthy' || status === 'starting' ? status : 'none';
 }
 
-/** The last answer of a check that the engine makes by running a command, with all its lines; null: it was good, or there is none. */
+/** Returns the complete output of Docker's last command health check, or null if it passed or there is none. */
 export function engineAnswerOf({ State: { Health: health } }: ContainerInspectInfo): string | null {
   const last = health?.Log?.at(-1);
   if (last === undefined || last.ExitCode === 0 || health?.Status === 'healthy') return null;
   const said = last.Output.trim();
-  // The engine's own words for a check that took too long, or that it could not run.
+  // A negative exit code means that the check timed out or could not run, and the output is the engine's own message.
   if (last.ExitCode < 0) return said;
   return said === '' ? `exit code ${last.ExitCode}` : `exit code ${last.ExitCode}: ${said}`;
 }
 
-/** Of an answer what a table has room for: its first line that says something. */
+/** Shortens health check output to fit in a table, by taking its first meaningful line. */
 export function shortAnswer(answer: string): string {
   const [, code = '', said = ''] = /^(exit code \d+: )?(.*)$/s.exec(answer) ?? [];
   const line = said.split('\n').find((one) => /[\p{L}\p{N}]/u.test(one)) ?? said;
@@ -195,7 +204,7 @@ export function shortAnswer(answer: string): string {
 
 const answerCharsMax = 200;
 
-/** The engine writes year 1 for "never". */
+/** Parses an engine timestamp. The engine uses the year 1 for "never", which becomes 0. */
 function timeOf(text: string): number {
   const ms = Date.parse(text);
   return Number.isFinite(ms) && ms > 0 ? ms : 0;

@@ -1,9 +1,11 @@
 /**
- * Labels of SELinux on what Trellis mounts into containers. An engine that goes by them lets a container see only files that are
- * labelled for containers. Docker labels the source of a mount only for `-v SOURCE:TARGET:z`, which also makes a source that is
- * missing, and storage whose disk is away must never be made anew. So the daemon labels as `:z` would, before each start.
+ * Sets SELinux labels on the paths that Trellis mounts into containers. With SELinux enabled in the engine, containers
+ * can only access files labeled for containers. Docker relabels a source only for `-v SOURCE:TARGET:z`, which also
+ * creates a missing source, and storage whose disk is unmounted must never be recreated. So the daemon applies the same
+ * labels as `:z` before each start.
  *
- * Paths of the host that a service names itself keep their labels, as with any engine: other programs may need them.
+ * Host paths that a service mounts explicitly keep their labels, as with plain Docker, because other programs may
+ * depend on them.
  */
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
@@ -11,9 +13,12 @@ import type { PluginContext } from '../api.ts';
 import { launch } from '../shared/launcher.ts';
 import type { Engine } from './engine.ts';
 
-/** Files of all containers: without categories that only one of them has. */
+/** The label for files shared by all containers, without container-specific categories. */
 const sharedLabel = ':container_file_t:s0';
-/** Types that a path has from its place alone. Any other type was chosen for some program, such as that of Samba's shares. */
+/**
+ * SELinux types that a path only inherits from its location. Any other type was set for a specific program, such as
+ * Samba, and is not changed.
+ */
 const typesOfPlaces: ReadonlySet<string> = new Set([
   'container_file_t',
   'default_t',
@@ -28,7 +33,7 @@ const typesOfPlaces: ReadonlySet<string> = new Set([
   'var_t',
 ]);
 const lookMsMax = 10_000;
-/** Labels are written to each file, once. */
+/** The timeout for relabeling, which writes to every file but happens only once. */
 const labelMsMax = 600_000;
 const outputCharsMax = 1 << 20;
 
@@ -50,7 +55,10 @@ export class SelinuxLabels {
     this.#isInKernel = parts.isInKernel ?? (() => existsSync('/sys/fs/selinux/enforce'));
   }
 
-  /** Never rejects for a path: one whose disk has no labels of its own, such as NFS, is the operator's to open to containers. */
+  /**
+   * Labels the paths if needed. A failure for one path does not reject: on a file system without labels, such as NFS,
+   * the operator must grant containers access.
+   */
   async keep(paths: readonly string[]): Promise<void> {
     if (paths.length === 0 || !this.#isInKernel()) return;
     const { SecurityOptions } = await this.#engine.setup();
@@ -59,7 +67,7 @@ export class SelinuxLabels {
   }
 
   async #keepOne(path: string): Promise<void> {
-    // The engine tells of a path that is missing.
+    // Skip a missing path, which the engine will report.
     const real = await realpath(path).catch(() => null);
     if (real === null) return;
     const limits = { charsMax: outputCharsMax, timeoutMs: lookMsMax };
@@ -71,7 +79,7 @@ export class SelinuxLabels {
       this.#log.warn('docker.label-left-alone', { path, label });
       return;
     }
-    // The path itself comes last, so that its label says that all below has it.
+    // chcon labels the top directory last, so its label shows that everything below it is done.
     const args = ['-R', '-t', 'container_file_t', '-l', 's0', '--', real];
     const { code, stderr } = await this.#launch('chcon', args, {
       ...limits,

@@ -1,6 +1,6 @@
 /**
- * Finds out whether a new container serves: by its health check; without one, when somebody listens on its TCP ports; without ports,
- * when it runs.
+ * Checks whether a new container is ready. Uses its health check if it has one, otherwise whether it listens on its TCP
+ * ports, and without ports, whether it is running.
  */
 import type { ContainerInspectInfo } from 'dockerode';
 import type { DesiredInstance } from '../api.ts';
@@ -15,30 +15,36 @@ import { listenersOf } from './tcp-list.ts';
 import { targetOf } from './watched-health.ts';
 
 export interface Look {
-  /** Why it does not serve, for people; null: it does. */
+  /** Why the container is not ready, or null if it is. */
   readonly fault: string | null;
   readonly isRunning: boolean;
-  /** A job whose work is done has served. */
+  /** True for a job that finished successfully, which counts as ready. */
   readonly isDone: boolean;
-  /** The program has ended without having served, and is not to be started again. Absent: it is no such end. */
+  /** True if the process exited without becoming ready and will not be restarted. */
   readonly isFinal?: boolean;
-  /** How often the engine has started it again by itself. */
+  /** How often the engine has restarted the container automatically. */
   readonly restarts: number;
-  /** The program has ended, and the engine does not start it again. */
+  /** True if the process has exited and the engine is not restarting it. */
   readonly isOver: boolean;
-  /** When it was started last, in the engine's words. */
+  /** The container's last start time, as reported by the engine. */
   readonly startedAt: string;
 }
 
 export interface Expected {
   readonly address: string;
-  /** Ports on which the container before it listens: the new one is not ready before it does, too. Empty: nobody knows. */
+  /**
+   * The ports that the previous container listens on. The new one is not ready until it listens on them too. Empty if
+   * unknown.
+   */
   readonly ports: readonly number[];
 }
 
 const procDir = '/proc';
 
-/** `container`: identifier or name. Null: it is gone. Rejects as the engine does. */
+/**
+ * Checks the readiness of a container, given by ID or name. Returns null if it no longer exists. Rejects if an engine
+ * call fails.
+ */
 export async function lookAt(
   engine: Engine,
   instance: DesiredInstance,
@@ -50,7 +56,7 @@ export async function lookAt(
   const isRunning = state.Running && !state.Restarting;
   const mayEnd = instance.whenEnded !== undefined;
   const hasEndedWell = !isRunning && state.ExitCode === 0 && mayEnd;
-  // A server that ends with 0 serves no more than one that fails.
+  // A server that exits with code 0 is no more ready than one that crashes.
   const isDone = hasEndedWell && awaitedPorts(instance, expected).length === 0;
   const fault = isRunning ? faultOf(instance, info, expected) : endText(engine, info);
   return {
@@ -80,7 +86,7 @@ async function faultOf(
   const ports = awaitedPorts(instance, expected);
   const open = ports.length === 0 ? null : await openPorts(id, state.Pid);
   if (open === null) return null;
-  // A program need not listen on all that it declares.
+  // A process does not have to listen on every port that it declares.
   const needed = ports.filter((port) => expected.ports.includes(port));
   const missing = needed.length === 0 ? ports : needed.filter((port) => !open.includes(port));
   const isOpen =
@@ -88,7 +94,10 @@ async function faultOf(
   return isOpen ? null : `nothing listens on port ${missing[0]}`;
 }
 
-/** A program that may end is meant to listen, too, where the one before it did. */
+/**
+ * Returns the ports that the container must listen on. Even a process that may exit must listen where its predecessor
+ * did.
+ */
 function awaitedPorts(instance: DesiredInstance, expected: Expected): readonly number[] {
   const before = instance.ports
     .filter(({ protocol, container }) => protocol === 'tcp' && expected.ports.includes(container))
@@ -96,24 +105,24 @@ function awaitedPorts(instance: DesiredInstance, expected: Expected): readonly n
   return [...new Set([...portsToServe(instance), ...before])];
 }
 
-/** On which a container listens for others; null: nobody can tell. */
+/** Returns the ports on which a container accepts external connections, or null if that cannot be determined. */
 async function openPorts(id: string, pid: number): Promise<readonly number[] | null> {
   const open = await listenersOf(procDir, pid, id);
   return open?.flatMap(({ port, isLocal }) => (isLocal ? [] : [port])) ?? null;
 }
 
-/** Of a container that serves now; empty also where nobody can tell. Never rejects. */
+/** Returns the open ports of a running container, or an empty list if they cannot be determined. Never rejects. */
 export async function portsOf(engine: Engine, id: string): Promise<readonly number[]> {
   try {
     const info = await inspected(engine, id);
     return info === null ? [] : ((await openPorts(id, info.State.Pid)) ?? []);
   } catch {
-    // Where the old one has just ended, the new one is judged by what it declares.
+    // If the old container has just exited, the new one is evaluated by its declared ports.
     return [];
   }
 }
 
-/** 'exit code 1: cannot find config'. */
+/** Describes a container's exit with its last line of output, such as 'exit code 1: cannot find config'. */
 export async function endText(
   engine: Engine,
   { Id, State, HostConfig }: ContainerInspectInfo,

@@ -1,4 +1,4 @@
-/** Output of containers, and commands run in them. */
+/** Reads container logs and runs commands in containers. */
 import type { Duplex } from 'node:stream';
 import { type ContainerRuntime, type ExecSession, PluginError } from '../api.ts';
 import { type Engine, pause } from './engine.ts';
@@ -12,14 +12,17 @@ const lastWordsMsMax = 10_000;
 type Chunk = LogPiece;
 
 const frameHeaderBytes = 8;
-/** The engine learns the exit code shortly after the output has ended. */
+/** How long to poll for an exit code, which the engine learns shortly after the output ends. */
 const exitLookMsMax = 5_000;
 
 export async function* logs(
   engine: Engine,
   containerId: string,
   options: Parameters<ContainerRuntime['logs']>[1],
-  /** Behind a closed gate: it is not asked about itself, which may hang; ours have no terminal. */
+  /**
+   * Set this for a container behind a closed cgroup gate, where an inspection may hang. It is then assumed to have no
+   * TTY.
+   */
   isClosed = false,
 ): AsyncGenerator<Chunk> {
   const container = engine.docker.getContainer(containerId);
@@ -38,12 +41,12 @@ export async function* logs(
     stderr: true,
     timestamps: options.timestamps ?? false,
     ...(options.tail === undefined ? {} : { tail: options.tail }),
-    // Seconds with a fraction; the published type wants a number.
+    // The engine accepts fractional seconds, and dockerode's published type requires a number.
     ...(options.sinceMs === undefined ? {} : { since: options.sinceMs / 1000 }),
     ...(options.since === undefined ? {} : { since: secondsOf(options.since) as never }),
   };
   if (!options.follow) {
-    // Bounded by the log driver's own limit, which every container of ours has.
+    // Reading the whole log is safe, because every Trellis container has a log size limit.
     const whole = await engine.call(
       'read logs',
       (signal) => container.logs({ ...query, follow: false, abortSignal: signal }),
@@ -60,13 +63,16 @@ export async function* logs(
   yield* demux(untilAborted(stream as Duplex, options.signal), isTty);
 }
 
-/** All nine digits: a number would lose the last ones, and a line of before would come twice. */
+/**
+ * Converts a timestamp to seconds with all nine decimals. A number would lose precision, and an earlier line would be
+ * returned twice.
+ */
 export function secondsOf(moment: string): string {
   const [, fraction = ''] = /\.(\d+)/.exec(moment) ?? [];
   return `${Math.floor(Date.parse(moment) / 1000)}.${fraction.padEnd(9, '0')}`;
 }
 
-/** The engine's word for no moment. */
+/** The prefix of the timestamp that the engine reports for "never". */
 const neverStarted = '0001-';
 
 export async function startedAt(engine: Engine, containerId: string): Promise<string | null> {
@@ -81,7 +87,10 @@ export async function startedAt(engine: Engine, containerId: string): Promise<st
   }
 }
 
-/** The last lines of a container that has ended; it is not asked about itself, see `logs`. Rejects as the engine does. */
+/**
+ * Returns the last log lines of an exited container, without inspecting it (see `logs`). Rejects if the engine call
+ * fails.
+ */
 export async function lastWords(engine: Engine, containerId: string): Promise<string> {
   const signal = AbortSignal.timeout(lastWordsMsMax);
   const parts: Uint8Array[] = [];
@@ -119,11 +128,11 @@ export async function exec(
   const ended = Promise.withResolvers<void>();
   stream.once('close', () => ended.resolve());
   stream.once('end', () => ended.resolve());
-  // A dying engine ends the session; whoever reads the output or the exit code is told.
+  // An engine crash ends the session. The reader of the output or the exit code gets the error.
   stream.on('error', () => ended.resolve());
   if (options.isTty)
     options.signal.addEventListener('abort', () => {
-      // The caller has gone: there is nobody to tell that the engine does not answer.
+      // Ignore engine errors, because the caller has already disconnected.
       hangUp(engine, containerId, exec).catch(() => undefined);
     });
   return {
@@ -143,7 +152,7 @@ export async function exec(
   };
 }
 
-/** Resolves when the command has read what it was given, or will never read more. */
+/** Resolves when the command has consumed its buffered input or will never read again. */
 async function roomIn(stream: Duplex): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const ends = ['drain', 'close', 'error'] as const;
@@ -172,8 +181,9 @@ async function exitCodeOf(
 }
 
 /**
- * Splits the engine's stream: without a terminal each frame has 8 bytes in front, the first says which stream, the last
- * four how long it is. Payload is handed on as it comes, so a frame's size needs no bound.
+ * Splits the engine's multiplexed stream into stdout and stderr. Without a TTY, each frame has an 8-byte header: the
+ * first byte is the stream, and the last four are the length. Payloads are passed on as they arrive, so the frame size
+ * needs no limit.
  */
 export async function* demux(
   source: AsyncIterable<Uint8Array>,
@@ -218,7 +228,7 @@ async function* untilAborted(stream: Duplex, signal: AbortSignal): AsyncGenerato
   try {
     for await (const chunk of stream) yield chunk as Uint8Array;
   } catch (error) {
-    // Our own doing when aborted; otherwise the reader learns that the engine went away.
+    // An error after an abort is expected. Any other error tells the reader that the engine disconnected.
     if (!signal.aborted) throw error;
   } finally {
     signal.removeEventListener('abort', destroy);

@@ -1,4 +1,4 @@
-/** A container's settings in the engine's words, see `crdt/containers/container-settings.ts`. Pure. */
+/** Converts container settings (see `crdt/containers/container-settings.ts`) to Docker API options. No side effects. */
 import type { ContainerCreateOptions, HostConfig } from 'dockerode';
 import type { ContainerSettings } from '../../crdt/containers/container-settings.ts';
 import type { DesiredInstance } from '../api.ts';
@@ -7,10 +7,10 @@ import { deviceSettings } from './host-parts.ts';
 const ownLabel = /^trellis\./;
 const logSizeDefault = '10m';
 const logFilesDefault = 3;
-/** Watchtower, which replaces containers by itself, leaves those alone that say so. */
+/** This label keeps Watchtower, which updates containers automatically, from replacing Trellis containers. */
 const notForWatchtower = { 'com.centurylinklabs.watchtower.enable': 'false' };
 
-/** Options beside those that every container gets; `HostConfig` apart. */
+/** Returns the create options that come from the service's settings, except for `HostConfig`. */
 export function settingsOptions({
   settings = {},
 }: DesiredInstance): Omit<ContainerCreateOptions, 'HostConfig'> {
@@ -27,7 +27,10 @@ export function settingsOptions({
   };
 }
 
-/** Ours are not theirs to say: containers are found again by them. */
+/**
+ * Returns the user's labels. Labels starting with `trellis.` are dropped, because Trellis uses them to identify
+ * containers.
+ */
 export function labelsOf({ settings }: DesiredInstance): Record<string, string> {
   const labels = Object.entries({ ...notForWatchtower, ...settings?.labels });
   return Object.fromEntries(labels.filter(([name]) => !ownLabel.test(name)));
@@ -41,7 +44,7 @@ export function hostSettings({ settings = {} }: DesiredInstance): HostConfig {
   };
   return {
     LogConfig: { Type: 'json-file', Config: logs },
-    // Reaps zombies and hands on SIGTERM, which process 1 of a container ignores by default.
+    // An init process reaps zombies and forwards SIGTERM, which PID 1 in a container ignores by default.
     Init: settings.init ?? true,
     ...(readOnly === undefined ? {} : { ReadonlyRootfs: readOnly }),
     ...(tmpfs === undefined ? {} : { Tmpfs: Object.fromEntries(tmpfs.map(tmpfsOf)) }),
@@ -56,7 +59,10 @@ export function hostSettings({ settings = {} }: DesiredInstance): HostConfig {
   };
 }
 
-/** Masks of the system's paths are options for the command line of an engine, and lists for the engine itself. */
+/**
+ * This security option only exists in the Docker CLI. The API expects empty lists of masked and read-only paths
+ * instead.
+ */
 const openSystemPaths = 'systempaths=unconfined';
 
 function securitySettings({
@@ -89,7 +95,9 @@ function limitSettings({ groupAdd, pidsMax, cpuSet }: ContainerSettings): HostCo
   };
 }
 
-/** The engine's own server asks these for what it does not know: names of the project go on working. */
+/**
+ * Sets the upstream DNS servers. Docker's embedded DNS forwards unknown names to them, so project names keep resolving.
+ */
 function resolverSettings({ dns, dnsSearch, dnsOptions }: ContainerSettings): HostConfig {
   return {
     ...(dns === undefined ? {} : { Dns: [...dns] }),
@@ -98,7 +106,7 @@ function resolverSettings({ dns, dnsSearch, dnsOptions }: ContainerSettings): Ho
   };
 }
 
-/** '/run:size=64m' is a place and the options of its mount. */
+/** Splits a tmpfs mount such as '/run:size=64m' into its path and options. */
 function tmpfsOf(text: string): [string, string] {
   const colon = text.indexOf(':');
   return colon < 0 ? [text, ''] : [text.slice(0, colon), text.slice(colon + 1)];

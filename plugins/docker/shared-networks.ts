@@ -1,9 +1,9 @@
 /**
- * Networks that services on this host share, besides the one that every container is in: the engine's own DNS answers there for
- * the names of its members, so that `db` leads to the database of the same project, also with every daemon dead.
+ * Manages the networks that services on this host share, in addition to the Trellis bridge network. Docker's embedded
+ * DNS resolves member names on them, so `db` reaches the same project's database even if every daemon is down.
  *
- * Such a network has no way out. The container's default route stays on the network with its fixed address, whose rules lead
- * traffic in and out.
+ * These networks are internal. A container's default route stays on the network with its fixed address, where the
+ * forwarding rules apply.
  */
 import type { ContainerInspectInfo, NetworkInspectInfo } from 'dockerode';
 import type { DesiredInstance, DesiredView, PluginContext } from '../api.ts';
@@ -23,7 +23,10 @@ import {
 } from './subnets.ts';
 import { usedSubnets } from './used-subnets.ts';
 
-/** Blocks tried with the engine before giving up; each refusal is an overlap that cannot be seen from here. */
+/**
+ * How many subnets to try before giving up. The engine rejects a subnet if it has an overlap that Trellis could not
+ * detect.
+ */
 const attemptsMax = 8;
 const prefixLength = 24;
 
@@ -33,17 +36,17 @@ export class SharedNetworks {
   readonly #prefix: string;
   readonly #labels: Readonly<Record<string, string>>;
   readonly #making = new Map<string, Promise<void>>();
-  /** Names of networks that may be there. Null: nobody has looked yet. */
+  /** The names of shared networks that may exist, or null until they are first listed. */
   #known: Set<string> | null = null;
-  /** Bridges of those that are there, by name. Null: nobody has looked yet. */
+  /** The bridge interface of each existing shared network, or null until they are first listed. */
   #bridges: Map<string, string> | null = null;
-  /** For messages. */
+  /** This host's name, for error messages. */
   hostName = 'this host';
   #advertise = '';
-  /** Addresses that instances have chosen, in whatever network. */
+  /** The static addresses that instances have configured, in any network. */
   #fixed: readonly string[] = [];
 
-  /** `ownNetwork`: name of the one that every container is in. */
+  /** `ownNetwork` is the name of the Trellis bridge network. */
   constructor(parts: { engine: Engine; context: PluginContext; ownNetwork: string }) {
     const { clusterId, hostId } = parts.context.self;
     this.#engine = parts.engine;
@@ -52,7 +55,7 @@ export class SharedNetworks {
     this.#labels = { 'trellis.cluster': clusterId, 'trellis.host': hostId };
   }
 
-  /** Takes the instances for which networks are made, with the addresses that they have chosen. */
+  /** Updates the host details and the instances' static addresses from the desired state. */
   follow({
     hostName,
     advertise,
@@ -63,17 +66,20 @@ export class SharedNetworks {
     this.#fixed = instances.flatMap(({ settings }) => Object.values(settings?.addresses ?? {}));
   }
 
-  /** For the firewall. Null: the engine has not said yet. */
+  /** The bridge interfaces of the shared networks, for the firewall. Null until the engine has reported them. */
   get bridges(): readonly string[] | null {
     return this.#bridges === null ? null : [...this.#bridges.values()];
   }
 
-  /** Asks the engine once, which has them from an earlier daemon. */
+  /** Loads the bridges of networks that an earlier daemon created. Queries the engine only once. */
   async learnBridges(): Promise<void> {
     this.#bridges ??= new Map((await this.#list()).map(({ Name, Id }) => [Name, bridgeOf(Id)]));
   }
 
-  /** A network with another range is another one, so that nobody has to leave the old one before all are made anew. */
+  /**
+   * Returns an instance's shared networks. A network's name includes its subnet, so after a change the old and new
+   * network coexist until all containers are recreated.
+   */
   of({ settings = {} }: Pick<DesiredInstance, 'settings'>): SharedNetwork[] {
     const { networks = {}, subnets = {}, addresses = {} } = settings;
     return Object.entries(networks).map(([network, aliases]) => {
@@ -90,25 +96,25 @@ export class SharedNetworks {
   }
 
   /**
-   * Puts a container that was just made into its networks. Fine to repeat. `isNamed` false: others do not find it by the names of its
-   * instance yet.
+   * Connects a newly created container to its networks, and is safe to repeat. If `isNamed` is false, the container
+   * does not get its instance's DNS aliases yet.
    */
   async join(instance: DesiredInstance, containerId: string, isNamed = true): Promise<void> {
     const all = this.of(instance).map((one) => (isNamed ? one : { ...one, aliases: [] }));
-    // Without a way out it was made in the first of them.
+    // An internal-only container was already created on the first of its networks.
     for (const network of instance.settings?.internal === true ? all.slice(1) : all) {
       await this.#ensure(network);
       await this.#connect(network, containerId);
     }
   }
 
-  /** Lets others in its networks find a container by the names of its instance; it was there without. */
+  /** Adds the instance's DNS aliases to a container that was connected without them. */
   async giveNames(instance: DesiredInstance, containerId: string): Promise<void> {
     const found = await inspected(this.#engine, containerId);
     for (const network of this.of(instance)) await this.#connectAnew(network, found);
   }
 
-  /** Others find the container no more. Those who are connected to it notice nothing. */
+  /** Removes a container's DNS aliases. Existing connections to it are not affected. */
   async takeNames(containerId: string): Promise<void> {
     const found = await inspected(this.#engine, containerId);
     const names = Object.keys(found?.NetworkSettings.Networks ?? {});
@@ -116,13 +122,16 @@ export class SharedNetworks {
       await this.#connectAnew({ name, aliases: [] }, found);
   }
 
-  /** Connects a container with exactly this address and these aliases, whether it is connected now or not. */
+  /** Connects a container with exactly this address and these aliases, whether or not it is currently connected. */
   async reconnect(network: SharedNetwork, found: ContainerInspectInfo): Promise<void> {
     if (network.name.startsWith(this.#prefix)) await this.#ensure(network);
     await this.#connectAnew(network, found);
   }
 
-  /** An engine takes names only with a new connection. With its address, a container keeps the connections of its programs. */
+  /**
+   * Reconnects a container, because Docker only sets aliases on connect. Keeping the same address preserves its open
+   * connections.
+   */
   async #connectAnew(network: SharedNetwork, found: ContainerInspectInfo | null): Promise<void> {
     if (found === null) return;
     const { name } = network;
@@ -137,12 +146,15 @@ export class SharedNetworks {
     await this.#connect({ ...(isKnown ? { address } : {}), ...network }, found.Id);
   }
 
-  /** `docker system prune` removes networks that only stopped containers are in, and then those cannot be started. */
+  /**
+   * Recreates an instance's missing networks. `docker system prune` removes networks that have only stopped containers,
+   * which then cannot start.
+   */
   async ensure(instance: DesiredInstance): Promise<void> {
     await Promise.all(this.of(instance).map((network) => this.#ensure(network)));
   }
 
-  /** Removes those that no instance names any more and nobody is in. */
+  /** Removes the shared networks that no instance uses and no container is connected to. */
   async keepOnly(instances: readonly DesiredInstance[]): Promise<void> {
     this.#known ??= new Set((await this.#list()).map(({ Name }) => Name));
     const wanted = new Set(
@@ -157,7 +169,7 @@ export class SharedNetworks {
         this.#bridges?.delete(name);
       } catch (error) {
         if (isMissing(error)) continue;
-        // Somebody is still in it: looked at again later.
+        // A container is still connected, so try again later.
         this.#known.add(name);
         this.#context.log.debug('docker.network-kept', { network: name, reason: reasonOf(error) });
       }
@@ -195,7 +207,7 @@ export class SharedNetworks {
     }
     const used = await usedSubnets(this.#engine);
     const own = range === undefined ? null : parseSubnet(range);
-    // Never another range in its place: whoever asked for it knows addresses in it by heart.
+    // Never fall back to another subnet, because the user who configured this one relies on its addresses.
     if (own !== null) return await this.#createIn(name, own, used);
     const free = candidates().filter((one) => !used.some((other) => overlaps(one, other)));
     let refusal = 'every candidate collides with a route';
@@ -220,7 +232,7 @@ export class SharedNetworks {
     throw new PluginError('CONFLICT', { reason, todo }, reason);
   }
 
-  /** Null when it was made, else why the engine refused this block. */
+  /** Creates a network. Returns null on success, or the reason why the engine rejected this subnet. */
   async #create(name: string, subnet: Subnet): Promise<string | null> {
     const fixed = this.#fixed.map(parseAddress).filter((address) => address !== null);
     const config = { Subnet: formatSubnet(subnet), ...rangeBeside(subnet, fixed) };
@@ -256,18 +268,18 @@ export class SharedNetworks {
         { mayBlock: true },
       );
     } catch (error) {
-      // The container is in that network already.
+      // Ignore the error if the container is already connected.
       if (statusIn(error) !== 403 || !/already exists/i.test(reasonOf(error))) throw error;
     }
   }
 }
 
-/** As the engine names it. */
+/** Returns the name that Docker gives to a network's bridge interface. */
 function bridgeOf(networkId: string): string {
   return `br-${networkId.slice(0, 12)}`;
 }
 
-/** 254 addresses each, in two ranges of which hosts seldom use much. */
+/** Returns candidate /24 subnets from two private ranges that hosts rarely use. */
 function candidates(): Subnet[] {
   const all: Subnet[] = [];
   for (const [a, b] of [

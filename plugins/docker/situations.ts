@@ -1,19 +1,20 @@
 /**
- * Progress of instances that have no running container as it is wanted: what is done for each, and since when that fails. Work that
- * is under way when another plan comes goes on until it ends, which may take minutes: how it goes says nothing of the new plan.
+ * Tracks the progress of instances that have no up-to-date running container: what is being done for each, and how long
+ * it has been failing. A task may keep running for minutes after the plan changes, so its result is tied to the spec
+ * that it started with.
  */
 import type { DesiredInstance, PluginContext } from '../api.ts';
 
 export interface Situation {
   readonly state: 'waiting' | 'pulling' | 'failed';
   readonly reason?: string;
-  /** By the engine, where `reason` has plain words for it. */
+  /** The engine's original message, if `reason` rephrases it. */
   readonly said?: string;
 }
 
 interface Known {
   readonly situation: Situation;
-  /** Description of the instance that it is about. Undefined: of one that is not wanted. */
+  /** The spec hash that the progress refers to, or undefined if the instance is not desired. */
   readonly spec: string | undefined;
 }
 
@@ -24,9 +25,9 @@ export class Situations {
   readonly #onChange: () => void;
   readonly #known = new Map<string, Known>();
   readonly #failingSinceMs = new Map<string, number>();
-  /** Of which description each was tried last, by instance. */
+  /** The spec hash of each instance's last attempt. */
   readonly #tried = new Map<string, string>();
-  /** The same for what is worked on now, or was last. */
+  /** The spec hash of each instance's current or most recent task. */
   readonly #taken = new Map<string, string>();
   #wanted: ReadonlyMap<string, string> = new Map();
 
@@ -35,19 +36,19 @@ export class Situations {
     this.#onChange = onChange;
   }
 
-  /** All that is wanted from now on. */
+  /** Sets the complete list of desired instances. */
   follow(instances: readonly Described[]): void {
     this.#wanted = new Map(instances.map(({ instance, spec }) => [instance, spec]));
     for (const instance of this.#taken.keys())
       if (!this.#wanted.has(instance)) this.#taken.delete(instance);
   }
 
-  /** Is the instance still wanted to run as it is described here? */
+  /** Whether the instance is still desired with this spec. */
   isWanted({ instance, spec }: Described): boolean {
     return this.#wanted.get(instance) === spec;
   }
 
-  /** From now on the instance's situation is about this description of it; what was known of another one is forgotten. */
+  /** Associates the instance's progress with this spec from now on, and discards progress for any other spec. */
   take(instance: string, spec: string): void {
     if (this.#taken.get(instance) === spec) return;
     this.#taken.set(instance, spec);
@@ -55,7 +56,7 @@ export class Situations {
     this.#failingSinceMs.delete(instance);
   }
 
-  /** Null: nothing is known of the instance as it is wanted now. */
+  /** Returns the instance's progress, or null if none is known for its current spec. */
   of(instance: string): Situation | null {
     const known = this.#known.get(instance);
     if (known === undefined) return null;
@@ -63,26 +64,31 @@ export class Situations {
     return wanted === undefined || known.spec === wanted ? known.situation : null;
   }
 
-  /** Since it could not be made or started first, over all tries; 0: it could. */
+  /**
+   * Returns how long creating or starting the instance has been failing across all attempts, or 0 if it is not failing.
+   */
   failingMs(instance: string): number {
     const sinceMs = this.of(instance) === null ? undefined : this.#failingSinceMs.get(instance);
     return sinceMs === undefined ? 0 : this.#clock.monotonicMs() - sinceMs;
   }
 
-  /** Why it could not be made or started, without the code that programs read; null: nothing is known against it. */
+  /**
+   * Returns why the instance could not be created or started, without the leading error code. Null if it is not
+   * failing.
+   */
   faultOf(instance: string): string | null {
     const { state, reason = '' } = this.of(instance) ?? {};
     return state === 'failed' ? reason.replace(/^[A-Z][A-Z_]+: /, '') : null;
   }
 
-  /** Another try begins. True: one of the same has failed. */
+  /** Records a new attempt. Returns true if the previous attempt with the same spec failed. */
   isTriedAgain({ instance, spec }: Described): boolean {
     const isAgain = this.faultOf(instance) !== null && this.#tried.get(instance) === spec;
     this.#tried.set(instance, spec);
     return isAgain;
   }
 
-  /** Null: nothing is to be told of it. */
+  /** Sets an instance's progress. Null means that there is nothing to report. */
   settle(instance: string, situation: Situation | null): void {
     if (situation === null) this.#failingSinceMs.delete(instance);
     else if (situation.state === 'failed' && !this.#failingSinceMs.has(instance))
@@ -92,7 +98,7 @@ export class Situations {
     this.#onChange();
   }
 
-  /** Forgets instances that are as they should be by now, with their earlier failures. */
+  /** Discards the progress and earlier failures of instances that are now in their desired state. */
   keepOnly(concerned: ReadonlySet<string>): void {
     for (const known of [this.#known, this.#failingSinceMs, this.#tried])
       for (const instance of known.keys()) if (!concerned.has(instance)) known.delete(instance);

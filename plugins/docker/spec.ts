@@ -1,4 +1,4 @@
-/** From a desired instance to what the engine is asked to create. Pure. */
+/** Converts a desired instance to Docker's container create options. No side effects. */
 import type { ContainerCreateOptions, MountPropagation, MountSettings } from 'dockerode';
 import { cpuMin, memoryBytesMin } from '../../crdt/least-resources.ts';
 import type { DesiredInstance, DesiredView, PortForwarding } from '../api.ts';
@@ -15,16 +15,19 @@ export interface Place extends NetworkPlace {
   readonly view: Pick<DesiredView, 'clusterId' | 'hostId' | 'env' | 'advertise'>;
   readonly hostsFile: string;
   readonly networkVolumes?: readonly MountSettings[];
-  /** Where its address and hosts file are kept, if that is not under the instance itself. */
+  /** The key under which the container's address and hosts file are stored, if it is not the instance name. */
   readonly key?: string;
   readonly imageId: string;
-  /** Of exclusive instances: the gate as the engine's cgroup driver spells it; null: wherever the engine puts containers. */
+  /**
+   * For an exclusive instance, its cgroup gate in the format of the engine's cgroup driver. Null uses the engine's
+   * default.
+   */
   readonly cgroupParent: string | null;
-  /** Forwarding that leads fixed ports to the container; null: the engine has to publish them. */
+  /** The provider that forwards fixed ports to the container, or null if the engine must publish them. */
   readonly forwarding: PortForwarding | null;
 }
 
-/** Where the lease directory is seen inside. */
+/** The path of the lease directory inside the container. */
 const leaseTarget = '/run/trellis/lease';
 
 const hostnameCharsMax = 63;
@@ -71,7 +74,8 @@ export function createOptions(instance: DesiredInstance, place: Place): Containe
       ...hostSettings(instance),
       ...network,
       RestartPolicy: { Name: instance.restart },
-      // As a mount and not a bind: a missing file is an error then, and not a directory that the engine makes up.
+      // Use `Mounts` instead of `Binds`, so that a missing source is an error and the engine does not create a
+      // directory.
       Mounts: [...mountsOf(instance, place.hostsFile), ...(place.networkVolumes ?? [])],
       ...bindsOf(instance),
       ...(place.cgroupParent === null ? {} : { CgroupParent: place.cgroupParent }),
@@ -80,7 +84,10 @@ export function createOptions(instance: DesiredInstance, place: Place): Containe
   };
 }
 
-/** The lease as a directory: its files are replaced by renaming, and a mounted single file would stay the old one. */
+/**
+ * Builds the bind mounts. The lease is mounted as a directory, because its files are replaced by rename and a
+ * single-file mount would keep showing the old one.
+ */
 function mountsOf(
   { exclusive, mounts = [], settings }: DesiredInstance,
   hostsFile: string,
@@ -108,10 +115,10 @@ function mountsOf(
 }
 
 /**
- * Parts of storage that are made right before the start of what is exclusive. As binds and not as mounts, because its container is
- * made beforehand on hosts that have nothing under the storage's path yet. For others the engine must not make what is missing:
- * it starts them at boot, when the storage's disk may not be there. Directories that are local to each host are binds too, so that the
- * engine creates them.
+ * Builds the `Binds`, whose sources the engine creates if they are missing. They are used for host-local directories,
+ * and for an exclusive container's storage parts, because it is created in advance on hosts that do not have the
+ * storage yet. Other containers must not use them for storage: the engine starts those at boot, when the storage's disk
+ * may not be mounted.
  */
 function bindsOf({ exclusive, mounts = [], settings }: DesiredInstance): { Binds?: string[] } {
   const parts = exclusive === undefined ? [] : mounts.filter(({ part }) => part !== undefined);
@@ -126,7 +133,10 @@ function bindsOf({ exclusive, mounts = [], settings }: DesiredInstance): { Binds
   };
 }
 
-/** systemd nests slices at every dash, so those of the name itself are escaped. */
+/**
+ * Formats a cgroup gate for the engine's cgroup driver. systemd nests slices at every dash, so dashes in the name are
+ * escaped.
+ */
 export function cgroupParentOf(gate: string, driver: string): string {
   return driver === 'systemd' ? `${gate.replaceAll('-', String.raw`\x2d`)}.slice` : `/${gate}`;
 }
@@ -141,7 +151,7 @@ export function resourceLimits({ resources }: DesiredInstance): {
       ? undefined
       : Math.max(memoryBytesMin, resources.memoryBytes);
   return {
-    // Equal values: no swap on top, so the limit is the limit.
+    // Equal values disable swap, so the memory limit is a hard limit.
     ...(memoryBytes === undefined ? {} : { Memory: memoryBytes, MemorySwap: memoryBytes }),
     ...(resources.cpu === undefined
       ? {}
@@ -149,7 +159,10 @@ export function resourceLimits({ resources }: DesiredInstance): {
   };
 }
 
-/** exec runs in the container by the engine; http and tcp are asked from the host, so an image's own check is off. */
+/**
+ * Builds Docker's health check. The engine runs exec checks. HTTP and TCP checks run from the host, so the image's own
+ * check is disabled for them.
+ */
 function healthcheck({ health }: DesiredInstance): Pick<ContainerCreateOptions, 'Healthcheck'> {
   if (health === undefined) return {};
   if (health.kind !== 'exec') return { Healthcheck: { Test: ['NONE'] } };
@@ -164,7 +177,10 @@ function healthcheck({ health }: DesiredInstance): Pick<ContainerCreateOptions, 
   };
 }
 
-/** A host name has at most 63 characters; the end is what tells instances apart. */
+/**
+ * Returns the container's hostname. A name over 63 characters is cut at the start, because its end distinguishes
+ * instances.
+ */
 export function hostnameOf(instance: string, settings?: DesiredInstance['settings']): string {
   if (settings?.hostname !== undefined) return settings.hostname;
   return instance.length <= hostnameCharsMax

@@ -1,13 +1,13 @@
 /**
- * Storage, and parts of it, that containers mount: made right before the start of a container that has none yet, because only then
- * is the storage's content under its path on this host.
+ * Prepares the storage directories (parts) that containers mount. A missing part is created right before the container
+ * starts, because only then is the storage's content present on this host.
  *
- * A new directory is root's. While it is empty it is given to the user that the container runs as; what holds files, and what
- * belongs to somebody else already, keeps its owner.
+ * A new directory is owned by root. While it is empty, it is given to the container's user. Directories that contain
+ * files or have another owner are not changed.
  *
- * An empty part may begin with what the image has at that place, with owner and mode, as volumes of an engine do: programs that
- * are not root could not write into it otherwise. The engine itself copies it, into a volume that is bound to the new directory
- * and taken away again. The part gets its name once all of it is there, so that a crash leaves no half of it.
+ * Like a Docker volume, an empty part can be initialized from the image, including owner and mode, so that non-root
+ * processes can write to it. The engine copies the files through a temporary volume bound to the new directory. The
+ * directory is renamed into place once it is complete, so a crash never leaves a partial copy.
  */
 import { chmod, chown, mkdir, mkdtemp, opendir, readdir, rename, rm, stat } from 'node:fs/promises';
 import { execFile } from 'node:child_process';
@@ -23,17 +23,19 @@ import { isMissing, reasonOf } from './errors.ts';
 import { helperName } from './helpers.ts';
 import { ImageUsers } from './image-users.ts';
 
-/** Copying what an image brings, or unpacking what came with a service. */
+/** The timeout for copying a part's initial content. */
 const beginTimeoutMs = 600_000;
 const run = promisify(execFile);
 
-/** Beginnings of a part, other than nothing and what came with the service. */
+/** The sources of a part's initial content and owner, other than files deployed with the service. */
 export interface Origin {
-  /** Of the container's image. */
+  /** Returns the ID of the container's image. */
   imageId(): Promise<string>;
-  /** A directory with what the instance had at this place inside until now; null: nothing. */
+  /**
+   * Returns the directory that contains the instance's existing data for this container path, or null if there is none.
+   */
   formerly(target: string): Promise<string | null>;
-  /** As whom the container runs; absent: as the image says. */
+  /** The user that the container runs as. If undefined, the image's user applies. */
   readonly user: string | undefined;
 }
 
@@ -42,9 +44,9 @@ export class StorageParts {
   readonly #context: PluginContext;
   readonly #users: ImageUsers;
   readonly #carried: CarriedFiles;
-  /** Two containers may share a part, and start together. */
+  /** The parts being prepared, because two containers may share a part and start at the same time. */
   readonly #making = new Map<string, Promise<void>>();
-  /** Names of storage of which other hosts may have copies, by path. */
+  /** The names of replicated storage, by path. */
   #copied: ReadonlyMap<string, string | undefined> = new Map();
 
   constructor(parts: { engine: Engine; context: PluginContext; carried: CarriedFiles }) {
@@ -58,7 +60,7 @@ export class StorageParts {
     this.#copied = new Map(storage.map((one) => [one.path, copiedName(one)]));
   }
 
-  /** Outer parts come before those inside them. */
+  /** Creates and initializes the mounted parts, parent directories first. */
   async prepare(mounts: readonly DesiredMount[], origin: Origin): Promise<void> {
     const parts = mounts.filter(({ part }) => part !== undefined);
     for (const mount of parts.toSorted((a, b) => a.source.length - b.source.length)) {
@@ -70,7 +72,10 @@ export class StorageParts {
     for (const mount of mounts) if (!mount.isReadOnly) await this.#giveToUser(mount.source, origin);
   }
 
-  /** Never rejects for a disk that knows no owners, or is read only: the program may do without. */
+  /**
+   * Gives a new directory to the container's user. Does not reject if the file system is read-only or has no owners,
+   * because the process may work anyway.
+   */
   async #giveToUser(directory: string, origin: Origin): Promise<void> {
     if (!(await isNewOfRoot(directory))) return;
     const ids = await this.#users.idsOf(await origin.imageId(), origin.user);
@@ -90,7 +95,8 @@ export class StorageParts {
       const from = await this.#carried.contentOf(begin.blob);
       return await bringFile({ from, to: source, log: this.#context.log });
     }
-    // Files that came with the service come once; those of the image come whenever there is nothing, as with an engine's volumes.
+    // Deployed files initialize a part only once. Files from the image initialize it whenever it is empty, as with
+    // Docker volumes.
     const isBegun = begin === 'image' ? !(await isEmpty(source)) : await isThere(source);
     if (isBegun) return;
     await this.#makeParents(storage, dirname(source));
@@ -105,7 +111,7 @@ export class StorageParts {
       );
   }
 
-  /** The storage itself is somebody else's to make: where it is missing, its disk may be. */
+  /** Creates parent directories inside the storage, but never the storage itself, because its disk may be unmounted. */
   async #makeParents(storage: string, directory: string): Promise<void> {
     if (!(await isThere(storage)))
       throw new Error(`${storage} ${goneWords(storage, this.#copied.get(storage))}`);
@@ -113,7 +119,10 @@ export class StorageParts {
     await mkdir(directory, { recursive: true, mode: 0o755 });
   }
 
-  /** In one step, or as a copy where the storage has a disk of its own: the volume keeps its content then. */
+  /**
+   * Moves a volume's data into the storage. If the storage is on another file system, the data is copied and the volume
+   * keeps its content.
+   */
   async #takeOver(former: string, source: string): Promise<void> {
     try {
       await rename(former, source);
@@ -125,11 +134,11 @@ export class StorageParts {
         return content;
       });
     }
-    // The engine misses the directory of a volume that it knows.
+    // Recreate the volume's directory, because the engine expects it to exist.
     await mkdir(former, { mode: 0o755 });
   }
 
-  /** `fill` says where in the given directory the content is. */
+  /** Initializes a part through a temporary directory. `fill` writes the content there and returns its path. */
   async #beginWith(source: string, fill: (directory: string) => Promise<string>): Promise<void> {
     const directory = await mkdtemp(join(dirname(source), `.trellis-${basename(source)}-`));
     try {
@@ -198,7 +207,10 @@ async function isThere(path: string): Promise<boolean> {
   );
 }
 
-/** Another container may have the empty directory mounted already: it stays the same one. */
+/**
+ * Moves content into an existing empty directory instead of replacing it, because another container may already have it
+ * mounted.
+ */
 async function pourInto(directory: string, from: string): Promise<void> {
   const { uid, gid, mode } = await stat(from);
   for (const name of await readdir(from)) await rename(join(from, name), join(directory, name));
@@ -206,9 +218,9 @@ async function pourInto(directory: string, from: string): Promise<void> {
   await chmod(directory, mode & 0o7777);
 }
 
-/** A disk that was just formatted has a directory of its own. */
+/** Whether a directory is empty and owned by root. The `lost+found` of a freshly formatted disk is ignored. */
 async function isNewOfRoot(directory: string): Promise<boolean> {
-  // One that is missing is for the engine to tell of.
+  // Skip a missing directory, which the engine will report.
   const found = await stat(directory).catch(() => null);
   if (found === null || !found.isDirectory() || found.uid !== 0) return false;
   for await (const { name } of await opendir(directory)) if (name !== 'lost+found') return false;
@@ -221,7 +233,7 @@ async function isEmpty(directory: string): Promise<boolean> {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT') return true;
-    // A single file that is mounted.
+    // The path is a mounted single file.
     if (code === 'ENOTDIR') return false;
     throw error;
   }

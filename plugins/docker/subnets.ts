@@ -1,20 +1,25 @@
-/** IPv4 networks as numbers: choosing one that collides with nothing, and fixed addresses inside it. Pure. */
+/**
+ * IPv4 subnet arithmetic: choosing a subnet without overlaps, and allocating fixed addresses in it. No side effects.
+ */
 
 export interface Subnet {
-  /** First address as an unsigned number. */
+  /** The subnet's first address as an unsigned integer. */
   readonly base: number;
   readonly length: number;
 }
 
-/** Ours: 1024 addresses. The last quarter is left to the engine for what people attach by hand. */
+/**
+ * The prefix length of the Trellis bridge network (1024 addresses). The last quarter is left to the engine for manually
+ * attached containers.
+ */
 export const ownLength = 22;
-/** First usable address is the gateway; instances get offsets from here. */
+/** The first usable address is the gateway, so instance addresses start at this offset. */
 const firstOffset = 2;
 const lastOffset = 767;
-/** Addresses one host can give out; more instances than that are refused. */
+/** The number of addresses that one host can allocate. Instances beyond that are rejected. */
 export const addressesMax = lastOffset - firstOffset + 1;
 
-/** Null unless 'a.b.c.d/n' (host bits are cleared). */
+/** Parses 'a.b.c.d/n' and clears the host bits. Returns null for any other format. */
 export function parseSubnet(text: string): Subnet | null {
   const match = /^(\d+\.\d+\.\d+\.\d+)\/(\d+)$/.exec(text);
   const address = match === null ? null : parseAddress(match[1] ?? '');
@@ -43,12 +48,12 @@ export function overlaps(a: Subnet, b: Subnet): boolean {
   return ((a.base ^ b.base) & shorter) === 0;
 }
 
-/** How often a network is halved in search of a part without chosen addresses. */
+/** How many times a subnet is halved in search of a range without static addresses. */
 const halvingsMax = 6;
 
 /**
- * For a network in which some containers have chosen their addresses: the part of it from which the engine gives addresses to the
- * others, or who starts first may get one that belongs to somebody else. Nothing where nobody has chosen.
+ * Finds a range without static addresses from which the engine can assign dynamic ones. Otherwise the first container
+ * to start could take another container's static address. Returns no options if there are no static addresses.
  */
 export function rangeBeside(
   subnet: Subnet,
@@ -72,8 +77,9 @@ export function rangeBeside(
 }
 
 /**
- * Candidates in order of preference: 64 blocks of 10.213.0.0/16 from a start that depends on the host, so that hosts
- * tend to differ, then blocks of the other two private ranges for networks that use all of 10.0.0.0/8.
+ * Returns candidate subnets in order of preference. First come the 64 blocks of 10.213.0.0/16, starting at a
+ * host-specific offset so that hosts tend to differ. Blocks from the other two private ranges follow, for networks that
+ * use all of 10.0.0.0/8.
  */
 export function candidateSubnets(hostId: string): Subnet[] {
   const start = Number.parseInt(hostId.slice(0, 2), 16) % 64 || 0;
@@ -87,7 +93,7 @@ export function candidateSubnets(hostId: string): Subnet[] {
   return out;
 }
 
-/** Networks of /proc/net/route (little-endian hex), without the default route, which contains everything. */
+/** Parses the subnets in /proc/net/route (little-endian hex). Skips the default route, which overlaps everything. */
 export function parseRoutes(text: string): Subnet[] {
   const out: Subnet[] = [];
   for (const line of text.split('\n').slice(1)) {
@@ -102,13 +108,14 @@ export function parseRoutes(text: string): Subnet[] {
 
 export interface Allocation {
   readonly subnet: string;
-  /** Instance to address. */
+  /** The allocated address of each instance. */
   readonly addresses: Readonly<Record<string, string>>;
 }
 
 /**
- * Addresses for `wanted`, keeping what they have; others keep theirs too, so that an instance that comes back has the
- * address it had, until room is needed. Returns the same object when nothing changes, and null when `wanted` does not fit.
+ * Allocates addresses for `wanted`, keeping existing ones. Instances that are no longer desired keep theirs until space
+ * runs out, so a returning instance gets the same address. Returns the same object if nothing changed, or null if
+ * `wanted` does not fit.
  */
 export function allocate(allocation: Allocation, wanted: readonly string[]): Allocation | null {
   const subnet = parseSubnet(allocation.subnet);
@@ -132,7 +139,10 @@ export function allocate(allocation: Allocation, wanted: readonly string[]): All
   return { subnet: allocation.subnet, addresses };
 }
 
-/** Takes over addresses that containers have already, after the file was lost. Returns the same object when nothing changes. */
+/**
+ * Adds the addresses that existing containers already use, in case the allocation file was lost. Returns the same
+ * object if nothing changed.
+ */
 export function reclaim(allocation: Allocation, claims: ReadonlyMap<string, string>): Allocation {
   const addresses: Record<string, string> = { ...allocation.addresses };
   const taken = new Set(Object.values(addresses));
@@ -148,7 +158,7 @@ export function reclaim(allocation: Allocation, claims: ReadonlyMap<string, stri
   return isChanged ? { subnet: allocation.subnet, addresses } : allocation;
 }
 
-/** Checks an allocation that was read from a file: null unless every entry is sane. */
+/** Validates an allocation that was read from a file. Returns null if any entry is invalid. */
 export function checkAllocation(raw: unknown): Allocation | null {
   const { subnet: text, addresses } = (raw ?? {}) as { subnet?: unknown; addresses?: unknown };
   const subnet = typeof text === 'string' ? parseSubnet(text) : null;

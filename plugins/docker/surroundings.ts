@@ -1,6 +1,6 @@
 /**
- * Prepares the things around a container, besides the one network that all are in: parts of storage, volumes of its image, files
- * that travel with it, networks of its project. Nothing of this concerns a container that asks for none of it.
+ * Prepares the resources that a container needs besides the Trellis bridge network: storage directories, image volumes,
+ * deployed files and project networks. Does nothing for a container that uses none of them.
  */
 import type { ContainerCreateOptions } from 'dockerode';
 import type { DesiredInstance, DesiredMount, DesiredView, PluginContext } from '../api.ts';
@@ -26,9 +26,12 @@ export class Surroundings {
   readonly #volumes: Volumes;
   readonly #parts: StorageParts;
   readonly #labels: Pick<SelinuxLabels, 'keep'>;
-  /** With the hosts file of each instance. */
+  /** The directory that contains each instance's hosts file. */
   readonly #hostsDir: string;
-  /** Worked out when a container is made, so that its start need not ask: by instance, of one description. */
+  /**
+   * Caches each instance's complete mount list for one spec. It is computed at creation, so that starting needs no
+   * engine query.
+   */
   readonly #complete = new Map<string, DesiredInstance>();
 
   constructor(parts: {
@@ -51,14 +54,14 @@ export class Surroundings {
     this.#parts = new StorageParts({ ...parts, carried: this.carried });
   }
 
-  /** Before anything of what is wanted is made or started. */
+  /** Applies the desired state. Call this before any container is created or started. */
   follow(desired: DesiredView): void {
     this.networks.follow(desired);
     this.networkVolumes.hostName = desired.hostName;
     this.#parts.follow(desired.storage ?? []);
   }
 
-  /** With all that is mounted: also the volumes of its image that lie in storage, and what it carries along. */
+  /** Returns the instance with its complete mount list, including image volumes kept in storage and deployed files. */
   async complete(instance: DesiredInstance, imageId: string): Promise<DesiredInstance> {
     const { mounts = [] } = instance;
     if (!mayHaveMore(instance)) return instance;
@@ -72,18 +75,21 @@ export class Surroundings {
     return complete;
   }
 
-  /** Content that is being tried stays, also when the program ends with it: whoever tries it decides. */
+  /**
+   * Writes the instance's files, unless a reload is trying new content. That reload decides what to keep, even if the
+   * process exits.
+   */
   async #giveFiles(instance: DesiredInstance): Promise<void> {
     if (instance.files !== undefined && this.given.takenBy(instance)?.isTrying !== true)
       await this.given.give(instance);
   }
 
-  /** Call when a container is made, and not started yet. */
+  /** Call this after a container is created and before it is started. */
   async filled(options: ContainerCreateOptions): Promise<void> {
     await this.#volumes.filled(options);
   }
 
-  /** Right before each start: its storage is under its path now. */
+  /** Prepares mounts and networks right before each start, when the instance's storage is available on this host. */
   async prepare(instance: DesiredInstance): Promise<void> {
     const [mounts] = await Promise.all([
       this.#prepareParts(instance),
@@ -99,12 +105,15 @@ export class Surroundings {
     ]);
   }
 
-  /** Only for a container that starts now: it writes to shares that other hosts may be using until then. */
+  /**
+   * Initializes network volumes. Call this only right before a start, because it writes to shares that other hosts may
+   * be using until then.
+   */
   async fillNetworkVolumes(instance: DesiredInstance): Promise<void> {
     await this.networkVolumes.fill(instance, () => this.#images.pulls.resolve(instance));
   }
 
-  /** Returns all that is mounted, but for paths that the service names itself. */
+  /** Prepares and returns all mounts, except host paths that the service mounts explicitly. */
   async #prepareParts(instance: DesiredInstance): Promise<readonly DesiredMount[]> {
     const imageId = (): Promise<string> => this.#images.pulls.resolve(instance);
     if (!mayHaveMore(instance)) return [];
@@ -122,7 +131,7 @@ export class Surroundings {
   }
 }
 
-/** Without storage and what it carries there is nothing but what the engine keeps by itself. */
+/** Whether an instance uses storage or deployed files. If not, the engine manages all of its mounts. */
 function mayHaveMore({ mounts = [], imageVolumes, settings, files }: DesiredInstance): boolean {
   if (files !== undefined) return true;
   return mounts.length > 0 || imageVolumes !== undefined || settings?.carries !== undefined;

@@ -1,21 +1,24 @@
 /**
- * Work on containers: one piece at a time per container, whoever asked for it, and nobody has to wait for a slow one.
+ * Runs container tasks in the background, one at a time per container, so that a slow task blocks nothing else.
  *
- * A reconcile waits for its pieces up to a limit and then returns; what is still running goes on (a large image, a long
- * grace period) and is not started twice. When it ends, another reconcile is asked for, which also reports how it failed.
+ * A reconcile waits a limited time for its tasks and then returns. Tasks that are still running (a large pull, a long
+ * grace period) continue and are not started twice. When one finishes, it requests another reconcile, which reports its
+ * result.
  */
 import type { ItemFailure } from '../api.ts';
 
 export interface Piece {
-  /** Container name: the key of its queue. */
+  /** The container's name, which is the key of its task queue. */
   readonly container: string;
-  /** For failures: an instance, or a container that must go. */
+  /** The item under which a failure is reported: an instance, or a container that is being removed. */
   readonly item: string;
-  /** Returns what it changed, for events. */
+  /** Runs the task and returns a description of the change, for events. */
   run(): Promise<string>;
 }
 
-/** Changes made after their reconcile had returned, kept for the next one's report. */
+/**
+ * The maximum number of changes that finished after their reconcile returned and are kept for the next one to report.
+ */
 const lateChangesMax = 100;
 
 export class Tasks {
@@ -33,12 +36,12 @@ export class Tasks {
     this.#onLateEnd = options.onLateEnd;
   }
 
-  /** Somebody is working on this container now. */
+  /** Whether a task is currently running for this container. */
   isBusy(container: string): boolean {
     return this.#running.has(container);
   }
 
-  /** Resolves when nobody works on this container. */
+  /** Resolves when no task is running for this container. */
   async whenFree(container: string): Promise<void> {
     for (;;) {
       const running = this.#running.get(container);
@@ -51,12 +54,15 @@ export class Tasks {
     return this.#running.size;
   }
 
-  /** Containers being worked on now. A list of containers taken later may show them half done. */
+  /**
+   * Returns the containers with a running task. A container list fetched afterward may show them in an intermediate
+   * state.
+   */
   busy(): Set<string> {
     return new Set(this.#running.keys());
   }
 
-  /** Closes a batch: what ended after the reconcile that began it is reported by the one that sees it. */
+  /** Closes a batch, adding the results of tasks that finished after their own reconcile had returned. */
   close(batch: Batch): void {
     batch.changes.push(...this.#lateChanges.splice(0));
     batch.failures.push(...this.#late.values());
@@ -64,11 +70,12 @@ export class Tasks {
     batch.isOver = true;
   }
 
-  /** Starts the piece unless one is under way for its container. Never rejects. */
+  /** Starts a task, unless one is already running for its container. Never rejects. */
   start(piece: Piece, batch: Batch): Promise<void> {
     const running = this.#running.get(piece.container);
     if (running !== undefined) return running;
-    // The item's last failure is not reported yet. Reporting it first gives the caller's backoff a chance to slow it down.
+    // The item's last failure has not been reported yet. Report it before retrying, so that the caller's backoff
+    // applies.
     if (this.#late.has(piece.item)) return Promise.resolve();
     const work = piece
       .run()
@@ -79,7 +86,7 @@ export class Tasks {
       )
       .finally(() => this.#running.delete(piece.container));
     this.#running.set(piece.container, work);
-    // After the entry is gone, so that the reconcile it asks for sees the container free.
+    // Request the reconcile only after the entry is removed, so that it sees the container as idle.
     void work.then(() => {
       if (batch.isOver) this.#onLateEnd(piece.item);
     });
@@ -97,7 +104,7 @@ export class Tasks {
   }
 }
 
-/** Outcome of one reconcile, while it is gathered. `isOver` once that has returned. */
+/** Collects the outcome of one reconcile. `isOver` is set once that reconcile has returned. */
 export interface Batch {
   readonly changes: string[];
   readonly failures: ItemFailure[];
