@@ -82,7 +82,7 @@ async function faultOf(
   const { Status: health = 'none' } = state.Health ?? {};
   if (health === 'healthy') return null;
   if (health !== 'none')
-    return shortAnswer(engineAnswerOf(info) ?? 'its health check has not answered yet');
+    return shortAnswer(engineAnswerOf(info) ?? 'its health check has not completed yet');
   const ports = awaitedPorts(instance, expected);
   const open = ports.length === 0 ? null : await openPorts(id, state.Pid);
   if (open === null) return null;

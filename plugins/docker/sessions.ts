@@ -77,7 +77,7 @@ const neverStarted = '0001-';
 
 export async function startedAt(engine: Engine, containerId: string): Promise<string | null> {
   try {
-    const { State } = await engine.call('tell when a container was started', (signal) =>
+    const { State } = await engine.call("report a container's start time", (signal) =>
       engine.docker.getContainer(containerId).inspect({ abortSignal: signal }),
     );
     return State.StartedAt.startsWith(neverStarted) ? null : State.StartedAt;
@@ -168,13 +168,13 @@ async function exitCodeOf(
 ): Promise<number> {
   for (let waitedMs = 0; ; waitedMs += 50) {
     signal.throwIfAborted();
-    const { Running, ExitCode } = await engine.call('tell an exit code', () => exec.inspect());
+    const { Running, ExitCode } = await engine.call('report an exit code', () => exec.inspect());
     if (!Running && ExitCode !== null) return ExitCode;
     if (waitedMs >= exitLookMsMax)
       throw new PluginError(
         'ENGINE_REFUSED',
-        { action: 'tell an exit code', reason: 'the command still runs' },
-        'the command still runs',
+        { action: 'report an exit code', reason: 'the command is still running' },
+        'the command is still running',
       );
     await pause(50, signal);
   }
@@ -252,5 +252,5 @@ async function named<T>(containerId: string, call: () => Promise<T>): Promise<T>
 
 function notFound(containerId: string, cause?: unknown): PluginError {
   const details = { kind: 'container', name: containerId, list: 'trellis ps' };
-  return new PluginError('NOT_FOUND', details, `no container '${containerId}'`, cause);
+  return new PluginError('NOT_FOUND', details, `container '${containerId}' not found`, cause);
 }

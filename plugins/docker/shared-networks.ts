@@ -210,14 +210,14 @@ export class SharedNetworks {
     // Never fall back to another subnet, because the user who configured this one relies on its addresses.
     if (own !== null) return await this.#createIn(name, own, used);
     const free = candidates().filter((one) => !used.some((other) => overlaps(one, other)));
-    let refusal = 'every candidate collides with a route';
+    let refusal = 'every candidate overlaps an existing route';
     for (const subnet of free.slice(0, attemptsMax)) {
       const reason = await this.#create(name, subnet);
       if (reason === null) return;
       refusal = reason;
     }
-    const reason = `no free private network for ${name}: ${refusal}`;
-    throw new PluginError('CONFLICT', { reason, todo: 'see `trellis doctor`' }, reason);
+    const reason = `no free private subnet for network ${name}: ${refusal}`;
+    throw new PluginError('CONFLICT', { reason, todo: 'run `trellis doctor`' }, reason);
   }
 
   async #createIn(name: string, own: Subnet, used: readonly Subnet[]): Promise<void> {
@@ -226,9 +226,10 @@ export class SharedNetworks {
     if (other === undefined && refusal === null) return;
     const range = formatSubnet(own);
     const taken = other === undefined ? range : formatSubnet(other);
-    const more = refusal ?? (taken === range ? '' : `and ${name} needs ${range}`);
-    const reason = `${this.hostName} has a route for ${taken}${more === '' ? '' : `: ${more}`}`;
-    const todo = 'free the range on that host, or choose another one';
+    const more =
+      refusal ?? (taken === range ? '' : `network ${name} needs the overlapping subnet ${range}`);
+    const reason = `${this.hostName} already has a route for ${taken}${more === '' ? '' : `: ${more}`}`;
+    const todo = 'free the subnet on that host, or choose a different one';
     throw new PluginError('CONFLICT', { reason, todo }, reason);
   }
 

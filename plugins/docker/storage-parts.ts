@@ -159,7 +159,7 @@ export class StorageParts {
     const name = helperName(this.#context.self, 'begin');
     const { docker } = this.#engine;
     const options = { timeoutMs: beginTimeoutMs };
-    await this.#engine.call(`make volume ${name}`, () =>
+    await this.#engine.call(`create volume ${name}`, () =>
       docker.createVolume({
         Name: name,
         Driver: 'local',
@@ -168,7 +168,7 @@ export class StorageParts {
     );
     try {
       const made = await this.#engine.call(
-        `copy ${from.target} of ${from.imageId}`,
+        `copy ${from.target} from ${from.imageId}`,
         (signal) =>
           docker.createContainer({
             name,
