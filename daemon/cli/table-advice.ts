@@ -1,4 +1,4 @@
-/** Commands about clusters that are not there yet: recommendations of the planner. */
+/** Commands that show or apply the planner's recommendations. */
 import type { Command } from './spec.ts';
 import { dryRunFlag, seenPlanFlag } from './table-cluster.ts';
 

@@ -1,4 +1,4 @@
-/** Commands that make, enter, leave and unlock a cluster. */
+/** Commands for creating, joining and leaving a cluster, and for logging in. */
 import type { Command, Flag } from './spec.ts';
 
 export const waitFlags: readonly Flag[] = [
@@ -19,7 +19,7 @@ export const dryRunFlag: Flag = {
   view: 'dryRun',
 };
 
-/** Of commands that find their own moves. */
+/** The `--plan` flag, for commands that decide for themselves which instances to move. */
 export const seenPlanFlag: Flag = {
   name: 'plan',
   kind: 'string',
@@ -28,7 +28,7 @@ export const seenPlanFlag: Flag = {
   summary: 'refuse unless it is the plan that --dry-run has shown',
 };
 
-/** Of commands that edit. */
+/** Flags shared by commands that change the cluster's configuration. */
 export const editFlags: readonly Flag[] = [dryRunFlag, ...waitFlags];
 
 export const passphraseFile: Flag = {

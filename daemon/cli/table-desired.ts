@@ -1,4 +1,4 @@
-/** Commands about the desired state and the plan. */
+/** Commands for managing the desired state and the plan. */
 import type { Command, Flag } from './spec.ts';
 import { dryRunFlag, seenPlanFlag } from './table-cluster.ts';
 
@@ -19,7 +19,7 @@ const projectFlag: Flag = {
   summary: 'name of the project of a Compose file; default: as Compose chooses it',
   complete: 'project',
 };
-/** For whoever reads a Compose file as its project has it. */
+/** Flags that control how a Compose file is read. */
 const readingFlags: readonly Flag[] = [
   {
     name: 'profile',
@@ -60,7 +60,7 @@ const sourceFlag: Flag = {
     "name under which the file's objects are kept; default: on the command line the file's path, else `file`",
   complete: 'project',
 };
-/** For commands that take a file: their views show a dry run themselves. */
+/** `--dry-run` without a separate view, for commands whose normal view also formats a dry run. */
 const fileDryRunFlag: Flag = {
   name: 'dry-run',
   kind: 'boolean',
@@ -97,7 +97,7 @@ const timeoutFlag: Flag = {
   summary: 'give up waiting after this long; default 120s',
 };
 
-/** Together with `--wait`, which it implies. */
+/** The `--watch` flag, which implies `--wait`. */
 export const watchFlag: Flag = {
   name: 'watch',
   kind: 'duration',

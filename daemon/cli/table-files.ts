@@ -1,4 +1,4 @@
-/** Commands about values and files. */
+/** Commands for managing configuration values and configuration files. */
 import type { Command, Flag, Positional } from './spec.ts';
 import { editFlags } from './table-cluster.ts';
 import { watchFlag } from './table-desired.ts';

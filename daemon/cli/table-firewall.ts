@@ -1,4 +1,4 @@
-/** Commands about the firewall. */
+/** Commands for managing the firewall. */
 import type { Command, Flag, Positional } from './spec.ts';
 import { editFlags } from './table-cluster.ts';
 

@@ -1,4 +1,4 @@
-/** Commands about hosts and their roles. */
+/** Commands for managing hosts and their roles. */
 import type { Command, Flag } from './spec.ts';
 import { dryRunFlag, editFlags, waitFlags } from './table-cluster.ts';
 

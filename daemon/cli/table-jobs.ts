@@ -1,4 +1,4 @@
-/** Commands about jobs: services that run at their times. */
+/** Commands for managing jobs, which are services that run once or on a schedule. */
 import type { Command } from './spec.ts';
 
 const jobPositional = { name: 'JOB', param: 'job', complete: 'service' } as const;

@@ -1,4 +1,4 @@
-/** Commands that look, and tools around the cluster. */
+/** Commands for monitoring the cluster, and helper commands such as `dev`, `completion` and `help`. */
 import { isInformational } from '../operations/overview/finding-kinds.ts';
 import type { Command, Flag } from './spec.ts';
 

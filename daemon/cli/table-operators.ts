@@ -1,4 +1,4 @@
-/** Commands about operators: who may do what, and where they are logged in. */
+/** Commands for managing operators, their permissions and logins, and wall displays. */
 import type { Command, Flag, Positional } from './spec.ts';
 import { dryRunFlag, passphraseFile, waitFlags } from './table-cluster.ts';
 

@@ -1,4 +1,4 @@
-/** Commands about services, their instances and images. */
+/** Commands for managing services, instances, projects, images and volumes. */
 import type { Command, Flag } from './spec.ts';
 import { dryRunFlag, editFlags, waitFlags } from './table-cluster.ts';
 import { watchFlag } from './table-desired.ts';
