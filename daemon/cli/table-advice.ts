@@ -6,10 +6,10 @@ export const adviceCommands: readonly Command[] = [
   {
     words: ['plan', 'advise'],
     section: 'desired state',
-    summary: 'hosts that are not needed, and what would give everything a place',
+    summary: 'Recommend hosts to add or remove so that every instance fits',
     about:
-      'Plans slightly different clusters: without a host, with a role for a spare one, with one more, with instances elsewhere. ' +
-      'Changes nothing; each recommendation names the command that carries it out.',
+      'Simulates small changes to the cluster: removing a host, giving a spare host a role, adding a host, or moving instances. ' +
+      'Nothing is changed. Each recommendation includes the command that applies it.',
     examples: ['trellis plan advise'],
     call: 'plan/advise',
     view: 'planAdvice',
@@ -17,10 +17,10 @@ export const adviceCommands: readonly Command[] = [
   {
     words: ['plan', 'make-room'],
     section: 'desired state',
-    summary: 'move instances with care, to give others a place or end an overbooking',
+    summary: 'Move instances to fit unplaced ones or relieve overcommitted hosts',
     about:
-      'Services that are `relocatable: yes` are moved without it. Here others are moved, too, except for those that are `relocatable: no`: ' +
-      '`trellis plan advise` says which.',
+      'Services with `relocatable: yes` are moved automatically. This command also moves other services, except those with `relocatable: no`. ' +
+      'Run `trellis plan advise` to see which instances would move.',
     flags: [{ ...dryRunFlag, view: 'planRoom' }, seenPlanFlag],
     examples: ['trellis plan make-room --dry-run', 'trellis plan make-room'],
     call: 'plan/make-room',

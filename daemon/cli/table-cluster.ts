@@ -2,20 +2,24 @@
 import type { Command, Flag } from './spec.ts';
 
 export const waitFlags: readonly Flag[] = [
-  { name: 'wait', kind: 'boolean', summary: 'return only when all live members have it' },
+  {
+    name: 'wait',
+    kind: 'boolean',
+    summary: 'Wait until all online hosts have received the change',
+  },
   {
     name: 'timeout',
     kind: 'duration',
     value: 'TIME',
     param: 'timeoutMs',
-    summary: 'give up waiting after this long; default 120s',
+    summary: 'Maximum time to wait (default: 120s)',
   },
 ];
 
 export const dryRunFlag: Flag = {
   name: 'dry-run',
   kind: 'boolean',
-  summary: 'say what would happen and touch nothing',
+  summary: 'Show what would happen without changing anything',
   view: 'dryRun',
 };
 
@@ -25,7 +29,7 @@ export const seenPlanFlag: Flag = {
   kind: 'string',
   value: 'ID',
   param: 'seenPlan',
-  summary: 'refuse unless it is the plan that --dry-run has shown',
+  summary: 'Proceed only if the plan still has this ID, as printed by --dry-run',
 };
 
 /** Flags shared by commands that change the cluster's configuration. */
@@ -35,7 +39,7 @@ export const passphraseFile: Flag = {
   name: 'passphrase-file',
   kind: 'string',
   value: 'FILE',
-  summary: 'read the passphrase from the first line of FILE (0600)',
+  summary: 'Read the passphrase from the first line of FILE (mode 0600)',
   complete: 'file',
 };
 
@@ -44,7 +48,7 @@ const roleFlag: Flag = {
   kind: 'strings',
   value: 'R',
   param: 'roles',
-  summary: 'role of the host; may be repeated',
+  summary: 'Role to assign to the host (repeatable)',
   complete: 'role',
 };
 
@@ -52,29 +56,64 @@ const metaFlag: Flag = {
   name: 'meta',
   kind: 'pairs',
   value: 'K=V',
-  summary: 'metadata of the host, for `placement.where`; may be repeated',
+  summary: 'Host metadata that `placement.where` can match (repeatable)',
 };
 
 export const clusterCommands: readonly Command[] = [
   {
     words: ['daemon'],
     section: 'cluster',
-    summary: 'run the daemon in the foreground',
-    about: 'Ends on SIGTERM; containers go on running without it.',
+    summary: 'Run the daemon in the foreground',
+    about: 'The daemon exits on SIGTERM. Containers keep running while it is stopped.',
     flags: [
-      { name: 'state', kind: 'string', value: 'DIR', summary: 'state directory', complete: 'file' },
-      { name: 'listen', kind: 'strings', value: '/ip4/…/tcp/P', summary: 'peers connect here' },
-      { name: 'advertise', kind: 'string', value: 'IP', summary: 'where members reach this host' },
-      { name: 'api', kind: 'string', value: 'ADDR:PORT', summary: 'HTTPS API' },
-      { name: 'lease-listen', kind: 'string', value: 'ADDR:PORT', summary: 'guards of leases' },
-      { name: 'no-guard', kind: 'boolean', summary: 'start no guard of leases' },
-      { name: 'no-hosts-file', kind: 'boolean', summary: 'leave /etc/hosts alone' },
+      {
+        name: 'state',
+        kind: 'string',
+        value: 'DIR',
+        summary: 'Directory in which the daemon stores its state',
+        complete: 'file',
+      },
+      {
+        name: 'listen',
+        kind: 'strings',
+        value: '/ip4/…/tcp/P',
+        summary: 'Address to listen on for connections from other hosts',
+      },
+      {
+        name: 'advertise',
+        kind: 'string',
+        value: 'IP',
+        summary: 'IP address that other hosts use to reach this host',
+      },
+      {
+        name: 'api',
+        kind: 'string',
+        value: 'ADDR:PORT',
+        summary: 'Address to listen on for the HTTPS API',
+      },
+      {
+        name: 'lease-listen',
+        kind: 'string',
+        value: 'ADDR:PORT',
+        summary: 'Address to listen on for lease traffic between guard processes',
+      },
+      {
+        name: 'no-guard',
+        kind: 'boolean',
+        summary: 'Do not start the guard process, which manages leases',
+      },
+      { name: 'no-hosts-file', kind: 'boolean', summary: 'Do not modify /etc/hosts' },
       {
         name: 'auto-init',
         kind: 'boolean',
-        summary: 'make a cluster of one if it belongs to none',
+        summary: 'Create a single-host cluster if this host is not in a cluster yet',
       },
-      { name: 'log-level', kind: 'string', value: 'LEVEL', summary: 'debug, info, warn or error' },
+      {
+        name: 'log-level',
+        kind: 'string',
+        value: 'LEVEL',
+        summary: 'Log level: debug, info, warn or error',
+      },
     ],
     examples: ['trellis daemon', 'trellis daemon --state /srv/t2 --listen /ip4/0.0.0.0/tcp/7450'],
     handler: () => import('./handlers/daemon.ts'),
@@ -82,23 +121,23 @@ export const clusterCommands: readonly Command[] = [
   {
     words: ['init'],
     section: 'cluster',
-    summary: 'make a new cluster of one on this host',
+    summary: 'Create a new cluster with this host as its first member',
     about:
-      'The passphrase of the first operator is asked for, read from a file, or generated and shown once. ' +
-      'The recovery key is shown once too: keep it away from the cluster.',
+      "The first operator's passphrase is entered at a prompt, read from a file, or generated and shown once. " +
+      'The recovery key is also shown only once. Store it somewhere outside the cluster.',
     flags: [
-      { name: 'name', kind: 'string', value: 'N', summary: 'name of the cluster' },
+      { name: 'name', kind: 'string', value: 'N', summary: 'Name of the cluster' },
       {
         name: 'operator',
         kind: 'string',
         value: 'NAME',
-        summary: 'first operator; default: admin',
+        summary: 'Name of the first operator (default: admin)',
       },
       {
         name: 'host-name',
         kind: 'string',
         value: 'H',
-        summary: 'name of this host; default: its own',
+        summary: 'Name of this host in the cluster (default: its hostname)',
       },
       roleFlag,
       metaFlag,
@@ -107,7 +146,7 @@ export const clusterCommands: readonly Command[] = [
         name: 'recovery-file',
         kind: 'string',
         value: 'FILE',
-        summary: 'write the recovery key to FILE instead of showing it',
+        summary: 'Write the recovery key to FILE instead of printing it',
         complete: 'file',
       },
     ],
@@ -118,26 +157,44 @@ export const clusterCommands: readonly Command[] = [
   {
     words: ['invite'],
     section: 'cluster',
-    summary: 'print one line that makes a new host a member',
+    summary: 'Print a one-line command that joins a new host to the cluster',
     about:
-      'The line works on a bare machine without internet. It holds a secret code: send it privately.',
+      'The command works on a freshly installed machine without internet access. It contains a secret code, so send it privately.',
     flags: [
       roleFlag,
-      { name: 'uses', kind: 'integer', value: 'N', summary: 'hosts it may admit; default 1' },
-      { name: 'ttl', kind: 'duration', value: 'TIME', param: 'ttlMs', summary: 'default 1h' },
-      { name: 'host-name', kind: 'string', value: 'H', summary: 'name of the new host' },
-      { name: 'addr', kind: 'strings', value: 'IP', param: 'addrs', summary: 'address of a peer' },
+      {
+        name: 'uses',
+        kind: 'integer',
+        value: 'N',
+        summary: 'Number of hosts that can join with this invitation (default: 1)',
+      },
+      {
+        name: 'ttl',
+        kind: 'duration',
+        value: 'TIME',
+        param: 'ttlMs',
+        summary: 'Time until the invitation expires (default: 1h)',
+      },
+      { name: 'host-name', kind: 'string', value: 'H', summary: 'Name of the new host' },
+      {
+        name: 'addr',
+        kind: 'strings',
+        value: 'IP',
+        param: 'addrs',
+        summary: 'Address of an existing host for the new host to connect to',
+      },
       {
         name: 'form',
         kind: 'string',
         value: 'FORM',
-        summary: 'curl (default), openssl (no curl there) or cloud-init (user data)',
+        summary:
+          'Output format: curl (default), openssl (for hosts without curl) or cloud-init (user data)',
       },
       metaFlag,
       {
         name: 'wait',
         kind: 'boolean',
-        summary: 'stay until the host is ready, or say what is wrong',
+        summary: 'Wait until the new host is ready, and report any problems',
       },
     ],
     examples: [
@@ -152,7 +209,7 @@ export const clusterCommands: readonly Command[] = [
   {
     words: ['invite', 'ls'],
     section: 'cluster',
-    summary: 'list invitations, and the hosts that are on their way in',
+    summary: 'List invitations and the hosts that are joining with them',
     examples: ['trellis invite ls'],
     call: 'invite/ls',
     view: 'inviteLs',
@@ -160,10 +217,10 @@ export const clusterCommands: readonly Command[] = [
   {
     words: ['invite', 'watch'],
     section: 'cluster',
-    summary: 'follow the hosts of an invitation until they are ready',
+    summary: 'Follow the progress of hosts that join with an invitation',
     about:
-      'Says when a host asks for the installer, shows its code, is a member and is ready, or why it was refused and what to do. ' +
-      'Any member can be asked.',
+      'Reports when a host downloads the installer, presents its code, joins and becomes ready. If a host is rejected, shows why and how to fix it. ' +
+      'You can run this command on any host in the cluster.',
     positionals: [{ name: 'ID', param: 'id', complete: 'invite' }],
     flags: [
       {
@@ -171,7 +228,7 @@ export const clusterCommands: readonly Command[] = [
         kind: 'duration',
         value: 'TIME',
         param: 'timeoutMs',
-        summary: 'give up after this long; default 1h',
+        summary: 'Maximum time to wait (default: 1h)',
       },
     ],
     examples: ['trellis invite watch 3f2a9c'],
@@ -181,7 +238,7 @@ export const clusterCommands: readonly Command[] = [
   {
     words: ['invite', 'revoke'],
     section: 'cluster',
-    summary: 'make an invitation worthless',
+    summary: 'Revoke an invitation',
     positionals: [{ name: 'ID', param: 'id', complete: 'invite' }],
     examples: ['trellis invite revoke 3f2a9c'],
     call: 'invite/revoke',
@@ -190,16 +247,16 @@ export const clusterCommands: readonly Command[] = [
   {
     words: ['join'],
     section: 'cluster',
-    summary: 'make this host a member of a cluster',
+    summary: 'Join this host to an existing cluster',
     about:
-      'The code is read from --code-file, else from TRELLIS_CODE, else from standard input; never from the command line. ' +
-      'The line that `trellis invite` printed, or its --json, may stand for the code and then brings peers and certificate along.',
+      'The invitation code is read from --code-file, TRELLIS_CODE or standard input, in that order, and never from the command line. ' +
+      'Instead of the code you can pass the output of `trellis invite` (plain or --json), which also includes the peer addresses and the cluster certificate.',
     flags: [
       {
         name: 'code-file',
         kind: 'string',
         value: 'F',
-        summary: 'file with the code, or with what `trellis invite` printed',
+        summary: 'File that contains the invitation code or the output of `trellis invite`',
         complete: 'file',
       },
       {
@@ -207,16 +264,22 @@ export const clusterCommands: readonly Command[] = [
         kind: 'strings',
         value: 'ADDR:PORT',
         param: 'peers',
-        summary: 'HTTPS API of a member; may be repeated',
+        summary: 'HTTPS API address of a host in the cluster (repeatable)',
       },
       {
         name: 'ca-file',
         kind: 'string',
         value: 'F',
-        summary: 'certificate of the cluster, PEM',
+        summary: "File that contains the cluster's CA certificate in PEM format",
         complete: 'file',
       },
-      { name: 'name', kind: 'string', value: 'H', param: 'hostName', summary: 'name of this host' },
+      {
+        name: 'name',
+        kind: 'string',
+        value: 'H',
+        param: 'hostName',
+        summary: 'Name of this host in the cluster',
+      },
       roleFlag,
       metaFlag,
     ],
@@ -230,8 +293,10 @@ export const clusterCommands: readonly Command[] = [
   {
     words: ['leave'],
     section: 'cluster',
-    summary: 'leave the cluster politely and remove all it left on this host',
-    flags: [{ name: 'force', kind: 'boolean', summary: 'also when no member can be told' }],
+    summary: 'Leave the cluster gracefully and clean up this host',
+    flags: [
+      { name: 'force', kind: 'boolean', summary: 'Leave even if no other host can be notified' },
+    ],
     examples: ['trellis leave', 'trellis leave --yes'],
     call: 'cluster/leave',
     view: 'leave',
@@ -240,14 +305,14 @@ export const clusterCommands: readonly Command[] = [
   {
     words: ['login'],
     section: 'cluster',
-    summary: "unlock an operator's key on this host for at most 12 hours",
-    about: 'Afterwards `trellis ui` gives an address of the web page that is logged in already.',
+    summary: 'Log in as an operator on this host for up to 12 hours',
+    about: 'After logging in, run `trellis ui` to get a login link for the web UI.',
     flags: [
       {
         name: 'operator',
         kind: 'string',
         value: 'NAME',
-        summary: 'default: the only one there is',
+        summary: 'Operator to log in as (optional if there is only one)',
         complete: 'operator',
       },
       passphraseFile,
@@ -259,10 +324,10 @@ export const clusterCommands: readonly Command[] = [
   {
     words: ['ui'],
     section: 'cluster',
-    summary: 'print an address of the web page that logs in once',
+    summary: 'Print a one-time login link for the web UI',
     about:
-      'The page is logged in as you are here, and so until you log out there, here, or this login ends. ' +
-      'The address is good for 10 minutes: whoever opens it first is in. Every host serves the same page under /ui/, where a passphrase logs in, too.',
+      'The link logs the browser in as you. That session lasts until you log out in the browser or on this host, or until this login expires. ' +
+      'The link is valid for 10 minutes and works for the first person who opens it. Every host also serves the web UI at /ui/, where you can log in with your passphrase.',
     examples: ['trellis ui'],
     call: 'operator/link',
     view: 'ui',
@@ -270,19 +335,24 @@ export const clusterCommands: readonly Command[] = [
   {
     words: ['logout'],
     section: 'cluster',
-    summary: 'forget the unlocked key on this host',
+    summary: 'Log out on this host and revoke the session key',
     about:
-      'Nothing that is signed with a copy of it counts afterwards, on no host. Web pages that were opened with `trellis ui` are logged out, too.',
+      'All hosts reject anything signed with the session key afterwards, even with a copy of it. Browser sessions opened with `trellis ui` are logged out too.',
     flags: [
       {
         name: 'operator',
         kind: 'string',
         value: 'NAME',
-        summary: 'default: all',
+        summary: 'Operator to log out (default: all operators on this host)',
         complete: 'operator',
       },
-      { name: 'all', kind: 'boolean', summary: 'end all your logins, on all hosts' },
-      { name: 'login', kind: 'string', value: 'ID', summary: 'end this one of `operator logins`' },
+      { name: 'all', kind: 'boolean', summary: 'Revoke all of your logins on all hosts' },
+      {
+        name: 'login',
+        kind: 'string',
+        value: 'ID',
+        summary: 'Revoke the login with this ID, as listed by `trellis operator logins`',
+      },
     ],
     examples: ['trellis logout', 'trellis logout --all'],
     call: 'operator/logout',
@@ -291,7 +361,7 @@ export const clusterCommands: readonly Command[] = [
   {
     words: ['whoami'],
     section: 'cluster',
-    summary: 'who is logged in on this host, and until when',
+    summary: 'Show who is logged in on this host and when the login expires',
     examples: ['trellis whoami', 'trellis whoami --json'],
     call: 'operator/whoami',
     view: 'whoami',

@@ -8,7 +8,7 @@ const fileFlag: Flag = {
   kind: 'string',
   value: 'FILE',
   summary:
-    "desired-state or Compose file; a directory with one; '-' is standard input. Further Compose files are laid over the first",
+    "Desired-state file, Compose file, or a directory that contains one ('-' for standard input); repeat to merge Compose files",
   further: 'moreFiles',
   complete: 'file',
 };
@@ -16,7 +16,7 @@ const projectFlag: Flag = {
   name: 'project',
   kind: 'string',
   value: 'NAME',
-  summary: 'name of the project of a Compose file; default: as Compose chooses it',
+  summary: 'Compose project name (default: the name that Docker Compose would use)',
   complete: 'project',
 };
 /** Flags that control how a Compose file is read. */
@@ -25,20 +25,20 @@ const readingFlags: readonly Flag[] = [
     name: 'profile',
     kind: 'strings',
     value: 'NAME',
-    summary: "with the services of this profile of a Compose file, from now on; '' is none",
+    summary: "Enable this Compose profile and remember it for later runs ('' for none)",
   },
   {
     name: 'env-file',
     kind: 'strings',
     value: 'FILE',
-    summary: 'variables of a Compose file, in the place of .env',
+    summary: 'Read Compose variables from FILE instead of .env',
     complete: 'file',
   },
 ];
 const strictFlag: Flag = {
   name: 'strict',
   kind: 'boolean',
-  summary: 'refuse a Compose file of which something would be left out, where others are warned',
+  summary: 'Fail instead of warning if part of the Compose file would be ignored',
 };
 const projectFlags: readonly Flag[] = [
   projectFlag,
@@ -48,7 +48,7 @@ const projectFlags: readonly Flag[] = [
     name: 'role',
     kind: 'string',
     value: 'ROLE',
-    summary: 'hosts of this role run the Compose file; default: the only role there is',
+    summary: 'Run the Compose project on hosts with this role (optional if there is only one role)',
     complete: 'role',
   },
 ];
@@ -57,36 +57,36 @@ const sourceFlag: Flag = {
   kind: 'string',
   value: 'NAME',
   summary:
-    "name under which the file's objects are kept; default: on the command line the file's path, else `file`",
+    "Name under which the file's objects are tracked (default: the file's path in the CLI, `file` in the API)",
   complete: 'project',
 };
 /** `--dry-run` without a separate view, for commands whose normal view also formats a dry run. */
 const fileDryRunFlag: Flag = {
   name: 'dry-run',
   kind: 'boolean',
-  summary: 'say what would happen and touch nothing',
+  summary: 'Show what would happen without changing anything',
 };
 const pruneFlag: Flag = {
   name: 'prune',
   kind: 'boolean',
-  summary: 'delete objects of this source that are no longer in the file',
+  summary: 'Delete objects that this file created earlier but no longer contains',
 };
 const overwriteFlag: Flag = {
   name: 'overwrite',
   kind: 'boolean',
-  summary: 'also write fields that were changed elsewhere since the last apply',
+  summary: 'Overwrite fields that were changed by other means since the last apply',
 };
 const setFlag: Flag = {
   name: 'set',
   kind: 'pairs',
   value: 'NAME=VALUE',
-  summary: "this environment's own value for one that is declared under `config`",
+  summary: 'Set a value declared under `config` for this environment',
 };
 const beginOnFlag: Flag = {
   name: 'begin-on',
   kind: 'string',
   value: 'HOST',
-  summary: 'where new storage begins, with what that host has under its path',
+  summary: 'Initialize new storage from the existing files on this host',
   complete: 'host',
 };
 const timeoutFlag: Flag = {
@@ -94,7 +94,7 @@ const timeoutFlag: Flag = {
   kind: 'duration',
   value: 'TIME',
   param: 'timeoutMs',
-  summary: 'give up waiting after this long; default 120s',
+  summary: 'Maximum time to wait (default: 120s)',
 };
 
 /** The `--watch` flag, which implies `--wait`. */
@@ -103,53 +103,62 @@ export const watchFlag: Flag = {
   kind: 'duration',
   value: 'TIME',
   param: 'watchMs',
-  summary: 'wait until all of it has run for so long without an end; default 5s',
+  summary: 'Wait until all instances have run this long without exiting (default: 5s)',
 };
 
 export const desiredCommands: readonly Command[] = [
   {
     words: ['apply'],
     section: 'desired state',
-    summary: 'make a file the desired state: edit, plan and commit in one step',
+    summary: 'Apply a Compose or desired-state file to the cluster',
     about:
-      'All or nothing: a file that is refused changes nothing. Images of the file that only this engine has are put ' +
-      'into the cluster first, and those that a Compose file builds are built here before. Without --file the Compose file of this directory, or of one above it, is taken. What a ' +
-      'file made belongs to it by its path; where that changes from one machine to the next, give --source NAME.',
+      'The change is atomic: if the file is rejected, nothing changes. Images that a Compose file builds are built on this host, and images that exist ' +
+      'only on this host are pushed to the cluster first. Without --file, the Compose file in the current directory or a parent directory is used. ' +
+      'Objects are tracked by the path of the file that created them. If that path differs between machines, use --source NAME.',
     flags: [
       fileFlag,
       ...projectFlags,
       fileDryRunFlag,
-      { name: 'no-plan', kind: 'boolean', summary: 'edit only; plan later with `trellis plan`' },
-      { name: 'no-push', kind: 'boolean', summary: 'refuse instead of pushing local images' },
+      {
+        name: 'no-plan',
+        kind: 'boolean',
+        summary: 'Save the change without deploying it; deploy it later with `trellis plan`',
+      },
+      {
+        name: 'no-push',
+        kind: 'boolean',
+        summary: 'Fail instead of pushing local images to the cluster',
+      },
       {
         name: 'build',
         kind: 'boolean',
-        summary: 'build all images that a Compose file has sources for, also where there are some',
+        summary: 'Build all images that have a `build` section, even if they already exist',
       },
       {
         name: 'pull',
         kind: 'boolean',
-        summary: 'look all tags up at their registries again, also for new kinds of processors',
+        summary:
+          'Resolve all image tags at their registries again, including for new CPU architectures',
       },
       pruneFlag,
       overwriteFlag,
       {
         name: 'now',
         kind: 'boolean',
-        summary: 'every host replaces its instances at once, and not one after the other',
+        summary: 'Replace all instances at once instead of doing a rolling update',
       },
       setFlag,
       beginOnFlag,
       {
         name: 'empty',
         kind: 'boolean',
-        summary: 'begin a project without the files that Docker Compose has left in volumes',
+        summary: 'Start the project with empty volumes, ignoring existing Docker Compose data',
       },
       sourceFlag,
       {
         name: 'wait',
         kind: 'boolean',
-        summary: 'return when all members have it and all of it runs healthily, or will not',
+        summary: 'Wait until all hosts have the change and the services are healthy or have failed',
       },
       watchFlag,
       timeoutFlag,
@@ -167,19 +176,22 @@ export const desiredCommands: readonly Command[] = [
   {
     words: ['down'],
     section: 'desired state',
-    summary: 'take away all that a Compose file, or another file, made',
+    summary: 'Remove everything that a Compose or desired-state file created',
     about:
-      'Without PROJECT and --file the Compose file of this directory, or of one above it, is meant. Services of the project that ' +
-      'the Compose file does not have stay; by its name the project goes whole. ' +
-      'Returns when nothing of it runs any more. Files in storage stay on their hosts, below /srv/trellis for a project, and ' +
-      '`trellis apply` goes on with them.',
+      'Without PROJECT or --file, the Compose file in the current directory or a parent directory is used. Services of the project that ' +
+      'are not in the Compose file are kept. To remove the entire project, pass its name. ' +
+      'The command returns once all instances have stopped. Storage data stays on the hosts (under /srv/trellis for a project), and ' +
+      'a later `trellis apply` reuses it.',
     positionals: [{ name: 'PROJECT', param: 'source', isOptional: true, complete: 'project' }],
     flags: [
       fileFlag,
       projectFlag,
       ...readingFlags,
       fileDryRunFlag,
-      { ...overwriteFlag, summary: 'also what was changed elsewhere since the last apply' },
+      {
+        ...overwriteFlag,
+        summary: 'Also remove objects that were changed by other means since the last apply',
+      },
     ],
     examples: [
       'trellis down',
@@ -193,9 +205,9 @@ export const desiredCommands: readonly Command[] = [
   {
     words: ['diff'],
     section: 'desired state',
-    summary: 'which fields a file would change',
+    summary: 'Show which fields applying a file would change',
     about:
-      'Exits 1 when there is a difference. Without --file the Compose file of this directory, or of one above it, is taken.',
+      'Exits with code 1 if there are differences. Without --file, the Compose file in the current directory or a parent directory is used.',
     flags: [fileFlag, ...projectFlags, sourceFlag, pruneFlag],
     examples: ['trellis diff -f site.yaml'],
     call: 'desired/diff',
@@ -204,13 +216,14 @@ export const desiredCommands: readonly Command[] = [
   {
     words: ['export'],
     section: 'desired state',
-    summary: 'print the desired state as a file that `apply` takes',
+    summary: 'Export the desired state as a file for `trellis apply`',
     flags: [
       {
         name: 'format',
         kind: 'string',
         value: 'yaml|json|compose',
-        summary: 'default: yaml; compose is a Compose file, of the project that --source names',
+        summary:
+          'Output format (default: yaml); compose exports the project given by --source as a Compose file',
         complete: ['yaml', 'json', 'compose'],
       },
       sourceFlag,
@@ -226,11 +239,11 @@ export const desiredCommands: readonly Command[] = [
   {
     words: ['plan'],
     section: 'desired state',
-    summary: 'what would change, and why; touches nothing',
+    summary: 'Preview what would change in the cluster, and why',
     about:
-      'Without --file the plan is for the desired state as it is. `trellis plan -f .` is for the Compose file of this directory. ' +
-      '--without plans for a host that is removed, so services that are `relocatable: no` get another place, too; ' +
-      '`trellis host drain HOST --dry-run` shows a drain.',
+      'Nothing is changed. Without --file, the plan is for the current desired state. Use `trellis plan -f .` for the Compose file in the current directory. ' +
+      '--without simulates removing a host, so services with `relocatable: no` are moved too. ' +
+      'To preview a drain instead, run `trellis host drain HOST --dry-run`.',
     flags: [
       fileFlag,
       ...projectFlags,
@@ -243,7 +256,7 @@ export const desiredCommands: readonly Command[] = [
         name: 'without',
         kind: 'string',
         value: 'HOST',
-        summary: 'as if this host were removed; a drain moves less',
+        summary: 'Plan as if this host were removed (this moves more than a drain would)',
         complete: 'host',
       },
     ],
@@ -259,14 +272,14 @@ export const desiredCommands: readonly Command[] = [
   {
     words: ['plan', 'apply'],
     section: 'desired state',
-    summary: 'commit exactly the plan that was shown',
-    about: 'Refused with STALE when anything it was made from has changed.',
+    summary: 'Apply a plan exactly as `trellis plan` showed it',
+    about: 'Fails with STALE if any input of the plan has changed since then.',
     positionals: [{ name: 'ID', param: 'id' }],
     flags: [
       {
         name: 'wait',
         kind: 'boolean',
-        summary: 'return when all of it runs healthily, or will not',
+        summary: 'Wait until the services are healthy or have failed',
       },
       watchFlag,
       timeoutFlag,
@@ -278,10 +291,10 @@ export const desiredCommands: readonly Command[] = [
   {
     words: ['plan', 'spread'],
     section: 'desired state',
-    summary: 'move instances to hosts that have fewer of their service',
+    summary: 'Rebalance the instances of each service across hosts',
     about:
-      'After a host was away. Services that are `relocatable: yes` are spread without it, five minutes after the host is back. Each ' +
-      'instance goes when its successor serves.',
+      'Use this after a host comes back online. Services with `relocatable: yes` are rebalanced automatically five minutes after the host returns. Each ' +
+      'instance is removed once its replacement is ready.',
     flags: [fileDryRunFlag, seenPlanFlag],
     examples: ['trellis plan spread --dry-run', 'trellis plan spread'],
     call: 'plan/spread',
@@ -290,7 +303,7 @@ export const desiredCommands: readonly Command[] = [
   {
     words: ['conflicts', 'ls'],
     section: 'desired state',
-    summary: 'fields that were set differently at the same time',
+    summary: 'List fields with conflicting concurrent changes',
     examples: ['trellis conflicts ls'],
     call: 'conflicts/ls',
     view: 'conflictsLs',
@@ -298,15 +311,20 @@ export const desiredCommands: readonly Command[] = [
   {
     words: ['conflicts', 'pick'],
     section: 'desired state',
-    summary: 'end a conflict',
-    about: 'By the number that `conflicts ls` shows, or by the value itself (JSON or text).',
+    summary: 'Resolve a conflict by choosing one of its values',
+    about:
+      'Give either the number that `trellis conflicts ls` shows or the value itself, as JSON or text.',
     positionals: [
       { name: 'ID', param: 'id', complete: 'conflict' },
       { name: 'N|VALUE', param: 'choice' },
     ],
     flags: [
       dryRunFlag,
-      { name: 'wait', kind: 'boolean', summary: 'return only when all live members have it' },
+      {
+        name: 'wait',
+        kind: 'boolean',
+        summary: 'Wait until all online hosts have received the change',
+      },
       timeoutFlag,
     ],
     examples: ['trellis conflicts pick 5d41402abc4b 1'],
@@ -316,10 +334,10 @@ export const desiredCommands: readonly Command[] = [
   {
     words: ['history'],
     section: 'desired state',
-    summary: 'who changed what, newest first',
+    summary: 'Show who changed the configuration, newest change first',
     about:
-      'Of all objects, of one (`trellis history service mail`), or of what begins with a path. What an object was called counts also ' +
-      'when it is gone. Variables, labels, commands and the like are named without their values.',
+      'Shows changes to all objects, to one object (`trellis history service mail`), or to everything under a path. Deleted objects can still be found ' +
+      'by name. Environment variables, labels, commands and similar fields are listed without their values.',
     positionals: [
       { name: 'OBJECT', param: 'object', isOptional: true, isMany: true, complete: 'object' },
     ],
@@ -327,16 +345,22 @@ export const desiredCommands: readonly Command[] = [
       {
         name: 'values',
         kind: 'boolean',
-        summary: 'also each field that was changed, with the value before and after',
+        summary: 'Also show each changed field with its old and new value',
       },
       {
         name: 'before',
         kind: 'string',
         value: 'EDIT|TIME',
-        summary: 'only what came before this edit or time (2026-12-20T14:00Z)',
+        summary: 'Show only changes before this change ID or time (such as 2026-12-20T14:00Z)',
         complete: 'edit',
       },
-      { name: 'max', short: 'n', kind: 'integer', value: 'N', summary: 'entries; default 50' },
+      {
+        name: 'max',
+        short: 'n',
+        kind: 'integer',
+        value: 'N',
+        summary: 'Maximum number of entries to show (default: 50)',
+      },
     ],
     examples: [
       'trellis history',
@@ -350,14 +374,22 @@ export const desiredCommands: readonly Command[] = [
   {
     words: ['history', 'undo'],
     section: 'desired state',
-    summary: 'take back one edit, where nobody has changed it since',
+    summary: 'Undo a configuration change, keeping any later changes',
     about:
-      'Every field that still has the value of that edit gets its former one back. What the edit had made is removed, unless others need it ' +
-      'or have changed it. An undo is an edit, too, and can be undone.',
+      'Each field that still has the value set by that change is restored to its previous value. Objects that the change created are removed, unless they are in use ' +
+      'or have been modified since. An undo is itself a change and can be undone.',
     positionals: [{ name: 'EDIT', param: 'hash', complete: 'edit' }],
     flags: [
-      { name: 'dry-run', kind: 'boolean', summary: 'say what would happen and touch nothing' },
-      { name: 'wait', kind: 'boolean', summary: 'return only when all live members have it' },
+      {
+        name: 'dry-run',
+        kind: 'boolean',
+        summary: 'Show what would happen without changing anything',
+      },
+      {
+        name: 'wait',
+        kind: 'boolean',
+        summary: 'Wait until all online hosts have received the change',
+      },
       timeoutFlag,
     ],
     examples: [

@@ -7,17 +7,21 @@ const valueName: Positional = { name: 'NAME', param: 'name', complete: 'value' }
 const fileName: Positional = { name: 'NAME', param: 'name', complete: 'config-file' };
 
 const changeFlags: readonly Flag[] = [
-  { name: 'dry-run', kind: 'boolean', summary: 'say what would happen and touch nothing' },
-  { name: 'no-plan', kind: 'boolean', summary: 'edit only; plan later with `trellis plan`' },
+  { name: 'dry-run', kind: 'boolean', summary: 'Show what would happen without changing anything' },
+  {
+    name: 'no-plan',
+    kind: 'boolean',
+    summary: 'Save the change without deploying it; deploy it later with `trellis plan`',
+  },
   {
     name: 'now',
     kind: 'boolean',
-    summary: 'all instances follow at once, and not one after the other',
+    summary: 'Update all instances at once instead of doing a rolling update',
   },
   {
     name: 'wait',
     kind: 'boolean',
-    summary: 'return when all services that use it have followed, or will not',
+    summary: 'Wait until all affected services have been updated or have failed',
   },
   watchFlag,
   {
@@ -25,7 +29,7 @@ const changeFlags: readonly Flag[] = [
     kind: 'duration',
     value: 'TIME',
     param: 'timeoutMs',
-    summary: 'give up waiting after this long; default 120s',
+    summary: 'Maximum time to wait (default: 120s)',
   },
 ];
 
@@ -33,7 +37,7 @@ export const filesCommands: readonly Command[] = [
   {
     words: ['config', 'ls'],
     section: 'desired state',
-    summary: 'values, where each comes from, and what uses it',
+    summary: 'List configuration values, their origin and what uses them',
     examples: ['trellis config ls'],
     call: 'config/ls',
     view: 'configLs',
@@ -41,7 +45,7 @@ export const filesCommands: readonly Command[] = [
   {
     words: ['config', 'get'],
     section: 'desired state',
-    summary: "a value, whether it is the environment's or the default, and who set it",
+    summary: 'Show a configuration value, its origin and who set it',
     positionals: [valueName],
     examples: ['trellis config get shop.currency', 'trellis config get shop.currency --json'],
     call: 'config/get',
@@ -50,9 +54,9 @@ export const filesCommands: readonly Command[] = [
   {
     words: ['config', 'set'],
     section: 'desired state',
-    summary: 'give this environment its own value; services that use it follow',
+    summary: 'Set a configuration value and update the services that use it',
     about:
-      'The value must be declared under `config` of a file. Every host and every viewer can read it, so it is no place for a secret.',
+      'The value applies to this environment and must be declared under `config` in an applied file. Every host and every viewer can read it, so do not use it for secrets.',
     positionals: [valueName, { name: 'VALUE', param: 'text' }],
     flags: changeFlags,
     examples: ['trellis config set shop.currency USD --wait'],
@@ -62,7 +66,7 @@ export const filesCommands: readonly Command[] = [
   {
     words: ['config', 'unset'],
     section: 'desired state',
-    summary: 'go back to the default of a value',
+    summary: 'Reset a configuration value to its default',
     positionals: [valueName],
     flags: changeFlags,
     examples: ['trellis config unset shop.currency'],
@@ -72,7 +76,7 @@ export const filesCommands: readonly Command[] = [
   {
     words: ['file', 'ls'],
     section: 'desired state',
-    summary: 'files, and the services and hosts that have them',
+    summary: 'List configuration files and the services and hosts that use them',
     examples: ['trellis file ls'],
     call: 'file/ls',
     view: 'fileLs',
@@ -80,14 +84,14 @@ export const filesCommands: readonly Command[] = [
   {
     words: ['file', 'show'],
     section: 'desired state',
-    summary: 'a file with its texts, or filled in as one host gets it',
+    summary: 'Show a configuration file, optionally as rendered for one host',
     positionals: [fileName],
     flags: [
       {
         name: 'host',
         kind: 'string',
         value: 'HOST',
-        summary: 'only the content, filled in for this host',
+        summary: 'Print only the content, as rendered for this host',
         complete: 'host',
       },
     ],
@@ -98,7 +102,7 @@ export const filesCommands: readonly Command[] = [
   {
     words: ['file', 'rm'],
     section: 'desired state',
-    summary: 'remove a file that a command has made',
+    summary: 'Remove a configuration file that was created with `trellis file put`',
     positionals: [fileName],
     flags: editFlags,
     examples: ['trellis file rm nginx.conf'],
@@ -109,21 +113,23 @@ export const filesCommands: readonly Command[] = [
   {
     words: ['file', 'put'],
     section: 'desired state',
-    summary: 'give a file new content, or make one; services that use it follow',
-    about: "FILE is a file of this machine; '-' is standard input. Variants stay as they are.",
+    summary: 'Create or replace a configuration file and update its services',
+    about:
+      "FILE is a path on this machine, or '-' for standard input. Variants of the file are not changed.",
     positionals: [fileName, { name: 'FILE', param: 'text', complete: 'file' }],
     flags: [
       {
         name: 'as',
         kind: 'string',
         value: 'KIND',
-        summary: 'template or content; default: as the file is, and content for a new one',
+        summary:
+          'Store the file as a template or as literal content (default: unchanged, or content for a new file)',
         complete: ['template', 'content'],
       },
       {
         name: 'exact',
         kind: 'boolean',
-        summary: 'keep a byte-order mark and carriage returns',
+        summary: 'Preserve the byte-order mark and carriage returns',
       },
       ...changeFlags,
     ],

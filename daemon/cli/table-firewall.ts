@@ -9,12 +9,12 @@ function hostFlag(summary: string): Flag {
 }
 
 const whereFlags: readonly Flag[] = [
-  hostFlag('only on this host; default: on all'),
+  hostFlag('Apply only to this host (default: all hosts)'),
   {
     name: 'role',
     kind: 'string',
     value: 'ROLE',
-    summary: 'only on hosts with this role',
+    summary: 'Apply only to hosts with this role',
     complete: 'role',
   },
 ];
@@ -23,16 +23,16 @@ export const firewallCommands: readonly Command[] = [
   {
     words: ['firewall', 'show'],
     section: 'sites',
-    summary: 'ports of a host, who is let in, and who asked for that',
+    summary: "Show a host's ports, who can connect to them, and why",
     about:
-      'The numbers count tries to connect. `trellis env set firewall` chooses how much is closed.',
+      'The counters show connection attempts. Run `trellis env set firewall` to choose the firewall policy.',
     flags: [
-      hostFlag('ask this host; default: this one'),
+      hostFlag('Host to query (default: this host)'),
       {
         name: 'as',
         kind: 'string',
         value: 'POLICY',
-        summary: 'how it would be under own, declared, closed or off',
+        summary: 'Preview the rules under another policy: own, declared, closed or off',
         complete: ['own', 'declared', 'closed', 'off'],
       },
     ],
@@ -43,11 +43,11 @@ export const firewallCommands: readonly Command[] = [
   {
     words: ['firewall', 'keep'],
     section: 'sites',
-    summary: 'keep firewall rules that are on trial',
+    summary: 'Confirm new firewall rules before they are reverted',
     about:
-      'Rules that could lock somebody out run out after a minute unless they are kept. Log in anew and run this in the new ' +
-      'session: the old one proves nothing. Rules that have run out are put on trial again.',
-    flags: [hostFlag('on this host; default: this one')],
+      'Rules that could lock you out are reverted after one minute unless you confirm them. Open a new session and run this command ' +
+      'there, because an existing session does not prove that you can still connect. If the rules were already reverted, a new trial period starts.',
+    flags: [hostFlag('Host whose rules to confirm (default: this host)')],
     examples: ['trellis firewall keep'],
     call: 'firewall/keep',
     view: 'firewallKeep',
@@ -55,17 +55,17 @@ export const firewallCommands: readonly Command[] = [
   {
     words: ['firewall', 'allow'],
     section: 'sites',
-    summary: 'keep a port of another program open on closed hosts',
+    summary: 'Open a port for a program that Trellis does not manage',
     about:
-      'PORT is written as 8080, 53/udp or 60000-61000/udp. This counts under `trellis env set firewall closed`. ' +
-      'Services and sites have the field `allow` for their own ports.',
+      'Write PORT as 8080, 53/udp or 60000-61000/udp. The rule takes effect under `trellis env set firewall closed`. ' +
+      'For the ports of services and sites, use their `allow` field instead.',
     positionals: [port],
     flags: [
       {
         name: 'from',
         kind: 'strings',
         value: 'NETWORK',
-        summary: 'only for this network or address; default: everybody',
+        summary: 'Allow only this network or address (default: any)',
       },
       ...whereFlags,
       ...editFlags,
@@ -80,8 +80,9 @@ export const firewallCommands: readonly Command[] = [
   {
     words: ['firewall', 'strike'],
     section: 'sites',
-    summary: 'close a port that was allowed or taken over',
-    about: 'PORT is written as `trellis firewall show` lists it. Connections to it are ended.',
+    summary: 'Close a port that was allowed manually or automatically',
+    about:
+      'Write PORT as `trellis firewall show` lists it. Existing connections to the port are terminated.',
     positionals: [port],
     flags: [...whereFlags, ...editFlags],
     examples: ['trellis firewall strike 111/udp', 'trellis firewall strike 3306 --host h2'],

@@ -8,7 +8,7 @@ const hostFlag: Flag = {
   kind: 'strings',
   value: 'H',
   param: 'hosts',
-  summary: 'host; may be repeated; default: this one',
+  summary: 'Host to change (repeatable; default: this host)',
   complete: 'host',
 };
 
@@ -16,8 +16,8 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['host', 'ls'],
     section: 'hosts',
-    summary: 'list hosts and their states',
-    about: 'States: joining, ready, suspect, dead, draining, drained, left.',
+    summary: 'List hosts and their status',
+    about: 'A host is joining, ready, suspect, dead, draining, drained or left.',
     examples: ['trellis host ls', 'trellis host ls --json'],
     call: 'host/ls',
     view: 'hostLs',
@@ -25,7 +25,7 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['host', 'show'],
     section: 'hosts',
-    summary: 'everything known about one host',
+    summary: 'Show detailed information about a host',
     positionals: [{ ...hostPositional, isOptional: true }],
     examples: ['trellis host show', 'trellis host show h2'],
     call: 'host/show',
@@ -34,9 +34,9 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['host', 'load'],
     section: 'hosts',
-    summary: 'processor, memory and disk of a host in the last hour',
+    summary: "Show a host's CPU, memory and disk usage over the last hour",
     about:
-      'Its daemon takes a sample every 30 seconds and keeps them in memory: a restart begins anew.',
+      'The daemon takes a sample every 30 seconds. Samples are kept in memory and are lost when the daemon restarts.',
     positionals: [{ ...hostPositional, isOptional: true }],
     examples: ['trellis host load', 'trellis host load h2 --json'],
     call: 'host/load',
@@ -45,10 +45,10 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['host', 'set'],
     section: 'hosts',
-    summary: 'set metadata of a host, or freeze it',
+    summary: "Set a host's metadata, or freeze the host",
     about:
-      'An empty value takes the key away. A frozen host takes nothing exclusive by itself; what it holds it keeps, and ' +
-      'fencing goes on.',
+      'An empty value removes the key. A frozen host does not acquire leases automatically. It keeps the leases that it already holds, and ' +
+      'fencing still applies.',
     positionals: [
       hostPositional,
       { name: 'KEY=VALUE', param: 'pairs', isMany: true, isOptional: true },
@@ -58,7 +58,7 @@ export const hostCommands: readonly Command[] = [
         name: 'frozen',
         kind: 'string',
         value: 'on|off',
-        summary: 'takes no lease by itself',
+        summary: 'Prevent the host from acquiring leases automatically',
         complete: ['on', 'off'],
       },
       ...editFlags,
@@ -74,7 +74,7 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['host', 'rename'],
     section: 'hosts',
-    summary: 'give a host another name',
+    summary: 'Rename a host',
     positionals: [hostPositional, { name: 'NAME', param: 'name' }],
     flags: editFlags,
     examples: ['trellis host rename h2 web-1'],
@@ -84,9 +84,9 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['host', 'reconnect'],
     section: 'hosts',
-    summary: 'connect to a member at its new address',
+    summary: 'Reconnect to a host at its new address',
     about:
-      'Needed only when all hosts have changed their addresses at once. Run it on one host, once for each member that is missing. ' +
+      'This is needed only if all hosts changed their addresses at the same time. Run it on one host, once for each unreachable host. ' +
       'The hosts then exchange their new addresses.',
     positionals: [hostPositional, { name: 'ADDRESS', param: 'address' }],
     flags: [dryRunFlag],
@@ -97,7 +97,7 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['host', 'rescan'],
     section: 'hosts',
-    summary: 'take the inventory of a host again',
+    summary: 'Refresh the inventory of a host',
     positionals: [{ ...hostPositional, isOptional: true }],
     examples: ['trellis host rescan', 'trellis host rescan h2'],
     call: 'host/rescan',
@@ -106,27 +106,34 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['host', 'drain'],
     section: 'hosts',
-    summary: 'move away what may move, and give it nothing new',
+    summary: 'Move instances off a host and stop placing new ones on it',
     about:
-      'Each instance goes when its successor serves. The command ends when nothing moves any more, and names what is left; ' +
-      'broken off, the drain goes on. Refused while something runs there whose files are on that host alone. With --partly ' +
-      'it stays and runs on, and all else leaves. --wait also fails when no other host can take something.',
+      'Each instance is removed once its replacement is ready. The command returns when nothing more can move, and lists what remains. ' +
+      "If you interrupt it, the drain continues. The drain is rejected if a service's data exists only on that host. With --partly, " +
+      'such services keep running there and everything else moves. With --wait, the command also fails if an instance fits on no other host.',
     positionals: [hostPositional],
     flags: [
       {
         name: 'until-boot',
         kind: 'boolean',
-        summary: 'end the drain when the host has started again',
+        summary: 'End the drain automatically after the host reboots',
       },
       {
         name: 'now',
         kind: 'boolean',
-        summary: 'wait for no maintenance window, and end runs of jobs',
+        summary: 'Ignore the maintenance window and stop running jobs',
       },
-      { name: 'partly', kind: 'boolean', summary: 'leave there what cannot leave its files' },
+      {
+        name: 'partly',
+        kind: 'boolean',
+        summary: 'Leave services on the host if their data exists only there',
+      },
       ...editFlags.map((flag) =>
         flag.name === 'wait'
-          ? { ...flag, summary: 'fail unless all that may move runs elsewhere in time' }
+          ? {
+              ...flag,
+              summary: 'Fail unless all movable instances are running elsewhere before the timeout',
+            }
           : flag,
       ),
     ],
@@ -143,7 +150,7 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['host', 'undrain'],
     section: 'hosts',
-    summary: 'let a drained host take work again',
+    summary: 'Allow a drained host to run services again',
     positionals: [hostPositional],
     flags: editFlags,
     examples: ['trellis host undrain h2'],
@@ -153,17 +160,17 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['host', 'remove'],
     section: 'hosts',
-    summary: 'take a dead host out of the cluster for good',
+    summary: 'Permanently remove a dead host from the cluster',
     about:
-      'A live host is refused unless --force; let it `trellis leave` instead. So is one without which no majority of voters is left: ' +
-      'make others the voters first, with `trellis env force-voters`.',
+      'Removing an online host requires --force, so run `trellis leave` on that host instead. The command also refuses to remove a voter that is needed for quorum. ' +
+      'In that case, choose new voters first with `trellis env force-voters`.',
     positionals: [hostPositional],
     flags: [
-      { name: 'force', kind: 'boolean', summary: 'also when it is alive' },
+      { name: 'force', kind: 'boolean', summary: 'Remove the host even if it is online' },
       {
         name: 'lose-majority',
         kind: 'boolean',
-        summary: 'also when no majority of voters is left',
+        summary: 'Remove the host even if the remaining voters have no quorum',
       },
       ...editFlags,
     ],
@@ -175,7 +182,7 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['host', 'wait'],
     section: 'hosts',
-    summary: 'wait until a host is in a state',
+    summary: 'Wait until a host reaches a given state',
     positionals: [hostPositional],
     flags: [
       {
@@ -183,7 +190,7 @@ export const hostCommands: readonly Command[] = [
         kind: 'string',
         value: 'STATE',
         param: 'state',
-        summary: 'default: ready',
+        summary: 'State to wait for (default: ready)',
         complete: ['joining', 'ready', 'suspect', 'dead', 'draining', 'drained', 'left'],
       },
       waitFlags[1] as Flag,
@@ -195,7 +202,7 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['role', 'ls'],
     section: 'hosts',
-    summary: 'list roles, their hosts and services',
+    summary: 'List roles with their hosts and services',
     examples: ['trellis role ls'],
     call: 'role/ls',
     view: 'roleLs',
@@ -203,7 +210,7 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['role', 'show'],
     section: 'hosts',
-    summary: 'one role, its hosts and services',
+    summary: 'Show a role with its hosts and services',
     positionals: [{ name: 'ROLE', param: 'role', complete: 'role' }],
     examples: ['trellis role show web'],
     call: 'role/show',
@@ -212,7 +219,7 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['role', 'add'],
     section: 'hosts',
-    summary: 'give roles to hosts',
+    summary: 'Assign roles to hosts',
     positionals: [
       { name: 'ROLE', param: 'roles', isMany: true, isOptional: true, complete: 'role' },
     ],
@@ -223,7 +230,7 @@ export const hostCommands: readonly Command[] = [
         kind: 'strings',
         value: 'R',
         param: 'allBut',
-        summary: 'every role except R; may be repeated',
+        summary: 'Select every role except R (repeatable)',
         complete: 'role',
       },
       ...editFlags,
@@ -238,7 +245,7 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['role', 'rm'],
     section: 'hosts',
-    summary: 'take roles from hosts',
+    summary: 'Remove roles from hosts',
     positionals: [
       { name: 'ROLE', param: 'roles', isMany: true, isOptional: true, complete: 'role' },
     ],
@@ -249,7 +256,7 @@ export const hostCommands: readonly Command[] = [
         kind: 'strings',
         value: 'R',
         param: 'allBut',
-        summary: 'every role except R; may be repeated',
+        summary: 'Select every role except R (repeatable)',
         complete: 'role',
       },
       ...editFlags,
@@ -261,15 +268,20 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['role', 'create'],
     section: 'hosts',
-    summary: 'make a role',
+    summary: 'Create a role',
     positionals: [{ name: 'ROLE', param: 'role' }],
     flags: [
-      { name: 'min-hosts', kind: 'integer', value: 'N', summary: 'hosts it needs; default 0' },
+      {
+        name: 'min-hosts',
+        kind: 'integer',
+        value: 'N',
+        summary: 'Minimum number of hosts that the role needs (default: 0)',
+      },
       {
         name: 'dedicated',
         kind: 'boolean',
         param: 'isDedicated',
-        summary: 'a host with it carries no other',
+        summary: 'Do not allow hosts with this role to have any other role',
       },
       ...editFlags,
     ],
@@ -280,7 +292,7 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['role', 'delete'],
     section: 'hosts',
-    summary: 'delete a role that no service uses',
+    summary: 'Delete a role that no service uses',
     positionals: [{ name: 'ROLE', param: 'role', complete: 'role' }],
     flags: editFlags,
     examples: ['trellis role delete web --yes'],

@@ -7,8 +7,8 @@ export const jobCommands: readonly Command[] = [
   {
     words: ['job', 'ls'],
     section: 'services',
-    summary: 'list jobs with their next run and the last result',
-    about: 'A job is a service with `run` in its file: `once`, or a schedule. Times are in UTC.',
+    summary: 'List jobs with their next run and last result',
+    about: 'A job is a service whose `run` field is `once` or a schedule. Times are in UTC.',
     examples: ['trellis job ls'],
     call: 'job/ls',
     view: 'jobLs',
@@ -16,23 +16,23 @@ export const jobCommands: readonly Command[] = [
   {
     words: ['job', 'run'],
     section: 'services',
-    summary: 'run a job now, beside its schedule',
+    summary: 'Run a job now, in addition to its schedule',
     about:
-      'One host begins it, as at its times. With --follow its output is shown, and the exit code is that of the job.',
+      "The job starts on one host, like a scheduled run. With --follow, the command prints the job's output and exits with the job's exit code.",
     positionals: [jobPositional],
     flags: [
       {
         name: 'follow',
         short: 'f',
         kind: 'boolean',
-        summary: 'show its output until it has ended',
+        summary: "Stream the job's output until it exits",
       },
       {
         name: 'timeout',
         kind: 'duration',
         value: 'TIME',
         param: 'timeoutMs',
-        summary: 'give up waiting after this time',
+        summary: 'Maximum time to wait',
       },
     ],
     examples: ['trellis job run backup', 'trellis job run backup --follow'],
@@ -42,8 +42,8 @@ export const jobCommands: readonly Command[] = [
   {
     words: ['job', 'history'],
     section: 'services',
-    summary: 'the last ten runs of a job',
-    about: '`trellis logs JOB` has the output of the last one.',
+    summary: 'Show the last ten runs of a job',
+    about: 'Run `trellis logs JOB` to see the output of the most recent run.',
     positionals: [jobPositional],
     examples: ['trellis job history backup'],
     call: 'job/history',

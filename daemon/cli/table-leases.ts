@@ -10,20 +10,20 @@ const leasePositional: Positional = {
 };
 
 const nameWords =
-  'NAME is `service db`, `storage dbdata`, just `db` where that is one of them, or the whole name that `lease ls --json` shows.';
+  'NAME can be `service db`, `storage dbdata`, just `db` if that is unambiguous, or the full name shown by `trellis lease ls --json`.';
 
 const forceConfirm = (what: string): Flag => ({
   name: 'confirm',
   kind: 'string',
   value: 'NAME',
-  summary: `second confirmation: ${what} once more`,
+  summary: `Confirm a second time by repeating ${what}`,
 });
 
 export const leaseCommands: readonly Command[] = [
   {
     words: ['lease', 'ls'],
     section: 'leases',
-    summary: 'leases and who holds them',
+    summary: 'List leases and the hosts that hold them',
     examples: ['trellis lease ls', 'trellis lease ls --json'],
     call: 'lease/ls',
     view: 'leaseLs',
@@ -31,8 +31,8 @@ export const leaseCommands: readonly Command[] = [
   {
     words: ['lease', 'show'],
     section: 'leases',
-    summary: 'who holds it, who may take over and why not, time left, history',
-    about: `${nameWords} Asked of the holder when somebody is logged in, since it alone knows its time and gate.`,
+    summary: "Show a lease's holder, failover candidates, time left and history",
+    about: `${nameWords} If you are logged in, the holder is queried, because only the holder knows the remaining time and the state of the cgroup gate.`,
     positionals: [leasePositional],
     examples: ['trellis lease show db', 'trellis lease show service db --json'],
     call: 'lease/show',
@@ -41,17 +41,17 @@ export const leaseCommands: readonly Command[] = [
   {
     words: ['lease', 'switch'],
     section: 'leases',
-    summary: 'let another host take over, in order',
+    summary: 'Hand a lease over to another host gracefully',
     about:
-      `${nameWords} The other host gets ready first; then the workload is stopped here in order and started there. ` +
-      'Until it is stopped, whatever goes wrong leaves it where it is.',
+      `${nameWords} The target host prepares first. The workload is then stopped gracefully on the current holder and started on the target. ` +
+      'If anything fails before the workload is stopped, it stays on the current holder.',
     positionals: [leasePositional],
     flags: [
       {
         name: 'to',
         kind: 'string',
         value: 'H',
-        summary: 'this host; default: the best that is ready',
+        summary: 'Target host (default: the best candidate that is ready)',
         complete: 'host',
       },
       dryRunFlag,
@@ -64,8 +64,8 @@ export const leaseCommands: readonly Command[] = [
   {
     words: ['lease', 'release'],
     section: 'leases',
-    summary: 'stop what runs under it and give it up',
-    about: `${nameWords} Another candidate may take it; the host that gave it up does not for 15 s.`,
+    summary: "Stop a lease's workload and release the lease",
+    about: `${nameWords} Another candidate may then acquire the lease. The previous holder does not try again for 15 seconds.`,
     positionals: [leasePositional],
     flags: [dryRunFlag],
     examples: ['trellis lease release db', 'trellis lease release db --yes'],
@@ -76,8 +76,8 @@ export const leaseCommands: readonly Command[] = [
   {
     words: ['lease', 'freeze'],
     section: 'leases',
-    summary: 'no automatic takeover or handover',
-    about: `${nameWords} Whoever holds it keeps it; a holder that is lost is still fenced.`,
+    summary: 'Disable automatic failover and handover for a lease',
+    about: `${nameWords} The current holder keeps the lease. A holder that becomes unreachable is still fenced.`,
     positionals: [leasePositional],
     flags: editFlags,
     examples: ['trellis lease freeze db'],
@@ -87,7 +87,7 @@ export const leaseCommands: readonly Command[] = [
   {
     words: ['lease', 'unfreeze'],
     section: 'leases',
-    summary: 'automatic takeover again',
+    summary: 'Re-enable automatic failover for a lease',
     positionals: [leasePositional],
     flags: editFlags,
     examples: ['trellis lease unfreeze db'],
@@ -98,23 +98,24 @@ export const leaseCommands: readonly Command[] = [
   {
     words: ['lease', 'force-active'],
     section: 'leases',
-    summary: 'take it from a host that you declare dead',
+    summary: 'Force a takeover of a lease whose holder is permanently down',
     about:
-      'For a holder that is gone for good: parked, or one of two voters. If it still runs, two hosts run the workload at ' +
-      'once and data may be lost: switch it off first. Needs two confirmations.',
+      'Use this if the lost holder had parked the lease or was one of only two voters. If that host is still running, two hosts will run the workload at ' +
+      'once and data may be lost, so power it off first. Requires two confirmations.',
     positionals: [leasePositional],
     flags: [
       {
         name: 'host',
         kind: 'string',
         value: 'H',
-        summary: 'who takes it; default: this host, unless another has a newer copy of its storage',
+        summary:
+          'Host that takes over (default: this host, unless another has a newer replica of the storage)',
         complete: 'host',
       },
       {
         name: 'empty',
         kind: 'boolean',
-        summary: 'also where that host has nothing of its storage',
+        summary: 'Take over even if the new holder has none of the storage data',
       },
       dryRunFlag,
       forceConfirm('NAME'),
@@ -127,11 +128,11 @@ export const leaseCommands: readonly Command[] = [
   {
     words: ['lock'],
     section: 'leases',
-    summary: 'run a command on one host of the cluster at a time',
+    summary: 'Run a command while holding a cluster-wide lock',
     about:
-      'Takes the lease `lock/NAME`, runs the command with TRELLIS_EPOCH and TRELLIS_LEASE_DIR in its environment, and gives ' +
-      'the lease back when it has ended. When the lease is lost, the command and all it started are frozen and killed in ' +
-      'time, and this exits 1. Else the exit code is that of the command; 5: not acquired in time. Needs root.',
+      'Acquires the lease `lock/NAME`, runs the command with TRELLIS_EPOCH and TRELLIS_LEASE_DIR set, and releases ' +
+      'the lease when the command exits. If the lease is lost, the command and its child processes are frozen and killed before another host can acquire ' +
+      "it, and the exit code is 1. If the lock is not acquired in time, the exit code is 5. Otherwise it is the command's exit code. Requires root.",
     positionals: [
       { name: 'NAME', param: 'name' },
       { name: 'CMD', param: 'cmd', isRest: true, complete: 'file' },
@@ -142,13 +143,13 @@ export const leaseCommands: readonly Command[] = [
         kind: 'duration',
         value: 'TIME',
         param: 'waitMs',
-        summary: 'how long to wait for it; default 30s',
+        summary: 'Maximum time to wait for the lock (default: 30s)',
       },
       {
         name: 'profile',
         kind: 'string',
         value: 'P',
-        summary: 'fast (default), wan or fenced',
+        summary: 'Lease timing profile: fast (default), wan or fenced',
         complete: ['fast', 'wan', 'fenced'],
       },
     ],
@@ -162,8 +163,9 @@ export const leaseCommands: readonly Command[] = [
   {
     words: ['alert', 'ls'],
     section: 'looking',
-    summary: 'alerts that are not over, and who has seen them',
-    about: '`trellis findings` puts them together by their cause, with all else that needs you.',
+    summary: 'List active alerts and who acknowledged them',
+    about:
+      '`trellis findings` groups alerts by cause and shows them with everything else that needs attention.',
     examples: ['trellis alert ls', 'trellis alert ls --json'],
     call: 'alert/ls',
     view: 'alertLs',
@@ -171,11 +173,11 @@ export const leaseCommands: readonly Command[] = [
   {
     words: ['alert', 'ack'],
     section: 'looking',
-    summary: 'say that an alert or finding has been seen',
+    summary: 'Acknowledge an alert or finding',
     about:
-      'An edit that all hosts see. What is over and comes back has to be seen again. A finding takes the alerts along that tell of the same.',
+      'The acknowledgment is shared with all hosts. A problem that is resolved and then recurs must be acknowledged again. Acknowledging a finding also acknowledges its alerts.',
     positionals: [{ name: 'ID', param: 'id', isOptional: true, complete: 'alert' }],
-    flags: [{ name: 'all', kind: 'boolean', summary: 'all that nobody has seen yet' }],
+    flags: [{ name: 'all', kind: 'boolean', summary: 'Acknowledge all open alerts and findings' }],
     examples: ['trellis alert ack daemon-down:h2', 'trellis alert ack --all'],
     call: 'alert/ack',
     view: 'alertAck',
@@ -187,17 +189,17 @@ function parkCommands(): Command[] {
     name: 'host',
     kind: 'string',
     value: 'H',
-    summary: 'everything of this host; default: the one it is run on',
+    summary: 'Apply to all leases of this host (default: the local host)',
     complete: 'host',
   };
   return [
     {
       words: ['lease', 'park'],
       section: 'leases',
-      summary: 'maintenance: keep what a host holds through a stop of everything',
+      summary: 'Pin leases to their current host during maintenance',
       about:
-        'Nobody takes a parked lease over, however long its host is away; its workload may run on. It ends only by unpark ' +
-        'on the same host, or by force-active.',
+        'No other host takes over a parked lease, however long its holder is offline, and its workload can keep running. The lease stays parked until you run `trellis lease unpark` ' +
+        'for the same host, or `trellis lease force-active`.',
       positionals: [{ ...leasePositional, isOptional: true }],
       flags: [hostFlag],
       examples: ['trellis lease park', 'trellis lease park db', 'trellis lease park --host h2'],
@@ -207,7 +209,7 @@ function parkCommands(): Command[] {
     {
       words: ['lease', 'unpark'],
       section: 'leases',
-      summary: 'end the parking',
+      summary: 'Return parked leases to normal operation',
       positionals: [{ ...leasePositional, isOptional: true }],
       flags: [hostFlag],
       examples: ['trellis lease unpark', 'trellis lease unpark --host h2'],
@@ -217,12 +219,12 @@ function parkCommands(): Command[] {
     {
       words: ['lease', 'yield'],
       section: 'leases',
-      summary: 'hand over all that this host holds, before it is switched off',
+      summary: "Hand over all of this host's leases before shutting it down",
       about:
-        'What nobody is ready for is stopped in order and given up, and for ten minutes this host takes nothing. Where systemd or ' +
-        'OpenRC shuts the host down, that is done by itself, but for what is parked.',
+        'If no other host is ready for a lease, its workload is stopped gracefully and the lease is released. This host then acquires no leases for ten minutes. When systemd or ' +
+        'OpenRC shuts the host down, this happens automatically for all leases that are not parked.',
       positionals: [],
-      flags: [{ name: 'keep-parked', kind: 'boolean', summary: 'what is parked stays so' }],
+      flags: [{ name: 'keep-parked', kind: 'boolean', summary: 'Keep parked leases on this host' }],
       examples: ['trellis lease yield'],
       call: 'lease/yield',
       view: 'leaseYield',
@@ -235,7 +237,7 @@ function envCommands(): Command[] {
     {
       words: ['env', 'ls'],
       section: 'leases',
-      summary: 'environments of the cluster',
+      summary: "List the cluster's environments",
       examples: ['trellis env ls'],
       call: 'env/ls',
       view: 'envLs',
@@ -243,7 +245,7 @@ function envCommands(): Command[] {
     {
       words: ['env', 'show'],
       section: 'leases',
-      summary: 'voters, and what is lost if one more goes',
+      summary: "Show an environment's voters and how many failures it tolerates",
       positionals: [{ name: 'NAME', param: 'name', isOptional: true, complete: 'env' }],
       examples: ['trellis env show', 'trellis env show --json'],
       call: 'env/show',
@@ -258,24 +260,24 @@ function envSetCommand(): Command {
   return {
     words: ['env', 'set'],
     section: 'leases',
-    summary: 'change a setting: voters, freeze, planning, level, window, firewall, sites',
+    summary: 'Change a setting of the environment, such as voters or firewall',
     about:
-      '`voters auto`: 1, 3 or 5 of the hosts, chosen by themselves. `voters pair`: both of two hosts; a holder goes on ' +
-      'without the other, nobody takes over by itself. `voters witness H`: two hosts and H, which only votes. ' +
-      '`voters H1,H2,H3`: these. `frozen on`: in the whole environment nothing exclusive moves by itself, and no update replaces another instance. ' +
-      '`auto-apply safe`: changes of hosts (a new one, a role, a drain) are planned and committed without a person; with ' +
-      '`auto-apply off` they wait for `trellis plan apply` or the next command that plans, such as `host drain`. ' +
-      '`level N`: allows the fields that came with a new release. Every host must have it, also those that are off; ' +
-      'afterwards none can go back to the release before. ' +
-      '`window TIMES`: steps that cost an outage wait for these times, as `Sat,Sun 22:00-06:00 Europe/Berlin`; several ' +
-      'have `;` between, and `window off` ends it. ' +
-      '`firewall own`: ports that Trellis opened for members are closed to all others. `firewall declared`: a service is also ' +
-      'closed to all but its balancers and those that name it in `dependsOn`. `firewall closed`: so are all other ports of hosts, ' +
-      'but for those that listen now. `firewall off`: nothing is. With `potential` all hosts count that may run a service, with ' +
-      '`actual` those that do. ' +
-      '`acme.email ADDRESS`, `acme.directory letsencrypt|staging|URL`, `acme.profile NAME`: where and how certificates are ordered. ' +
-      '`acme.dnsHook PROGRAM`: sets DNS records, for wildcards. `lb.trust NETWORKS`: proxies in front of the balancers whose word ' +
-      'on the address of a visitor counts. `off` takes each of these away.',
+      '`voters auto` picks 1, 3 or 5 voters automatically. `voters pair` makes both hosts of a two-host cluster voters: a lease holder keeps running ' +
+      'without the other host, but there is no automatic failover. `voters witness H` uses two hosts plus H, which only votes. ' +
+      '`voters H1,H2,H3` uses exactly these hosts.\n\n`frozen on` stops automatic moves of exclusive services and pauses rollouts in the whole environment.\n\n' +
+      '`auto-apply safe` plans and applies host changes (a new host, a role change, a drain) automatically. With ' +
+      '`auto-apply off`, they wait for `trellis plan apply` or the next command that applies a plan, such as `host drain`.\n\n' +
+      '`level N` raises the feature level, which enables the fields added by a new release. Every host, including offline ones, must have that release, ' +
+      'and none can be downgraded afterwards.\n\n' +
+      '`window TIMES` postpones steps that cause downtime to a maintenance window, such as `Sat,Sun 22:00-06:00 Europe/Berlin`. Separate several ' +
+      'windows with `;`, and remove them with `window off`.\n\n' +
+      '`firewall own` restricts the ports that Trellis opens for cluster traffic to cluster hosts. `firewall declared` also restricts each service ' +
+      'to its load balancers and the services that list it in `dependsOn`. `firewall closed` also closes all other host ports, ' +
+      'except those that are currently listening. `firewall off` disables the firewall. Add `potential` to allow all hosts that may run a service, or ' +
+      '`actual` to allow only those that currently do.\n\n' +
+      '`acme.email ADDRESS`, `acme.directory letsencrypt|staging|URL` and `acme.profile NAME` control where and how certificates are ordered. ' +
+      '`acme.dnsHook PROGRAM` names a program that sets DNS records for wildcard certificates. `lb.trust NETWORKS` lists upstream proxies that are trusted ' +
+      "to report the client's address. Use `off` to clear any of these settings.",
     positionals: [
       {
         name: 'KEY',
@@ -321,21 +323,21 @@ function forceVotersCommand(): Command {
   return {
     words: ['env', 'force-voters'],
     section: 'leases',
-    summary: 'majority lost: make the survivors the voters',
+    summary: 'Recover from lost quorum by making the surviving hosts the voters',
     about:
-      'Only when a majority of voters is gone for good, or has lost memory. Every present voter is named: as a survivor, ' +
-      'or as dead. If one that is declared dead still runs, two hosts may run exclusive work at once. Needs two confirmations.',
+      'Use this only if a majority of the voters is permanently down or has lost its state. List every current voter as either a survivor ' +
+      'or dead. If a host that you declare dead is still running, two hosts may run the same exclusive service at once. Requires two confirmations.',
     flags: [
       { name: 'voters', kind: 'strings', value: 'H,…', summary: 'survivors', complete: 'host' },
       {
         name: 'dead',
         kind: 'strings',
         value: 'H,…',
-        summary: 'voters that are gone for good',
+        summary: 'Voters that are permanently down',
         complete: 'host',
       },
       dryRunFlag,
-      forceConfirm('the name of the environment'),
+      forceConfirm('the environment name'),
     ],
     examples: ['trellis env force-voters --voters h1 --dead h2,h3 --yes --confirm prod'],
     call: 'env/force-voters',

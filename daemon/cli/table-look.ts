@@ -6,7 +6,7 @@ const onHost: Flag = {
   name: 'host',
   kind: 'string',
   value: 'H',
-  summary: 'ask this host; default: this one',
+  summary: 'Host to query (default: this host)',
   complete: 'host',
 };
 
@@ -24,15 +24,15 @@ export const lookCommands: readonly Command[] = [
   {
     words: ['status'],
     section: 'looking',
-    summary: 'the cluster against its desired state',
+    summary: 'Compare the cluster with its desired state',
     about:
-      'Exits 1 on any difference: missing instances, dead hosts, conflicts, problems, exclusive services without a holder, alerts that nobody has seen.',
+      'Exits with code 1 if anything is wrong: missing instances, dead hosts, conflicts, configuration problems, exclusive services without a lease holder, or unacknowledged alerts.',
     flags: [
-      { name: 'all', short: 'a', kind: 'boolean', summary: 'also what is as it should be' },
+      { name: 'all', short: 'a', kind: 'boolean', summary: 'Also list healthy items' },
       {
         name: 'redundancy',
         kind: 'boolean',
-        summary: 'how many more losses each exclusive service survives',
+        summary: 'Show how many more host failures each exclusive service tolerates',
       },
     ],
     examples: ['trellis status', 'trellis status --all', 'trellis status --redundancy'],
@@ -43,17 +43,17 @@ export const lookCommands: readonly Command[] = [
   {
     words: ['map'],
     section: 'looking',
-    summary: 'hosts by network, services by role, and what runs where',
+    summary: 'Show a map of the hosts and the services that run on them',
     about:
-      'With -o a picture: FILE ends in .svg or .pdf. With more than 60 hosts, or as many services and storage, each lane is shown in ' +
-      'numbers; a PDF always has all of them.',
+      'Hosts are grouped into lanes by network, and services by role. Use -o with a .svg or .pdf file to write a diagram. With more than 60 hosts, or more than 60 services and storage objects, each lane is collapsed to ' +
+      'counts. A PDF always shows everything.',
     flags: [
       {
         name: 'output',
         short: 'o',
         kind: 'string',
         value: 'FILE',
-        summary: 'write the picture to FILE',
+        summary: 'Write the diagram to FILE (.svg or .pdf)',
         complete: 'file',
       },
       {
@@ -61,28 +61,38 @@ export const lookCommands: readonly Command[] = [
         kind: 'string',
         value: 'KEY',
         summary:
-          'group hosts by this metadata, or by network; default: dc, site, zone or rack if most have it',
+          'Group hosts by this metadata key or by network (default: dc, site, zone or rack, if most hosts have it)',
       },
-      { name: 'lane', kind: 'string', value: 'LANE', summary: 'show this lane one by one' },
-      { name: 'all', short: 'a', kind: 'boolean', summary: 'show all lanes one by one' },
+      {
+        name: 'lane',
+        kind: 'string',
+        value: 'LANE',
+        summary: 'Expand this lane (a group of hosts or services) to show each item',
+      },
+      {
+        name: 'all',
+        short: 'a',
+        kind: 'boolean',
+        summary: 'Expand all groups to show every host and service',
+      },
       {
         name: 'select',
         kind: 'string',
         value: 'NAME',
-        summary: 'draw what this host, service or storage is tied to',
+        summary: 'Highlight the connections of this host, service or storage',
       },
       {
         name: 'theme',
         kind: 'string',
         value: 'THEME',
-        summary: 'of an SVG: light (default) or dark',
+        summary: 'Color theme for SVG output: light (default) or dark',
         complete: ['light', 'dark'],
       },
       {
         name: 'paper',
         kind: 'string',
         value: 'SIZE',
-        summary: 'of a PDF: a4 (default) or a3',
+        summary: 'Paper size for PDF output: a4 (default) or a3',
         complete: ['a4', 'a3'],
       },
     ],
@@ -98,10 +108,10 @@ export const lookCommands: readonly Command[] = [
   {
     words: ['findings'],
     section: 'looking',
-    summary: 'what needs you, most urgent first, and what to do',
+    summary: 'List problems that need attention, with suggested fixes',
     about:
-      'Causes, not symptoms: a host that does not answer is one line, whatever ran there. Exits 1 when there is one that nobody has ' +
-      'seen; `trellis alert ack ID` says that somebody has.',
+      'Findings are grouped by cause, most urgent first: an unreachable host is one finding, however many services ran on it. Exits with code 1 if any finding is ' +
+      'unacknowledged. Run `trellis alert ack ID` to acknowledge one.',
     examples: ['trellis findings', 'trellis findings --json'],
     call: 'cluster/findings',
     view: 'findings',
@@ -113,7 +123,7 @@ export const lookCommands: readonly Command[] = [
   {
     words: ['info'],
     section: 'looking',
-    summary: 'this host and its cluster',
+    summary: 'Show information about this host and its cluster',
     examples: ['trellis info'],
     call: 'cluster/info',
     view: 'info',
@@ -121,9 +131,9 @@ export const lookCommands: readonly Command[] = [
   {
     words: ['doctor'],
     section: 'looking',
-    summary: 'check what this host needs to work',
+    summary: 'Check that this host meets the requirements of Trellis',
     about:
-      'Exits 1 when a check fails; warnings do not count. Without a daemon it looks at what one needs.',
+      'Exits with code 1 if a check fails. Warnings do not affect the exit code. If no daemon is running, checks the requirements for starting one.',
     flags: [onHost],
     examples: ['trellis doctor', 'trellis doctor --host h2'],
     call: 'cluster/doctor',
@@ -133,23 +143,40 @@ export const lookCommands: readonly Command[] = [
   {
     words: ['events'],
     section: 'looking',
-    summary: 'what happened, oldest first',
-    about: 'Times are in UTC, or say how long ago: 14:02:11, 2026-12-20T14:02:11Z, 5m.',
+    summary: 'Show cluster events, oldest first',
+    about: 'Give times in UTC (14:02:11, 2026-12-20T14:02:11Z) or relative to now (5m).',
     flags: [
-      { name: 'follow', short: 'f', kind: 'boolean', summary: 'go on until interrupted' },
-      { name: 'max', short: 'n', kind: 'integer', value: 'N', summary: 'past events; default 50' },
+      {
+        name: 'follow',
+        short: 'f',
+        kind: 'boolean',
+        summary: 'Stream new events until interrupted',
+      },
+      {
+        name: 'max',
+        short: 'n',
+        kind: 'integer',
+        value: 'N',
+        summary: 'Number of past events to show (default: 50)',
+      },
       {
         name: 'from',
         kind: 'string',
         value: 'TIME',
-        summary: 'not before this, such as 14:02 or 5m',
+        summary: 'Show only events at or after this time, such as 14:02 or 5m',
       },
-      { name: 'until', kind: 'string', value: 'TIME', summary: 'only before this' },
+      {
+        name: 'until',
+        kind: 'string',
+        value: 'TIME',
+        summary: 'Show only events before this time',
+      },
       {
         name: 'around',
         kind: 'string',
         value: 'TIME',
-        summary: 'all within half a minute of it, also edits and programs that ended',
+        summary:
+          'Show everything within 30 seconds of this time, including configuration changes and process exits',
       },
     ],
     examples: ['trellis events', 'trellis events -f --json', 'trellis events --around 14:02:11'],
@@ -159,29 +186,29 @@ export const lookCommands: readonly Command[] = [
   {
     words: ['live'],
     section: 'looking',
-    summary: 'follow every change of services, hosts, leases and conflicts',
+    summary: 'Stream changes to services, hosts, leases and conflicts',
     about:
-      'With --json one line for each change, the first with everything as it is. The web page is made of the same stream.',
+      'With --json, the first line contains the full current state and each further line contains one change. The web UI uses the same stream.',
     flags: [
       {
         name: 'topics',
         kind: 'strings',
         value: 'T',
-        summary: `only these, of ${liveTopics.join(', ')}`,
+        summary: `Stream only these topics: ${liveTopics.join(', ')}`,
         complete: liveTopics,
       },
       {
         name: 'service',
         kind: 'string',
         value: 'S',
-        summary: 'also the instances of this service',
+        summary: 'Also stream the instances of this service',
         complete: 'service',
       },
       {
         name: 'host',
         kind: 'string',
         value: 'H',
-        summary: 'also the instances on this host',
+        summary: 'Also stream the instances on this host',
         complete: 'host',
       },
     ],
@@ -192,14 +219,20 @@ export const lookCommands: readonly Command[] = [
   {
     words: ['audit'],
     section: 'looking',
-    summary: 'who ran what on this host',
+    summary: 'Show the audit log of commands run on a host',
     flags: [
       onHost,
-      { name: 'max', short: 'n', kind: 'integer', value: 'N', summary: 'entries; default 50' },
+      {
+        name: 'max',
+        short: 'n',
+        kind: 'integer',
+        value: 'N',
+        summary: 'Maximum number of entries to show (default: 50)',
+      },
       {
         name: 'strangers',
         kind: 'boolean',
-        summary: 'logins and joins over HTTPS that were refused, counted by the minute',
+        summary: 'Show rejected HTTPS login and join attempts, counted per minute',
       },
     ],
     examples: ['trellis audit', 'trellis audit --host h2', 'trellis audit --strangers'],
@@ -209,7 +242,7 @@ export const lookCommands: readonly Command[] = [
   {
     words: ['names', 'show'],
     section: 'looking',
-    summary: 'names and numbers of services, and where this host sends them',
+    summary: 'Show service names and ports, and where this host routes them',
     flags: [onHost],
     examples: ['trellis names show'],
     call: 'names/show',
@@ -218,11 +251,17 @@ export const lookCommands: readonly Command[] = [
   {
     words: ['dev', 'up'],
     section: 'tools',
-    summary: 'a local cluster of several hosts on this machine',
+    summary: 'Start a local multi-host development cluster on this machine',
     about:
-      'Network namespaces and container engines of their own; needs root. Hosts of a cluster that is there and are off are started again.',
+      'Each host gets its own network namespace and container engine. Requires root. If the cluster already exists, its stopped hosts are restarted.',
     flags: [
-      { name: 'nodes', short: 'n', kind: 'integer', value: 'N', summary: 'hosts; default 3' },
+      {
+        name: 'nodes',
+        short: 'n',
+        kind: 'integer',
+        value: 'N',
+        summary: 'Number of hosts (default: 3)',
+      },
     ],
     examples: ['trellis dev up -n 3'],
     handler: () => import('./handlers/dev.ts'),
@@ -230,21 +269,21 @@ export const lookCommands: readonly Command[] = [
   {
     words: ['dev', 'down'],
     section: 'tools',
-    summary: 'take the local cluster away; nothing is left',
+    summary: 'Remove the local development cluster and all of its data',
     examples: ['trellis dev down'],
     handler: () => import('./handlers/dev.ts'),
   },
   {
     words: ['dev', 'status'],
     section: 'tools',
-    summary: 'hosts of the local cluster and how to reach them',
+    summary: "List the development cluster's hosts and how to reach them",
     examples: ['trellis dev status'],
     handler: () => import('./handlers/dev.ts'),
   },
   {
     words: ['completion'],
     section: 'tools',
-    summary: 'completion for a shell, to be loaded by it',
+    summary: 'Print a shell completion script',
     positionals: [{ name: 'SHELL', param: 'shell', complete: ['bash', 'zsh', 'fish'] }],
     examples: [
       'source <(trellis completion bash)',
@@ -255,9 +294,9 @@ export const lookCommands: readonly Command[] = [
   {
     words: ['help'],
     section: 'tools',
-    summary: 'help for a command, or for the desired-state file',
+    summary: 'Show help for a command or for the desired-state file',
     about:
-      '`trellis help file` lists what may stand in a file for `trellis apply`, `trellis help file FIELD` explains one field of it.',
+      '`trellis help file` lists the fields of a file for `trellis apply`, and `trellis help file FIELD` explains one field.',
     positionals: [
       { name: 'COMMAND', param: 'words', isMany: true, isOptional: true, complete: 'help' },
     ],
@@ -265,7 +304,8 @@ export const lookCommands: readonly Command[] = [
       {
         name: 'schema',
         kind: 'boolean',
-        summary: 'with `file`: its JSON Schema, by which editors complete and check it',
+        summary:
+          'With `file`, print the JSON Schema that editors use for completion and validation',
       },
     ],
     examples: [

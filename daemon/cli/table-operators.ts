@@ -8,7 +8,8 @@ const right: Flag = {
   name: 'right',
   kind: 'string',
   value: 'RIGHT',
-  summary: 'viewer, operator (default) or admin; in --env, else in all environments',
+  summary:
+    'Permission: viewer, operator (default) or admin; applies to --env if given, otherwise to all environments',
   complete: ['viewer', 'operator', 'admin'],
 };
 
@@ -18,10 +19,10 @@ export const operatorCommands: readonly Command[] = [
   {
     words: ['display', 'add'],
     section: 'cluster',
-    summary: 'print an address that shows the cluster on a wall, without a login',
+    summary: 'Create a read-only dashboard link for a wall display',
     about:
-      'Open it in the browser of the display. It shows what needs somebody, hosts and services, and can do nothing; it is good until `trellis display rm`, ' +
-      'also after restarts. The address is of this host: while the host is off, the display shows what was last known.',
+      "Open the link in the display's browser. It shows findings, hosts and services without a login, and stays valid until you run `trellis display rm`, " +
+      'even across restarts. The link points to this host. While this host is offline, the display shows the last known state.',
     positionals: [{ ...display, complete: [] }],
     examples: ['trellis display add hall'],
     call: 'display/add',
@@ -30,7 +31,7 @@ export const operatorCommands: readonly Command[] = [
   {
     words: ['display', 'ls'],
     section: 'cluster',
-    summary: 'list the displays that this host shows the cluster on',
+    summary: 'List the wall displays served by this host',
     examples: ['trellis display ls'],
     call: 'display/ls',
     view: 'displayLs',
@@ -38,7 +39,7 @@ export const operatorCommands: readonly Command[] = [
   {
     words: ['display', 'rm'],
     section: 'cluster',
-    summary: 'let a display show nothing any more',
+    summary: 'Revoke the link of a wall display',
     positionals: [display],
     examples: ['trellis display rm hall'],
     call: 'display/rm',
@@ -47,7 +48,7 @@ export const operatorCommands: readonly Command[] = [
   {
     words: ['operator', 'ls'],
     section: 'cluster',
-    summary: 'list operators, their rights, and codes that wait for one',
+    summary: 'List operators, their permissions and pending enrollment codes',
     examples: ['trellis operator ls'],
     call: 'operator/ls',
     view: 'operatorLs',
@@ -55,13 +56,19 @@ export const operatorCommands: readonly Command[] = [
   {
     words: ['operator', 'add'],
     section: 'cluster',
-    summary: 'make a code with which somebody becomes an operator',
+    summary: 'Create an enrollment code for a new operator',
     about:
-      'Whoever has the code runs `trellis operator enter` on any host and chooses a passphrase, which you never see. Send the code privately.',
+      'The new operator runs `trellis operator enter` on any host and chooses a passphrase, which you never see. Send the code privately.',
     positionals: [{ ...name, complete: [] }],
     flags: [
       right,
-      { name: 'ttl', kind: 'duration', value: 'TIME', param: 'ttlMs', summary: 'default 1d' },
+      {
+        name: 'ttl',
+        kind: 'duration',
+        value: 'TIME',
+        param: 'ttlMs',
+        summary: 'Time until the code expires (default: 1d)',
+      },
     ],
     examples: [
       'trellis operator add ben',
@@ -73,14 +80,15 @@ export const operatorCommands: readonly Command[] = [
   {
     words: ['operator', 'enter'],
     section: 'cluster',
-    summary: 'become an operator with a code, under a passphrase of your own',
-    about: 'The code is read from --code-file, else from TRELLIS_CODE, else it is asked for.',
+    summary: 'Enroll as an operator with a code and choose a passphrase',
+    about:
+      'The code is read from --code-file or TRELLIS_CODE. If neither is set, you are prompted for it.',
     flags: [
       {
         name: 'code-file',
         kind: 'string',
         value: 'F',
-        summary: 'file with the code',
+        summary: 'File that contains the enrollment code',
         complete: 'file',
       },
       passphraseFile,
@@ -92,8 +100,8 @@ export const operatorCommands: readonly Command[] = [
   {
     words: ['operator', 'grant'],
     section: 'cluster',
-    summary: 'give an operator one more right',
-    about: 'Rights only grow. To have fewer, an operator is removed and added again.',
+    summary: 'Grant an additional permission to an operator',
+    about: 'Permissions cannot be reduced. To reduce them, remove the operator and add them again.',
     positionals: [name],
     flags: [right],
     examples: ['trellis operator grant ben --right admin'],
@@ -103,8 +111,9 @@ export const operatorCommands: readonly Command[] = [
   {
     words: ['operator', 'rm'],
     section: 'cluster',
-    summary: 'remove an operator: his logins, codes and invitations end everywhere',
-    about: 'What he had changed stays; `trellis operator revert` lists it and takes it back.',
+    summary: 'Remove an operator and revoke their logins, codes and invitations',
+    about:
+      'Their configuration changes are kept. Run `trellis operator revert` to list and revert them.',
     positionals: [name],
     flags: [dryRunFlag],
     examples: ['trellis operator rm ben', 'trellis operator rm ben --yes'],
@@ -115,7 +124,7 @@ export const operatorCommands: readonly Command[] = [
   {
     words: ['operator', 'revert'],
     section: 'cluster',
-    summary: 'take back what an operator had changed and nobody since',
+    summary: "Revert an operator's changes that have not been modified since",
     positionals: [name],
     flags: [
       {
@@ -123,26 +132,26 @@ export const operatorCommands: readonly Command[] = [
         kind: 'duration',
         value: 'TIME',
         param: 'sinceMs',
-        summary: 'only what he changed in this time; default: all',
+        summary: 'Revert only changes made within this period (default: all)',
       },
       {
         name: 'host',
         kind: 'string',
         value: 'HOST',
-        summary: 'only with logins that were used on this host, also one that was removed',
+        summary: 'Revert only changes from logins used on this host, even if it has been removed',
         complete: 'host',
       },
       {
         name: 'login',
         kind: 'string',
         value: 'ID',
-        summary: 'only with this login, as --dry-run lists it',
+        summary: 'Revert only changes from this login, as listed by --dry-run',
       },
-      { name: 'dry-run', kind: 'boolean', summary: 'only list it' },
+      { name: 'dry-run', kind: 'boolean', summary: 'List the changes without reverting them' },
       ...waitFlags,
     ],
     about:
-      'What others have worked on since stays. Of your own changes say which: --host or --login.',
+      'Anything that other operators have modified since is kept. To revert your own changes, select them with --host or --login.',
     examples: ['trellis operator revert ben --dry-run', 'trellis operator revert ann --host h3'],
     call: 'operator/revert',
     view: 'operatorRevert',
@@ -151,7 +160,7 @@ export const operatorCommands: readonly Command[] = [
   {
     words: ['operator', 'logins'],
     section: 'cluster',
-    summary: 'who is logged in where, on all hosts',
+    summary: 'List operator logins on all hosts',
     examples: ['trellis operator logins'],
     call: 'operator/logins',
     view: 'operatorLogins',
@@ -159,17 +168,17 @@ export const operatorCommands: readonly Command[] = [
   {
     words: ['operator', 'passwd'],
     section: 'cluster',
-    summary: 'choose another passphrase for yourself',
+    summary: 'Change your passphrase',
     about:
-      'Somebody who may have learned the old one needs more than a new one: --new-key also makes a new key and ends all your logins.',
+      'If someone may know your old passphrase, changing it is not enough. Use --new-key to also generate a new key and revoke all of your logins.',
     flags: [
-      { name: 'new-key', kind: 'boolean', summary: 'also a new key; admins only' },
+      { name: 'new-key', kind: 'boolean', summary: 'Also generate a new key (admins only)' },
       passphraseFile,
       {
         name: 'new-passphrase-file',
         kind: 'string',
         value: 'FILE',
-        summary: 'read the new one from the first line of FILE (0600)',
+        summary: 'Read the new passphrase from the first line of FILE (mode 0600)',
         complete: 'file',
       },
     ],
@@ -180,24 +189,33 @@ export const operatorCommands: readonly Command[] = [
   {
     words: ['operator', 'recover'],
     section: 'cluster',
-    summary: 'make a new admin with the recovery key',
+    summary: 'Create a new admin using the recovery key',
     about:
-      'For lost passphrases, and when operators have removed each other: --without ends those whom you do not trust, and what the others did counts again. ' +
-      '--check only says whether what you wrote down is right. The key is read from --key-file or asked for.',
+      'Use this if all passphrases are lost or operators have removed each other. --without revokes the operators that you do not trust, and the changes of the others become valid again. ' +
+      '--check only verifies your copy of the key. The key is read from --key-file or entered at a prompt.',
     flags: [
-      { name: 'name', kind: 'string', value: 'NAME', summary: 'of the new admin; default: admin' },
+      {
+        name: 'name',
+        kind: 'string',
+        value: 'NAME',
+        summary: 'Name of the new admin (default: admin)',
+      },
       {
         name: 'without',
         kind: 'strings',
         value: 'NAME',
-        summary: 'end this operator; may be repeated',
+        summary: 'Revoke this operator (repeatable)',
       },
-      { name: 'check', kind: 'boolean', summary: 'change nothing' },
+      {
+        name: 'check',
+        kind: 'boolean',
+        summary: 'Verify the recovery key without changing anything',
+      },
       {
         name: 'key-file',
         kind: 'string',
         value: 'FILE',
-        summary: 'file with the recovery key',
+        summary: 'File that contains the recovery key',
         complete: 'file',
       },
       passphraseFile,

@@ -9,21 +9,21 @@ const hostFlag: Flag = {
   name: 'host',
   kind: 'string',
   value: 'H',
-  summary: 'only on this host',
+  summary: 'Limit to this host',
   complete: 'host',
 };
 const projectFlag: Flag = {
   name: 'project',
   kind: 'string',
   value: 'P',
-  summary: 'only services of this project',
+  summary: 'Limit to the services of this project',
   complete: 'project',
 };
 const instanceFlag: Flag = {
   name: 'instance',
   kind: 'string',
   value: 'I',
-  summary: 'only this instance, e.g. site-0',
+  summary: 'Limit to this instance, such as site-0',
   complete: 'instance',
 };
 const asWhoFlags: readonly Flag[] = [
@@ -32,19 +32,19 @@ const asWhoFlags: readonly Flag[] = [
     short: 'u',
     kind: 'string',
     value: 'USER',
-    summary: 'as this user of the image: a name or a number, also USER:GROUP',
+    summary: 'Run as this user in the container (name or UID, optionally USER:GROUP)',
   },
   {
     name: 'workdir',
     short: 'w',
     kind: 'string',
     value: 'DIR',
-    summary: 'in this directory of the container',
+    summary: 'Working directory inside the container',
   },
 ];
 const runFlags: readonly Flag[] = [
   dryRunFlag,
-  { name: 'wait', kind: 'boolean', summary: 'return when it is done on all hosts' },
+  { name: 'wait', kind: 'boolean', summary: 'Wait until the change is complete on all hosts' },
   watchFlag,
   waitFlags[1] as Flag,
 ];
@@ -52,21 +52,26 @@ const runFlags: readonly Flag[] = [
 const nowFlag: Flag = {
   name: 'now',
   kind: 'boolean',
-  summary: 'every host replaces its instances at once, and not one after the other',
+  summary: 'Replace all instances at once instead of doing a rolling update',
 };
 
 export const serviceCommands: readonly Command[] = [
   {
     words: ['ps'],
     section: 'services',
-    summary: 'instances as they are',
+    summary: 'List instances and their status',
     about:
-      'PORTS are those on hosts, a few of them; `trellis service show SERVICE` has all, with those inside and at its address.',
+      'The PORTS column shows only the first few host ports. Run `trellis service show SERVICE` to see all ports, including container ports and those on the service address.',
     positionals: [{ ...servicePositional, isOptional: true }],
     flags: [
       hostFlag,
       projectFlag,
-      { name: 'all', short: 'a', kind: 'boolean', summary: 'also those of dead hosts, as unknown' },
+      {
+        name: 'all',
+        short: 'a',
+        kind: 'boolean',
+        summary: 'Include instances on dead hosts, with status unknown',
+      },
     ],
     examples: ['trellis ps', 'trellis ps --project shop', 'trellis ps site --json'],
     call: 'service/ps',
@@ -75,7 +80,7 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['service', 'ls'],
     section: 'services',
-    summary: 'list services with desired and running counts',
+    summary: 'List services with their desired and running instance counts',
     examples: ['trellis service ls'],
     call: 'service/ls',
     view: 'serviceLs',
@@ -83,9 +88,9 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['service', 'load'],
     section: 'services',
-    summary: 'processor and memory of each instance in the last hour',
+    summary: 'Show CPU and memory usage per instance over the last hour',
     about:
-      'Each host keeps it in memory of what runs there. A daemon that runs in a container cannot see it.',
+      'Each host keeps the samples for its own instances in memory. Usage is not available if the daemon itself runs in a container.',
     positionals: [servicePositional],
     examples: ['trellis service load site'],
     call: 'service/load',
@@ -94,7 +99,7 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['service', 'show'],
     section: 'services',
-    summary: 'one service: its desired state, addresses and instances',
+    summary: "Show a service's configuration, addresses and instances",
     positionals: [servicePositional],
     examples: ['trellis service show site'],
     call: 'service/show',
@@ -103,12 +108,17 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['service', 'scale'],
     section: 'services',
-    summary: 'set how many instances there are',
-    about: 'COUNT is the number in the whole role, or per host with --per-host; N or MIN-MAX.',
+    summary: 'Set the number of instances of a service',
+    about:
+      'COUNT is a number (N) or a range (MIN-MAX). It is the total across all hosts of the role, or the number per host with --per-host.',
     positionals: [servicePositional, { name: 'COUNT', param: 'count' }],
     flags: [
-      { name: 'per-host', kind: 'boolean', summary: 'COUNT is per host' },
-      { name: 'no-plan', kind: 'boolean', summary: 'edit only' },
+      {
+        name: 'per-host',
+        kind: 'boolean',
+        summary: 'Treat COUNT as the number of instances per host',
+      },
+      { name: 'no-plan', kind: 'boolean', summary: 'Save the change without deploying it' },
       ...runFlags,
     ],
     examples: [
@@ -122,7 +132,7 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['service', 'start'],
     section: 'services',
-    summary: 'run a stopped service again',
+    summary: 'Start a stopped service',
     positionals: [servicePositional],
     flags: runFlags,
     examples: ['trellis service start site --wait'],
@@ -132,7 +142,7 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['service', 'stop'],
     section: 'services',
-    summary: 'stop all instances; their places are kept',
+    summary: 'Stop all instances of a service, keeping their placement',
     positionals: [servicePositional],
     flags: runFlags,
     examples: ['trellis service stop site'],
@@ -142,9 +152,9 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['service', 'rm'],
     section: 'services',
-    summary: 'remove a service that a command has made',
+    summary: 'Remove a service that was created by a command, not by a file',
     about:
-      'Such as that of `trellis site add --image`. One of a file is taken out of the file, and goes by `trellis apply --prune`.',
+      'Use this for services such as those created by `trellis site add --image`. If a file defines the service, delete it from the file and run `trellis apply --prune`.',
     positionals: [servicePositional],
     flags: editFlags,
     examples: ['trellis service rm shop'],
@@ -155,7 +165,7 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['service', 'restart'],
     section: 'services',
-    summary: 'make all instances anew, one after the other',
+    summary: 'Recreate the instances of a service one at a time',
     positionals: [servicePositional],
     flags: [...runFlags, nowFlag],
     examples: ['trellis service restart site --wait', 'trellis service restart site --now'],
@@ -165,17 +175,17 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['service', 'update'],
     section: 'services',
-    summary: 'give a service another image or other variables',
+    summary: 'Update the image or environment variables of a service',
     about:
-      'All else stays as it is. The file of the service is told of the change at its next apply. With --now alone a change that is ' +
-      'under way goes on at once.',
+      "Other settings are not changed. The next `trellis apply` of the service's file reports the difference. With only --now, a rollout that is " +
+      'in progress replaces its remaining instances at once.',
     positionals: [servicePositional],
     flags: [
       {
         name: 'image',
         kind: 'string',
         value: 'IMAGE',
-        summary: 'the new image; one that only this host has is put into the cluster',
+        summary: 'New image; pushed to the cluster if it exists only on this host',
         complete: 'image',
       },
       {
@@ -185,7 +195,7 @@ export const serviceCommands: readonly Command[] = [
         value: 'K=V',
         param: 'variables',
         pairsOf: 'env',
-        summary: 'environment variable, also as `--env K=V`; K alone takes it away',
+        summary: 'Set an environment variable (same as `--env K=V`); K without a value removes it',
       },
       nowFlag,
       ...runFlags.map((flag) => (flag === dryRunFlag ? { ...flag, view: 'applied' } : flag)),
@@ -201,8 +211,8 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['service', 'progress'],
     section: 'services',
-    summary: 'how far changes have come, instance by instance',
-    about: 'With SERVICE its last change, also when it is complete.',
+    summary: 'Show the progress of rollouts for each instance',
+    about: "With SERVICE, shows that service's most recent rollout, even if it has finished.",
     positionals: [{ ...servicePositional, isOptional: true }],
     examples: ['trellis service progress', 'trellis service progress site'],
     call: 'service/progress',
@@ -211,12 +221,16 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['service', 'rollback'],
     section: 'services',
-    summary: 'make a service what it was before its last change',
+    summary: 'Roll a service back to its previous version',
     about:
-      'No version is needed: the cluster keeps the former one with its image. Without SERVICE all that changed last goes back. How many ' +
-      'instances there are stays as it is. Once more, and the service is as it was before the rollback.',
+      'The cluster keeps the previous version and its image, so you do not need to specify one. Without SERVICE, all services in the most recent change are rolled back. The number of ' +
+      'instances is not changed. Running the command again undoes the rollback.',
     positionals: [{ ...servicePositional, isOptional: true }],
-    flags: [{ name: 'no-plan', kind: 'boolean', summary: 'edit only' }, ...runFlags, nowFlag],
+    flags: [
+      { name: 'no-plan', kind: 'boolean', summary: 'Save the change without deploying it' },
+      ...runFlags,
+      nowFlag,
+    ],
     examples: [
       'trellis service rollback site --dry-run',
       'trellis service rollback site --wait',
@@ -232,7 +246,7 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['project', 'ls'],
     section: 'services',
-    summary: 'list projects with their hosts and services',
+    summary: 'List projects with their hosts and services',
     examples: ['trellis project ls'],
     call: 'project/ls',
     view: 'projectLs',
@@ -240,10 +254,10 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['project', 'move'],
     section: 'services',
-    summary: 'let another host take a project over, with its data',
+    summary: 'Move a project and its data to another host',
     about:
-      'The same as `trellis lease switch PROJECT --to HOST`. The other host gets ready first; then the project is stopped ' +
-      'in order and started there. Without HOST the best that is ready takes it.',
+      'Equivalent to `trellis lease switch PROJECT --to HOST`. The target host prepares first. The project is then stopped ' +
+      'gracefully and started on the target. Without HOST, the best candidate that is ready is used.',
     positionals: [
       { name: 'PROJECT', param: 'name', complete: 'project' },
       { name: 'HOST', param: 'to', isOptional: true, complete: 'host' },
@@ -257,7 +271,7 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['project', 'start'],
     section: 'services',
-    summary: 'run the stopped services of a project again',
+    summary: 'Start the stopped services of a project',
     positionals: [projectPositional],
     flags: runFlags,
     examples: ['trellis project start shop --wait'],
@@ -267,9 +281,8 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['project', 'stop'],
     section: 'services',
-    summary: 'stop all services of a project; their places are kept',
-    about:
-      'PROJECT is the name of a Compose project, or the path of another file that was applied.',
+    summary: 'Stop all services of a project, keeping their placement',
+    about: 'PROJECT is the name of a Compose project or the path of an applied desired-state file.',
     positionals: [projectPositional],
     flags: runFlags,
     examples: ['trellis project stop shop --dry-run', 'trellis project stop shop'],
@@ -279,7 +292,7 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['project', 'restart'],
     section: 'services',
-    summary: 'make all that runs of a project anew',
+    summary: 'Recreate all running instances of a project',
     positionals: [projectPositional],
     flags: runFlags,
     examples: ['trellis project restart shop --wait'],
@@ -289,41 +302,54 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['logs'],
     section: 'services',
-    summary: 'output of the instances of a service, wherever they run',
+    summary: "Show the logs of a service's instances from all hosts",
     about:
-      'A program that ends is started again, and an update makes its container anew: `--attempt 1` shows what the try before has said. Times are in UTC.',
+      'A process that exits is restarted, and an update recreates its container. Use `--attempt 1` to see the output of the previous run. Times are in UTC.',
     positionals: [{ ...servicePositional, isOptional: true }],
     flags: [
-      { name: 'follow', short: 'f', kind: 'boolean', summary: 'go on until interrupted' },
+      {
+        name: 'follow',
+        short: 'f',
+        kind: 'boolean',
+        summary: 'Stream new output until interrupted',
+      },
       {
         name: 'tail',
         short: 'n',
         kind: 'integer',
         value: 'N',
-        summary: 'only the last N lines of each',
+        summary: 'Show only the last N lines of each instance',
       },
       {
         name: 'since',
         kind: 'duration',
         value: 'TIME',
         param: 'sinceMs',
-        summary: 'not older than this',
+        summary: 'Show only output newer than this duration',
       },
       {
         name: 'before',
         kind: 'string',
         value: 'TIME',
-        summary: 'only what was said before, such as 14:02:11 or 5m',
+        summary: 'Show only output before this time, such as 14:02:11 or 5m',
       },
       {
         name: 'attempt',
         kind: 'integer',
         value: 'N',
-        summary: 'one try alone: 0 is the last one, 1 the one before it',
+        summary: 'Show only one run of the container: 0 is the latest, 1 the one before it',
       },
-      { name: 'ends', kind: 'boolean', summary: 'also say when and how a program has ended' },
-      { name: 'timestamps', short: 't', kind: 'boolean', summary: 'begin lines with their time' },
-      { ...projectFlag, summary: 'in the place of SERVICE: all services of this project together' },
+      { name: 'ends', kind: 'boolean', summary: 'Also show when and how each process exited' },
+      {
+        name: 'timestamps',
+        short: 't',
+        kind: 'boolean',
+        summary: 'Prefix each line with a timestamp',
+      },
+      {
+        ...projectFlag,
+        summary: 'Show the logs of all services in this project instead of one SERVICE',
+      },
       hostFlag,
       instanceFlag,
     ],
@@ -340,21 +366,22 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['exec'],
     section: 'services',
-    summary: 'run a command in an instance, wherever it runs',
+    summary: 'Run a command in a service instance on any host',
     about:
-      "The exit code is the command's own. A terminal is given when standard input and output are one.",
+      "Exits with the command's exit code. A TTY is allocated if standard input and output are terminals.",
     positionals: [servicePositional, { name: 'CMD', param: 'cmd', isRest: true }],
     flags: [
       hostFlag,
       instanceFlag,
-      { name: 'tty', short: 't', kind: 'boolean', summary: 'give it a terminal' },
+      { name: 'tty', short: 't', kind: 'boolean', summary: 'Allocate a TTY' },
       {
         name: 'interactive',
         short: 'i',
         kind: 'boolean',
-        summary: 'pass standard input on; always so, kept for habit',
+        summary:
+          'Forward standard input (always on; accepted for compatibility with `docker exec`)',
       },
-      { name: 'no-tty', short: 'T', kind: 'boolean', summary: 'never give it a terminal' },
+      { name: 'no-tty', short: 'T', kind: 'boolean', summary: 'Do not allocate a TTY' },
       {
         name: 'set-env',
         short: 'e',
@@ -362,7 +389,8 @@ export const serviceCommands: readonly Command[] = [
         value: 'K=V',
         param: 'environment',
         pairsOf: 'env',
-        summary: 'environment variable, also as `--env K=V`; K alone has its value here',
+        summary:
+          'Set an environment variable (same as `--env K=V`); K without a value passes your local value',
       },
       ...asWhoFlags,
     ],
@@ -377,7 +405,7 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['shell'],
     section: 'services',
-    summary: 'a shell in an instance',
+    summary: 'Open a shell in a service instance',
     positionals: [servicePositional],
     flags: [hostFlag, instanceFlag, ...asWhoFlags],
     examples: ['trellis shell site', 'trellis shell site --instance site-1'],
@@ -387,8 +415,8 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['image', 'push'],
     section: 'services',
-    summary: 'put an image of the local engine into the cluster',
-    about: 'Hosts then fetch its layers from each other; no registry is needed.',
+    summary: 'Push a local image to the cluster',
+    about: "Hosts then fetch the image's layers from each other, so no registry is needed.",
     positionals: [{ name: 'NAME', param: 'image' }],
     flags: editFlags,
     examples: ['trellis image push demo/site:7.1'],
@@ -398,7 +426,7 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['image', 'ls'],
     section: 'services',
-    summary: 'images that the cluster holds',
+    summary: 'List the images stored in the cluster',
     examples: ['trellis image ls'],
     call: 'image/ls',
     view: 'imageLs',
@@ -406,13 +434,13 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['image', 'rm'],
     section: 'services',
-    summary: 'remove images that no service uses from the cluster',
+    summary: 'Remove unused images from the cluster',
     about:
-      'An image that a service or its rollback needs is refused. Hosts free the disk space within about an hour.',
+      'An image cannot be removed while a service needs it to run or to roll back. Hosts free the disk space within about an hour.',
     positionals: [
       { name: 'NAME', param: 'images', isMany: true, isOptional: true, complete: 'image' },
     ],
-    flags: [{ name: 'unused', kind: 'boolean', summary: 'remove all unused images' }, ...editFlags],
+    flags: [{ name: 'unused', kind: 'boolean', summary: 'Remove all unused images' }, ...editFlags],
     examples: ['trellis image rm demo/site:7.0', 'trellis image rm --unused --dry-run'],
     call: 'image/rm',
     view: 'imageRm',
@@ -420,9 +448,9 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['volume', 'ls'],
     section: 'services',
-    summary: 'data of images that hosts keep, also of services that are gone',
+    summary: 'List volumes on hosts, including those of removed services',
     about:
-      'An image may declare directories as data. What lies in no storage is kept by the engine of the host, for as long as you want.',
+      "An image can declare directories as volumes. If no Trellis storage covers such a directory, the host's container engine keeps its data until you delete it.",
     flags: [hostFlag],
     examples: ['trellis volume ls', 'trellis volume ls --host h2'],
     call: 'volume/ls',
@@ -431,7 +459,7 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['volume', 'rm'],
     section: 'services',
-    summary: 'delete volumes with all that is in them',
+    summary: 'Delete volumes and all data in them',
     positionals: [{ name: 'NAME', param: 'names', isMany: true, complete: 'volume' }],
     flags: [hostFlag, dryRunFlag],
     examples: ['trellis volume rm trellis-1a2b3c4d-blog-0.data --host h2'],
