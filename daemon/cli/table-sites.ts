@@ -1,4 +1,4 @@
-/** Commands about sites, their balancers and their certificates. */
+/** Commands for managing sites, load balancers and certificates. */
 import type { Command, Flag, Positional } from './spec.ts';
 import { dryRunFlag, editFlags, seenPlanFlag, waitFlags } from './table-cluster.ts';
 

@@ -1,4 +1,4 @@
-/** Commands about storage. */
+/** Commands for managing storage. */
 import type { SnapshotAnswer } from '../operations/storage/storage-answers.ts';
 import type { Command, Flag, Positional } from './spec.ts';
 import { dryRunFlag, editFlags } from './table-cluster.ts';

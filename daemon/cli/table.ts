@@ -1,8 +1,9 @@
 /**
- * Every command of `trellis`, once. Parser, help, completion and a test that compares it with the operations all read it.
+ * The table of all `trellis` commands. The parser, help and shell completion read it, and a test compares it with the
+ * daemon's operations.
  *
- * Names are a contract with people and scripts; add freely, change one only with a note. Names of commands that later
- * releases bring are in `later-commands.ts`.
+ * Users and scripts depend on these names. When you rename a command or flag, keep the old name as its `alias`. Names
+ * reserved for future releases are in `later-commands.ts`.
  */
 import { adviceCommands } from './table-advice.ts';
 import { clusterCommands } from './table-cluster.ts';
