@@ -9,7 +9,7 @@ const hostFlag: Flag = {
   name: 'host',
   kind: 'string',
   value: 'HOST',
-  summary: 'which host; default: this one',
+  summary: 'Host to use (default: this host)',
   complete: 'host',
 };
 
@@ -21,46 +21,46 @@ const addFlags: readonly Flag[] = [
     name: 'domain',
     kind: 'string',
     value: 'SITE',
-    summary: "DOMAIN, DOMAIN/path, '*.DOMAIN', or :PORT for plain TCP",
+    summary: "Address of the site: DOMAIN, DOMAIN/path, '*.DOMAIN', or :PORT for plain TCP",
   },
   {
     name: 'image',
     kind: 'string',
     value: 'IMAGE',
-    summary: 'make a new service of this image',
+    summary: 'Create a new service from this image',
     complete: 'image',
   },
   {
     name: 'service',
     kind: 'string',
     value: 'NAME',
-    summary: 'the service that answers, or the name of the new one',
+    summary: "Service that handles the site's requests, or the name for the new service",
     complete: 'service',
   },
   {
     name: 'port',
     kind: 'string',
     value: 'PORT',
-    summary: 'on which the program listens; default: its only one',
+    summary: 'Port that the service listens on (optional if it has only one)',
   },
   {
     name: 'role',
     kind: 'string',
     value: 'ROLE',
-    summary: 'hosts that run the new service',
+    summary: 'Run the new service on hosts with this role',
     complete: 'role',
   },
   {
     name: 'count',
     kind: 'integer',
     value: 'N',
-    summary: 'instances of the new service; default: one on each host',
+    summary: 'Number of instances of the new service (default: one per host)',
   },
   {
     name: 'health',
     kind: 'string',
     value: 'PATH',
-    summary: 'path at which the new service is checked',
+    summary: "HTTP path for the new service's health check",
   },
   {
     name: 'set-env',
@@ -69,20 +69,21 @@ const addFlags: readonly Flag[] = [
     value: 'K=V',
     param: 'environment',
     pairsOf: 'env',
-    summary: 'variable of the new service; may be repeated',
+    summary: 'Set an environment variable for the new service (repeatable)',
   },
   {
     name: 'lb',
     kind: 'string',
     value: 'ROLE',
-    summary: 'hosts that carry the site; default: role lb, else those of the service',
+    summary:
+      "Role of the hosts that load balance the site (default: lb, or else the service's role)",
     complete: 'role',
   },
   {
     name: 'tls',
     kind: 'string',
     value: 'HOW',
-    summary: 'acme (default), off, or an uploaded certificate',
+    summary: 'TLS mode: acme (default), off, or the name of an uploaded certificate',
     complete: ['acme', 'off'],
   },
   {
@@ -90,27 +91,31 @@ const addFlags: readonly Flag[] = [
     kind: 'strings',
     value: 'DOMAIN',
     param: 'aliases',
-    summary: 'redirected to the site; may be repeated; none: no longer any',
+    summary: "Additional domain that redirects to the site (repeatable; 'none' removes all)",
   },
   {
     name: 'allow',
     kind: 'strings',
     value: 'NETWORK',
-    summary: 'let only these in; may be repeated; none: no longer a list',
+    summary: "Allow only clients from this network (repeatable; 'none' removes the allowlist)",
   },
-  { name: 'sticky', kind: 'boolean', summary: 'send a visitor to the same host again' },
+  {
+    name: 'sticky',
+    kind: 'boolean',
+    summary: 'Enable sticky sessions, which keep each client on the same host',
+  },
   {
     name: 'request-timeout',
     kind: 'duration',
     value: 'TIME',
     param: 'requestTimeoutMs',
-    summary: 'how long the service may be silent; default 60s',
+    summary: 'Maximum time to wait for the service to respond (default: 60s)',
   },
   {
     name: 'protocol',
     kind: 'string',
     value: 'PROTOCOL',
-    summary: 'protocol of the service: http (default), https, or h2c for gRPC',
+    summary: 'Protocol that the service speaks: http (default), https, or h2c for gRPC',
     complete: ['http', 'https', 'h2c'],
   },
   {
@@ -118,12 +123,12 @@ const addFlags: readonly Flag[] = [
     kind: 'strings',
     value: 'USER:HASH',
     param: 'credentials',
-    summary: 'require a password, see `site hash-password`; may be repeated; none: remove it',
+    summary: "Require a password hashed with `site hash-password` (repeatable; 'none' removes all)",
   },
-  { name: 'strip-prefix', kind: 'boolean', summary: "remove the site's path from requests" },
+  { name: 'strip-prefix', kind: 'boolean', summary: "Remove the site's path prefix from requests" },
   { ...dryRunFlag, view: 'sitePlan' },
   seenPlanFlag,
-  { name: 'no-wait', kind: 'boolean', summary: 'return before the site answers' },
+  { name: 'no-wait', kind: 'boolean', summary: 'Do not wait for the site to respond' },
   ...timeoutFlag,
 ];
 
@@ -131,10 +136,10 @@ export const siteCommands: readonly Command[] = [
   {
     words: ['site', 'add'],
     section: 'sites',
-    summary: 'add a site: service, balancers and certificate in one plan',
+    summary: 'Publish a site with its service, load balancers and certificate',
     about:
-      'Shows the plan with the DNS records to set, asks, and waits until the site answers. For a site that exists it changes what ' +
-      'the flags say. It writes the same fields as a file does: `trellis help file sites`.',
+      'Shows the plan and the DNS records to create, asks for confirmation, and waits until the site responds. For an existing site, only the settings given as ' +
+      'flags are changed. You can set the same fields in a file: see `trellis help file sites`.',
     positionals: [{ ...site, isOptional: true }],
     flags: addFlags,
     examples: [
@@ -149,9 +154,9 @@ export const siteCommands: readonly Command[] = [
   {
     words: ['site', 'hash-password'],
     section: 'sites',
-    summary: 'hash a password for the basic authentication of a site',
+    summary: "Hash a password for a site's basic authentication",
     about:
-      'Asks for the password, or reads it from standard input, and prints USER:HASH for `site add --basic-auth` or for `basicAuth` in a file.',
+      'Prompts for the password or reads it from standard input, and prints USER:HASH for use with `site add --basic-auth` or the `basicAuth` field of a file.',
     positionals: [{ name: 'USER', param: 'user' }],
     examples: ['trellis site hash-password ann'],
     call: 'site/hash-password',
@@ -161,7 +166,7 @@ export const siteCommands: readonly Command[] = [
   {
     words: ['site', 'ls'],
     section: 'sites',
-    summary: 'list sites with their balancers and certificates',
+    summary: 'List sites with their load balancers and certificates',
     examples: ['trellis site ls'],
     call: 'site/ls',
     view: 'siteLs',
@@ -169,8 +174,8 @@ export const siteCommands: readonly Command[] = [
   {
     words: ['site', 'show'],
     section: 'sites',
-    summary: 'one site: balancers, requests, checks, certificates and DNS records',
-    about: 'Requests of other hosts are counted only for somebody who is logged in.',
+    summary: "Show a site's load balancers, traffic, certificates and DNS records",
+    about: 'Request counts from other hosts are included only if you are logged in.',
     positionals: [site],
     examples: ['trellis site show shop.example.com'],
     call: 'site/show',
@@ -179,9 +184,9 @@ export const siteCommands: readonly Command[] = [
   {
     words: ['site', 'rm'],
     section: 'sites',
-    summary: 'remove a site; its service goes on',
+    summary: 'Remove a site but keep its service running',
     about:
-      'Its certificate is kept while it is valid. `trellis history undo` brings the site back, and `trellis service rm` removes its service.',
+      "The site's certificate is kept until it expires. Run `trellis history undo` to restore the site, or `trellis service rm` to remove its service.",
     positionals: [site],
     flags: editFlags,
     examples: ['trellis site rm shop.example.com'],
@@ -192,8 +197,8 @@ export const siteCommands: readonly Command[] = [
   {
     words: ['lb', 'show'],
     section: 'sites',
-    summary: 'the balancers, what each carries, and what is wrong there',
-    flags: [{ ...hostFlag, summary: 'only this one' }],
+    summary: 'Show load balancers with their sites and any problems',
+    flags: [{ ...hostFlag, summary: 'Show only the load balancer on this host' }],
     examples: ['trellis lb show'],
     call: 'lb/show',
     view: 'lbShow',
@@ -201,7 +206,7 @@ export const siteCommands: readonly Command[] = [
   {
     words: ['lb', 'config'],
     section: 'sites',
-    summary: 'print the configuration of haproxy on a host',
+    summary: 'Print the HAProxy configuration of a host',
     flags: [hostFlag],
     examples: ['trellis lb config --host h1'],
     call: 'lb/config',
@@ -210,14 +215,14 @@ export const siteCommands: readonly Command[] = [
   {
     words: ['lb', 'adopt'],
     section: 'sites',
-    summary: 'let the balancer of a host carry your own configuration of haproxy too',
+    summary: "Merge your own HAProxy configuration into a host's load balancer",
     about:
-      'FILE, by default /etc/haproxy/haproxy.cfg, stays yours and is watched. Our copy of it gets the lines that the plan shows, and the ' +
-      'haproxy that ran it makes way. An edit that haproxy refuses leaves the last good one in force, and raises an alert.',
+      'Trellis watches FILE (default: /etc/haproxy/haproxy.cfg) but never modifies it. It runs a copy with the additional lines shown in the plan, which replaces the ' +
+      'HAProxy process that used the file. If HAProxy rejects a later edit, the last valid configuration stays active and an alert is raised.',
     positionals: [{ name: 'FILE', param: 'file', isOptional: true, complete: 'file' }],
     flags: [
       hostFlag,
-      { name: 'off', kind: 'boolean', summary: 'end it' },
+      { name: 'off', kind: 'boolean', summary: 'Stop using the adopted configuration' },
       dryRunFlag,
       ...timeoutFlag,
     ],
@@ -229,7 +234,7 @@ export const siteCommands: readonly Command[] = [
   {
     words: ['cert', 'ls'],
     section: 'sites',
-    summary: 'list certificates: until when they hold, who has them, and why one is missing',
+    summary: 'List certificates with their expiry dates, hosts and problems',
     examples: ['trellis cert ls'],
     call: 'cert/ls',
     view: 'certLs',
@@ -237,9 +242,9 @@ export const siteCommands: readonly Command[] = [
   {
     words: ['cert', 'put'],
     section: 'sites',
-    summary: 'upload a certificate with its key, or replace one',
+    summary: 'Upload or replace a certificate and its private key',
     about:
-      'The files hold the certificate, those of its authority and the key, as PEM and in any order. A site uses it by `tls: NAME`. Nobody renews it: an alert comes before it runs out.',
+      'The files must contain the certificate, its CA chain and the private key in PEM format, in any order. A site selects it with `tls: NAME`. Uploaded certificates are not renewed automatically, but an alert is raised before they expire.',
     positionals: [certificate, { name: 'FILE', param: 'chain', isMany: true, complete: 'file' }],
     flags: timeoutFlag,
     examples: ['trellis cert put office chain.pem key.pem'],
@@ -250,9 +255,9 @@ export const siteCommands: readonly Command[] = [
   {
     words: ['cert', 'renew'],
     section: 'sites',
-    summary: 'order the certificate of a domain now',
+    summary: 'Renew the certificate for a domain now',
     about:
-      "Certificates renew themselves. This is for after a fault was mended; Let's Encrypt issues five a week for one name.",
+      "Certificates are renewed automatically, so use this only to retry after fixing a problem. Let's Encrypt issues at most five certificates per week for the same name.",
     positionals: [{ ...certificate, name: 'DOMAIN' }],
     flags: timeoutFlag,
     examples: ['trellis cert renew shop.example.com'],
@@ -262,7 +267,7 @@ export const siteCommands: readonly Command[] = [
   {
     words: ['cert', 'rm'],
     section: 'sites',
-    summary: 'remove an uploaded certificate that no site uses',
+    summary: 'Remove an uploaded certificate that no site uses',
     positionals: [certificate],
     flags: editFlags,
     examples: ['trellis cert rm office'],

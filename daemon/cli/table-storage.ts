@@ -9,7 +9,7 @@ const hostFlag: Flag = {
   name: 'host',
   kind: 'string',
   value: 'HOST',
-  summary: 'which one, where several have it',
+  summary: 'Host to use if several hosts have quarantined data with this name',
   complete: 'host',
 };
 
@@ -17,7 +17,7 @@ export const storageCommands: readonly Command[] = [
   {
     words: ['storage', 'ls'],
     section: 'leases',
-    summary: 'list storage with its primary, replicas, lag and data that was set aside',
+    summary: 'List storage with its primary, replicas, lag and quarantined data',
     examples: ['trellis storage ls', 'trellis storage ls --json'],
     call: 'storage/ls',
     view: 'storageLs',
@@ -25,10 +25,14 @@ export const storageCommands: readonly Command[] = [
   {
     words: ['storage', 'snapshots'],
     section: 'leases',
-    summary: 'list the snapshots of a storage',
+    summary: 'List the snapshots of a storage',
     positionals: [storagePositional],
     flags: [
-      { name: 'all', kind: 'boolean', summary: 'include snapshots kept only for replication' },
+      {
+        name: 'all',
+        kind: 'boolean',
+        summary: 'Include snapshots that are kept only for replication',
+      },
     ],
     examples: ['trellis storage snapshots shop'],
     call: 'storage/snapshots',
@@ -37,7 +41,7 @@ export const storageCommands: readonly Command[] = [
   {
     words: ['storage', 'snapshot'],
     section: 'leases',
-    summary: 'take a snapshot of a storage, or delete one',
+    summary: 'Create or delete a storage snapshot',
     about:
       'Services keep running. The snapshot is replicated to the other hosts, and is kept until you delete it with --rm.',
     positionals: [storagePositional, { name: 'LABEL', param: 'label', isOptional: true }],
@@ -46,7 +50,7 @@ export const storageCommands: readonly Command[] = [
         name: 'rm',
         kind: 'string',
         value: 'SNAPSHOT',
-        summary: 'delete the snapshot with this ID or label',
+        summary: 'Delete the snapshot with this ID or label',
       },
       dryRunFlag,
     ],
@@ -65,9 +69,9 @@ export const storageCommands: readonly Command[] = [
   {
     words: ['storage', 'rollback'],
     section: 'leases',
-    summary: 'replace the data of a storage with a snapshot',
+    summary: 'Roll storage data back to a snapshot',
     about:
-      'Stops the services of the storage, takes a snapshot of the current data, replaces the data, and starts the services. ' +
+      'Stops the services that use the storage, takes a snapshot of the current data, replaces the data, and restarts the services. ' +
       'A time (14:02, 2026-12-20T14:02Z, or 3h for three hours ago; UTC by default) means the newest snapshot at or before it.',
     positionals: [storagePositional],
     flags: [
@@ -75,7 +79,7 @@ export const storageCommands: readonly Command[] = [
         name: 'to',
         kind: 'string',
         value: 'SNAPSHOT|TIME',
-        summary: 'ID or label of a snapshot, or a time',
+        summary: 'Snapshot to restore, given as an ID, a label or a time',
       },
       dryRunFlag,
     ],
@@ -90,17 +94,17 @@ export const storageCommands: readonly Command[] = [
   {
     words: ['storage', 'convert'],
     section: 'leases',
-    summary: 'change the replication method of a storage',
+    summary: 'Change how a storage is replicated',
     about:
       'Copies the files while the services run, then stops the services for a last pass and a checksum verification. The ' +
-      'previous files are kept until you discard them. Snapshots need level 7, and btrfs on all hosts of the role.',
+      'previous files are kept until you discard them. Snapshots require feature level 7, and btrfs on all hosts of the role.',
     positionals: [storagePositional],
     flags: [
       {
         name: 'to',
         kind: 'string',
         value: 'METHOD',
-        summary: 'snapshots (default) or rsync',
+        summary: 'Replication method: snapshots (default) or rsync',
         complete: ['snapshots', 'rsync'],
       },
       { ...dryRunFlag, view: 'storageConvert' },
@@ -113,13 +117,19 @@ export const storageCommands: readonly Command[] = [
   {
     words: ['storage', 'begin'],
     section: 'leases',
-    summary: 'say on which host it begins, with what that has under its path now',
+    summary: 'Initialize storage from the files on one host',
     about:
-      'For storage whose files are on one host: where several hosts have files and nobody ran on any of them through Trellis, ' +
-      'where the host with the files is gone, or where its disk is another one. What other hosts have stays where it is.',
+      'Use this for storage whose files live on one host, if several hosts have files at its path and Trellis has not used any of them, ' +
+      "if the host with the files is gone, or if that host's disk was replaced. Files on other hosts are not touched.",
     positionals: [storagePositional],
     flags: [
-      { name: 'on', kind: 'string', value: 'HOST', summary: 'whose files count', complete: 'host' },
+      {
+        name: 'on',
+        kind: 'string',
+        value: 'HOST',
+        summary: "Host whose files become the storage's data",
+        complete: 'host',
+      },
       ...editFlags,
     ],
     examples: ['trellis storage begin pgdata --on h2'],
@@ -130,10 +140,10 @@ export const storageCommands: readonly Command[] = [
   {
     words: ['storage', 'restore'],
     section: 'leases',
-    summary: 'go on with what was set aside',
+    summary: 'Replace the data of a storage with quarantined data',
     about:
-      'ASIDE is what `trellis storage ls` shows. Its host must have the storage, and what uses that must be stopped: this says which ' +
-      'commands do so. What lies under the path until then is set aside itself.',
+      'DATA is the name of the quarantined data, as shown by `trellis storage ls`. Its host must be the primary, and the services that use the storage must be stopped. If not, the error lists the ' +
+      'commands to run first. The data being replaced is quarantined in turn.',
     positionals: [storagePositional, { name: 'ASIDE', param: 'aside' }],
     flags: [hostFlag, dryRunFlag],
     examples: ['trellis storage restore dbdata aside-copy-3-41 --host h2'],
@@ -144,10 +154,10 @@ export const storageCommands: readonly Command[] = [
   {
     words: ['storage', 'discard'],
     section: 'leases',
-    summary: 'delete what was set aside beside a storage, for good',
+    summary: 'Permanently delete quarantined storage data',
     about:
-      'NAME is a storage, or the path of one that is wanted no more; ASIDE is what `trellis storage ls` shows. It may hold what no ' +
-      'other host has: look into it first, beside the path on its host, in .NAME.trellis.',
+      'NAME is a storage, or the path of a storage that was removed. DATA is the name of the quarantined data, as shown by `trellis storage ls`. It may contain changes that no ' +
+      'other host has, so inspect it first. It is stored on its host in .NAME.trellis, next to the storage path.',
     positionals: [storagePositional, { name: 'ASIDE', param: 'aside' }],
     flags: [hostFlag, dryRunFlag],
     examples: [
