@@ -28,12 +28,18 @@ export function findCommand(
   table: readonly Command[],
   words: readonly string[],
 ): { command: Command; taken: number } | null {
-  let best: Command | null = null;
+  let best: { command: Command; taken: number } | null = null;
   for (const command of table) {
-    const isPrefix = command.words.every((word, i) => words[i] === word);
-    if (isPrefix && command.words.length > (best?.words.length ?? 0)) best = command;
+    for (const name of namesOfCommand(command)) {
+      const isPrefix = name.every((word, i) => words[i] === word);
+      if (isPrefix && name.length > (best?.taken ?? 0)) best = { command, taken: name.length };
+    }
   }
-  return best === null ? null : { command: best, taken: best.words.length };
+  return best;
+}
+
+function namesOfCommand({ words, alias }: Command): (readonly string[])[] {
+  return alias === undefined ? [words] : [words, alias];
 }
 
 /** Throws ClusterError USAGE with a suggestion where one is near. */
@@ -93,8 +99,9 @@ function unknownFirstFlag(
 ): ClusterError {
   const name = text.replace(/=.*$/s, '');
   const command = table.find(
-    ({ words, flags = [] }) =>
-      words.every((word) => after.includes(word)) && findFlag(flags, name) !== undefined,
+    (one) =>
+      namesOfCommand(one).some((words) => words.every((word) => after.includes(word))) &&
+      findFlag(one.flags ?? [], name) !== undefined,
   );
   if (command !== undefined) {
     const words = command.words.join(' ');
@@ -299,8 +306,9 @@ export function parseDurationMs(text: string): number | null {
   return ms === null ? null : Math.round(ms);
 }
 
-function findFlag(flags: readonly Flag[], text: string): Flag | undefined {
-  if (text.startsWith('--')) return flags.find((flag) => flag.name === text.slice(2));
+export function findFlag(flags: readonly Flag[], text: string): Flag | undefined {
+  if (text.startsWith('--'))
+    return flags.find(({ name, alias }) => name === text.slice(2) || alias === text.slice(2));
   return flags.find((flag) => flag.short !== undefined && flag.short === text.slice(1));
 }
 

@@ -2,7 +2,7 @@
  * Completion. The scripts of the shells are small: they hand the words to `trellis __complete`, which answers one candidate
  * per line, a tab, and its meaning. Names of hosts, services and roles come from the daemon if it answers in time.
  */
-import { findCommand, subcommands } from './args.ts';
+import { findCommand, findFlag, subcommands } from './args.ts';
 import type { Client } from './client.ts';
 import { plainText } from './plain-text.ts';
 import type { Command, Completer, Flag, Positional } from './spec.ts';
@@ -139,9 +139,7 @@ function meaningOf(table: readonly Command[], words: readonly string[]): string 
 }
 
 function flagOf(flags: readonly Flag[], text: string): Flag | undefined {
-  return flags.find(
-    ({ name, short }) => text === `--${name}` || (short !== undefined && text === `-${short}`),
-  );
+  return text.startsWith('-') ? findFlag(flags, text) : undefined;
 }
 
 /** Words that are neither the command's name, nor flags, nor values of flags. */

@@ -1,21 +1,32 @@
 /** Help texts, made from the command table. */
 import { findCommand, subcommands } from './args.ts';
-import type { Command, Flag, Positional } from './spec.ts';
+import type { Command, Flag, Positional, Section } from './spec.ts';
 import { globalFlags, sections } from './spec.ts';
 import type { Style } from './terminal.ts';
+
+const sectionTitles: Readonly<Record<Section, string>> = {
+  cluster: 'Cluster and access',
+  hosts: 'Hosts and roles',
+  'desired state': 'Desired state',
+  services: 'Services',
+  sites: 'Sites and firewall',
+  leases: 'Storage, leases and environments',
+  looking: 'Monitoring',
+  tools: 'Tools',
+};
 
 /** `trellis help`. */
 export function overview(table: readonly Command[], style: Style): string {
   const lines = ['Trellis: every host runs the same daemon; ask any of them.', ''];
   lines.push('Usage: trellis COMMAND [ARGUMENTS] [FLAGS]', '');
   for (const section of sections) {
-    lines.push(style.bold(section[0]?.toUpperCase() + section.slice(1)));
+    lines.push(style.bold(sectionTitles[section]));
     const rows = table
       .filter((command) => command.section === section)
       .map((command) => [usage(command), command.summary] as const);
     lines.push(...columns(rows), '');
   }
-  lines.push(style.bold('Everywhere'), ...columns(globalFlags.map(flagRow)), '');
+  lines.push(style.bold('Global flags'), ...columns(globalFlags.map(flagRow)), '');
   lines.push('`trellis help COMMAND` shows flags and examples.');
   return `${lines.join('\n')}\n`;
 }
@@ -44,15 +55,27 @@ export function commandHelp(table: readonly Command[], command: Command, style: 
   const own = command.flags ?? [];
   if (own.length > 0) lines.push('', style.bold('Flags'), ...columns(own.map(flagRow)));
   const others = globalFlags.filter((flag) => !own.some((mine) => mine.name === flag.name));
-  lines.push('', style.bold('Everywhere'), ...columns(others.map(flagRow)));
+  lines.push('', style.bold('Global flags'), ...columns(others.map(flagRow)));
   const more = subcommands(table, command.words);
   if (more.length > 0) {
     const list = more.map((word) => `trellis ${[...command.words, word].join(' ')}`).join(', ');
     lines.push('', `See also: ${list}`);
   }
   lines.push('', style.bold('Examples'), ...command.examples.map((example) => `  ${example}`));
+  const aliases = aliasesOf(command);
+  if (aliases.length > 0) lines.push('', style.dim(`Also accepted: ${aliases.join(', ')}`));
   if (command.call !== undefined) lines.push('', style.dim(`API: POST /api/v1/${command.call}`));
   return `${lines.join('\n')}\n`;
+}
+
+/** Names that the command and its flags had in earlier releases, for readers of older scripts. */
+function aliasesOf({ alias, flags = [] }: Command): string[] {
+  return [
+    ...(alias === undefined ? [] : [`trellis ${alias.join(' ')}`]),
+    ...flags.flatMap((flag) =>
+      flag.alias === undefined ? [] : `--${flag.alias} for --${flag.name}`,
+    ),
+  ];
 }
 
 export function usage(command: Command): string {

@@ -30,6 +30,8 @@ export type Completer =
 export interface Flag {
   /** Without the dashes, kebab-case. */
   readonly name: string;
+  /** The flag's name in earlier releases. It is still accepted, but is not suggested or completed. */
+  readonly alias?: string;
   readonly short?: string;
   /**
    * `boolean` takes no value; `strings` may be given several times; `pairs` is several `k=v`; `duration` is seconds or
@@ -86,6 +88,8 @@ export interface Handler {
 
 export interface Command {
   readonly words: readonly string[];
+  /** The command's name in earlier releases. It is still accepted, but is not listed, suggested or completed. */
+  readonly alias?: readonly string[];
   readonly section: Section;
   readonly summary: string;
   /** More than the summary, for `trellis help CMD`. */

@@ -83,7 +83,9 @@ const setFlag: Flag = {
   summary: 'Set a value declared under `config` for this environment',
 };
 const beginOnFlag: Flag = {
-  name: 'begin-on',
+  name: 'init-on',
+  alias: 'begin-on',
+  param: 'beginOn',
   kind: 'string',
   value: 'HOST',
   summary: 'Initialize new storage from the existing files on this host',

@@ -78,14 +78,15 @@ export const firewallCommands: readonly Command[] = [
     view: 'edited',
   },
   {
-    words: ['firewall', 'strike'],
+    words: ['firewall', 'close'],
+    alias: ['firewall', 'strike'],
     section: 'sites',
     summary: 'Close a port that was allowed manually or automatically',
     about:
       'Write PORT as `trellis firewall show` lists it. Existing connections to the port are terminated.',
     positionals: [port],
     flags: [...whereFlags, ...editFlags],
-    examples: ['trellis firewall strike 111/udp', 'trellis firewall strike 3306 --host h2'],
+    examples: ['trellis firewall close 111/udp', 'trellis firewall close 3306 --host h2'],
     call: 'firewall/strike',
     view: 'edited',
   },

@@ -328,7 +328,13 @@ function forceVotersCommand(): Command {
       'Use this only if a majority of the voters is permanently down or has lost its state. List every current voter as either a survivor ' +
       'or dead. If a host that you declare dead is still running, two hosts may run the same exclusive service at once. Requires two confirmations.',
     flags: [
-      { name: 'voters', kind: 'strings', value: 'H,…', summary: 'survivors', complete: 'host' },
+      {
+        name: 'voters',
+        kind: 'strings',
+        value: 'H,…',
+        summary: 'Surviving hosts that become the voters',
+        complete: 'host',
+      },
       {
         name: 'dead',
         kind: 'strings',

@@ -5,9 +5,11 @@ import { dryRunFlag, passphraseFile, waitFlags } from './table-cluster.ts';
 const name: Positional = { name: 'NAME', param: 'name', complete: 'operator' };
 
 const right: Flag = {
-  name: 'right',
+  name: 'permission',
+  alias: 'right',
+  param: 'right',
   kind: 'string',
-  value: 'RIGHT',
+  value: 'PERMISSION',
   summary:
     'Permission: viewer, operator (default) or admin; applies to --env if given, otherwise to all environments',
   complete: ['viewer', 'operator', 'admin'],
@@ -72,7 +74,7 @@ export const operatorCommands: readonly Command[] = [
     ],
     examples: [
       'trellis operator add ben',
-      'trellis operator add ben --right operator --env staging',
+      'trellis operator add ben --permission operator --env staging',
     ],
     call: 'operator/add',
     view: 'operatorAdd',
@@ -104,7 +106,7 @@ export const operatorCommands: readonly Command[] = [
     about: 'Permissions cannot be reduced. To reduce them, remove the operator and add them again.',
     positionals: [name],
     flags: [right],
-    examples: ['trellis operator grant ben --right admin'],
+    examples: ['trellis operator grant ben --permission admin'],
     call: 'operator/grant',
     view: 'operatorGrant',
   },

@@ -115,7 +115,8 @@ export const storageCommands: readonly Command[] = [
     confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
   },
   {
-    words: ['storage', 'begin'],
+    words: ['storage', 'init'],
+    alias: ['storage', 'begin'],
     section: 'leases',
     summary: 'Initialize storage from the files on one host',
     about:
@@ -132,7 +133,7 @@ export const storageCommands: readonly Command[] = [
       },
       ...editFlags,
     ],
-    examples: ['trellis storage begin pgdata --on h2'],
+    examples: ['trellis storage init pgdata --on h2'],
     call: 'storage/begin',
     view: 'edited',
     confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
@@ -144,7 +145,7 @@ export const storageCommands: readonly Command[] = [
     about:
       'DATA is the name of the quarantined data, as shown by `trellis storage ls`. Its host must be the primary, and the services that use the storage must be stopped. If not, the error lists the ' +
       'commands to run first. The data being replaced is quarantined in turn.',
-    positionals: [storagePositional, { name: 'ASIDE', param: 'aside' }],
+    positionals: [storagePositional, { name: 'DATA', param: 'aside' }],
     flags: [hostFlag, dryRunFlag],
     examples: ['trellis storage restore dbdata aside-copy-3-41 --host h2'],
     call: 'storage/restore',
@@ -158,7 +159,7 @@ export const storageCommands: readonly Command[] = [
     about:
       'NAME is a storage, or the path of a storage that was removed. DATA is the name of the quarantined data, as shown by `trellis storage ls`. It may contain changes that no ' +
       'other host has, so inspect it first. It is stored on its host in .NAME.trellis, next to the storage path.',
-    positionals: [storagePositional, { name: 'ASIDE', param: 'aside' }],
+    positionals: [storagePositional, { name: 'DATA', param: 'aside' }],
     flags: [hostFlag, dryRunFlag],
     examples: [
       'trellis storage discard dbdata aside-3',
