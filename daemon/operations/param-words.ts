@@ -1,4 +1,7 @@
-/** Words for people about a parameter that is refused: those of the schema library speak of types and patterns. Pure. */
+/**
+ * Pure functions that format parameter validation errors for users. The schema library's own messages refer to types
+ * and regular expressions.
+ */
 import type { z } from 'zod';
 
 type Issue = z.core.$ZodIssue;
@@ -13,12 +16,12 @@ const types: Readonly<Record<string, string>> = {
   record: 'an object',
 };
 
-/** Completes "NAME …"; `value`: what was given. */
+/** Describes a validation issue in words that follow the parameter's name. `value` is the rejected value. */
 export function wordsOf(issue: Issue, value: unknown): string {
   switch (issue.code) {
     case 'invalid_type':
       if (value !== undefined) return `must be ${types[issue.expected] ?? issue.expected}`;
-      // A schema may say itself where it comes from.
+      // Prefer the schema's custom message, which may explain how to provide the value.
       return issue.message.startsWith('Invalid ') ? 'is missing' : issue.message;
     case 'too_big':
       return limitWords(issue.origin, 'most', Number(issue.maximum));
@@ -31,7 +34,7 @@ export function wordsOf(issue: Issue, value: unknown): string {
         .join(', ')
         .replace(/, ([^,]*)$/, ' or $1')}`;
     case 'invalid_format':
-      // A schema may say itself what it wants.
+      // Prefer the schema's custom message, which describes the expected format.
       return issue.message.startsWith('Invalid ') ? `cannot be ${shown(value)}` : issue.message;
     case 'invalid_union':
       return `cannot be ${shown(value)}`;
@@ -59,7 +62,7 @@ function shown(value: unknown): string {
   return text.length > shownCharsMax ? `${text.slice(0, shownCharsMax)}…` : text;
 }
 
-/** The value at the path of an issue. */
+/** Returns the parameter value at an issue's path. */
 export function valueAt(params: unknown, path: readonly PropertyKey[]): unknown {
   let value = params;
   for (const key of path) value = (value as Record<PropertyKey, unknown> | null | undefined)?.[key];

@@ -1,6 +1,7 @@
 /**
- * Calls that ran on this host, so that none runs twice: also not after the daemon was started anew, for as long as a copy of one
- * would still be fresh. A line for each in a file; a power cut may take the last ones.
+ * Records the nonces of remote calls that ran on this host, so that no call can be replayed while its timestamp is
+ * still accepted, even after a daemon restart. Each nonce is one line in a file, and a power failure may lose the most
+ * recent ones.
  */
 import { appendFileSync, readFileSync } from 'node:fs';
 import { reasonOf } from '../errors.ts';
@@ -8,20 +9,20 @@ import type { Clock, Log } from '../ports.ts';
 import { isAbsent, privateFileMode, writeFileDurablySync } from '../store/durable.ts';
 
 export interface PastCallsOptions {
-  /** Null: in memory alone. */
+  /** The file that stores the nonces, or null to keep them only in memory. */
   readonly file: string | null;
-  /** A call may come again for so long. */
+  /** How long to remember a call, which is how long a replay of it would be accepted. */
   readonly keepMs: number;
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>;
   readonly log: Pick<Log, 'warn'>;
 }
 
-/** The file is written anew when it has so many lines, and twice as many as are still needed. */
+/** The file is compacted when it has at least this many lines and at least twice as many as are still needed. */
 const linesMin = 10_000;
 
 export class PastCalls {
   readonly #options: PastCallsOptions;
-  /** By nonce: the monotonic time until which it is kept; in order of arrival. */
+  /** The monotonic expiry time of each nonce, in order of arrival. */
   readonly #until = new Map<string, number>();
   #lines = 0;
 
@@ -52,7 +53,7 @@ export class PastCalls {
       else appendFileSync(file, this.#line(nonce, keepMs), { mode: privateFileMode });
       this.#lines++;
     } catch (error) {
-      // A full disk keeps nobody from a command that may be what makes room.
+      // A full disk must not block the call, which may be the command that frees up space.
       log.warn('remote.call-not-kept', { reason: reasonOf(error) });
     }
   }
@@ -64,7 +65,7 @@ export class PastCalls {
       const [, nonce, untilWallMs] = /^([0-9a-f]+) (\d+)$/.exec(line) ?? [];
       if (nonce === undefined) continue;
       this.#lines++;
-      // Never kept longer than a new call would be, also when the wall clock was set back meanwhile.
+      // Cap the remaining time at `keepMs`, in case the wall clock was set back.
       const leftMs = Math.min(keepMs, Number(untilWallMs) - clock.wallMs());
       if (leftMs > 0) this.#until.set(nonce, nowMs + leftMs);
     }
@@ -77,7 +78,7 @@ export class PastCalls {
     this.#lines = lines.length;
   }
 
-  /** The end of a line comes first: one that a power cut has left half-written takes no other along. */
+  /** Each entry starts with the newline, so that a line truncated by a power failure cannot corrupt the next one. */
   #line(nonce: string, leftMs: number): string {
     return `\n${nonce} ${Math.ceil(this.#options.clock.wallMs() + leftMs)}`;
   }

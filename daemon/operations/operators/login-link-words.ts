@@ -1,4 +1,7 @@
-/** The address of the web page, in words for people. Light: the command line and the daemon's start both say it. */
+/**
+ * Formats the web UI's login link for users. Keep the imports light, because both the CLI and the daemon's startup
+ * print it.
+ */
 import type { LoginLinkAnswer } from './operator-answers.ts';
 
 export function loginLinkLines(link: LoginLinkAnswer): readonly string[] {

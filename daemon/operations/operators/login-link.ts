@@ -1,4 +1,4 @@
-/** The address of the web page that logs in once: made at the socket, redeemed by the page. */
+/** One-time login links for the web UI. A link is created through the local socket and redeemed by the web UI. */
 import { z } from 'zod';
 import { ClusterError } from '../../errors.ts';
 import type { EditSession } from '../../node-api.ts';
@@ -24,7 +24,7 @@ function link({ lifecycle }: OperatorDeps, links: LoginLinks): Operation {
     summary: 'the address of the web page, which logs in once',
     access: 'viewer',
     privilege: 'none',
-    // Only a login that this host keeps can have a browser's beside it.
+    // A browser session can only be started under a login that is stored on this host.
     isSocketOnly: true,
     isMutation: true,
     params: params(envParam),
@@ -34,7 +34,7 @@ function link({ lifecycle }: OperatorDeps, links: LoginLinks): Operation {
       const session = sessionOf(context, 'a link that logs in');
       const { addresses, fingerprint } = cluster.webPage();
       const code = links.make(cluster.roster.session(session.id)?.loginKey ?? '');
-      // In the fragment, which browsers keep to themselves: it is in no request and in no log.
+      // The code goes in the URL fragment, which browsers do not send, so it appears in no request or log.
       const urls = addresses.map((address) => `https://${address}/ui/#code=${code}`);
       return {
         url: urls[0] ?? '',
@@ -61,7 +61,8 @@ function redeem({ lifecycle, clock, tokens }: OperatorDeps, links: LoginLinks): 
       const cluster = clusterOf(lifecycle);
       refuseRemoved(cluster.node);
       const address = caller.address ?? null;
-      // Codes cannot be guessed. Each address has its own limit alone, so that strangers elsewhere lock nobody out.
+      // Codes cannot be guessed, so throttle only by address. That way clients at other addresses cannot lock anyone
+      // out.
       const from = { address, operator: address ?? '' };
       throttle.enter(from);
       const loginKey = links.take(code);

@@ -1,4 +1,4 @@
-/** Logins on all hosts: which there are, and how they end. */
+/** Operations that list and revoke logins on all hosts. */
 import { z } from 'zod';
 import { hex } from '../../../crdt/ids.ts';
 import { nameSchema } from '../../../crdt/records.ts';
@@ -88,8 +88,9 @@ function logout(lifecycle: Lifecycle, tokens: TokenIssuer): Operation {
 }
 
 /**
- * The caller's own logins, or the one whose id begins so, which an admin may end for others. A login that has signed nothing is known
- * to its own host only, so every host is asked. The login that asks ends last: it has to sign for the others.
+ * Revokes all of the caller's logins, or the login with the given ID prefix, which for an admin may be another
+ * operator's. Every host is contacted, because a login that has signed nothing is known only to its own host. The
+ * caller's login is revoked last, because it has to sign the other revocations.
  */
 async function endLogins(
   cluster: ClusterAccess,
@@ -121,7 +122,7 @@ async function endLogins(
     }
     const reason = `ended by ${session.operator}`;
     const sign = (bytes: Uint8Array): Uint8Array => sessions.sign(session.id, bytes);
-    // A browser's session that its host has ended leaves the login that it was begun under.
+    // If a host has already closed a browser session, do not also revoke the login that it was started under.
     const isOpen = (one: RosterSession): boolean => isMeant(one) && !ended.has(one.id);
     for (const one of loginsToEnd(roster, session.id, isOpen)) {
       ended.set(...endedOf(cluster, one));
@@ -140,7 +141,10 @@ async function endLogins(
   };
 }
 
-/** By the key of the login, or by the id of a session that ends alone. */
+/**
+ * Returns the map entry for a revoked login, keyed by the login's key, or by the session ID if only that session is
+ * closed.
+ */
 function endedOf(
   { roster, sessions }: ClusterAccess,
   one: RosterSession,
@@ -179,7 +183,7 @@ function nameOf(roster: ClusterAccess['roster'], { operatorKey }: RosterSession)
   return roster.operatorsEver().find((one) => hex(one.publicKey) === operatorKey)?.name ?? '';
 }
 
-/** Name of the operator whose login the socket of this host uses from now on; null: nobody is logged in. */
+/** Returns the operator whose login this host's socket uses from now on, or null if no operator is logged in. */
 function nextHere({ sessions }: ClusterAccess): string | null {
   return sessions.current()?.operator ?? null;
 }
@@ -193,7 +197,7 @@ async function endOwn(
   cluster.sessions.close(session.id);
 }
 
-/** Asks the same operation of all other hosts. */
+/** Runs the same operation on all other hosts. */
 function eachOther(
   { node }: ClusterAccess,
   context: OperationContext,
@@ -217,7 +221,7 @@ function rowsHere({ node, sessions }: ClusterAccess): readonly LoginRow[] {
   }));
 }
 
-/** Of hosts that told nothing: the logins with which something was signed there. */
+/** For hosts that did not respond, lists the logins that are known from records they signed there. */
 function rowsOfUnheard(
   { node, roster }: ClusterAccess,
   unheard: readonly UnheardHost[],

@@ -1,69 +1,78 @@
 /**
- * Shapes of the answers about operators and their logins: types only, shared with the client's views.
- * A contract: add fields, never change or drop one.
+ * Response types for operators and their logins, shared with the CLI's views. These are a stable API: add fields, but
+ * never change or remove one.
  */
 import type { UnheardHost } from '../unheard-host.ts';
 
 export interface OperatorRow {
   readonly name: string;
-  /** The beginning of his public key. */
+  /** A prefix of the operator's public key. */
   readonly key: string;
   readonly state: 'active' | 'invited';
-  /** `env` null: in all environments. */
+  /** The operator's permissions. `env` is null for a permission that applies in all environments. */
   readonly rights: readonly { readonly right: string; readonly env: string | null }[];
-  /** Of the code, while he is invited. */
+  /** When the operator's invitation code expires. Null once the operator is active. */
   readonly expiresAt: string | null;
 }
 
 export interface LoginRow {
-  /** The beginning of its session's id. */
+  /** A prefix of the login's session ID. */
   readonly id: string;
   readonly operator: string;
   readonly host: string;
   readonly until: string;
-  /** By its host. False: known from what was signed with it, and it may have ended since. */
+  /**
+   * Whether the login's host reported it. If false, the login is known only from records that it signed and may no
+   * longer be active.
+   */
   readonly isHeard: boolean;
 }
 
 export interface LoginsAnswer {
   readonly logins: readonly LoginRow[];
-  /** Logins there that have changed nothing are missing. */
+  /** The hosts that did not respond. Their logins are missing from the list unless they have changed something. */
   readonly unheard: readonly UnheardHost[];
 }
 
-/** Of `operator login`, `enter` and `redeem`. */
+/** Response of `operator login`, `operator enter` and `operator redeem`. */
 export interface LoginAnswer {
   readonly operator: string;
-  /** Id of the login. */
+  /** The login's session ID. */
   readonly session: string;
   readonly expiresAt: string;
-  /** Over HTTPS only: for the header `authorization: Bearer TOKEN`, at this host alone, until `expiresAt`. */
+  /**
+   * A token for the `authorization: Bearer TOKEN` header, returned only over HTTPS. It is valid on this host only,
+   * until `expiresAt`.
+   */
   readonly token?: string;
 }
 
 export interface LoginLinkAnswer {
-  /** Logs the browser in that opens it first. */
+  /** A URL that logs in the first browser to open it. */
   readonly url: string;
-  /** The same at every address of this host, best first. */
+  /** The same URL for each address of this host, preferred address first. */
   readonly urls: readonly string[];
   readonly operator: string;
   readonly expiresAt: string;
-  /** SHA-256 of the certificate, of which browsers will warn. */
+  /** SHA-256 fingerprint of the TLS certificate, to compare when the browser shows a certificate warning. */
   readonly fingerprint: string;
 }
 
-/** Of `logout --all` and `--login`. */
+/** Response of `logout --all` and `logout --login`. */
 export interface LogoutAnswer {
   readonly operators: readonly string[];
-  /** By the public key of the login. `session`: of a browser, which alone has ended; the login goes on. */
+  /**
+   * The revoked logins, identified by public key. If `session` is set, only that browser session was closed and the
+   * login remains valid.
+   */
   readonly ended: readonly {
     readonly login: string;
     readonly operator: string;
     readonly session?: string;
   }[];
-  /** Logins that were meant, and that the caller may not end. */
+  /** Number of matching logins that the caller is not allowed to revoke. */
   readonly refused: number;
   readonly notReached: readonly UnheardHost[];
-  /** The operator whose login this host's socket uses from now on; null: none. */
+  /** The operator whose login this host's socket uses from now on, or null if there is none. */
   readonly next?: string | null;
 }

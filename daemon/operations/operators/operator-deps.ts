@@ -1,4 +1,4 @@
-/** Parts of the daemon that the operations of operators use. */
+/** The daemon components that the `operator` operations depend on. */
 import type { EditSession } from '../../node-api.ts';
 import type { Clock } from '../../ports.ts';
 import type { Lifecycle } from '../cluster/lifecycle.ts';
@@ -6,13 +6,13 @@ import type { Lifecycle } from '../cluster/lifecycle.ts';
 export interface OperatorDeps {
   readonly lifecycle: Lifecycle;
   readonly clock: Clock;
-  /** Of the HTTPS API (`api/tokens.ts`). */
+  /** Issues the bearer tokens of the HTTPS API (see `api/tokens.ts`). */
   readonly tokens: TokenIssuer;
 }
 
 export interface TokenIssuer {
-  /** A bearer token for as long as the session lives. */
+  /** Issues a bearer token that is valid for the lifetime of the session. */
   issue(session: EditSession): string;
-  /** Ends every token of the session. */
+  /** Revokes every token of the session. */
   revoke(session: EditSession): void;
 }

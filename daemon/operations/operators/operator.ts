@@ -1,4 +1,4 @@
-/** Operators on this host: unlocking a key, forgetting it, and who is acting. */
+/** Operations for logging in and out on this host, and for showing the current operator. */
 import { z } from 'zod';
 import { nameSchema } from '../../../crdt/records.ts';
 import { asClusterError } from '../../errors.ts';
@@ -54,7 +54,7 @@ function login({ lifecycle, clock, tokens }: OperatorDeps): Operation {
           isKept: !isRemote,
         })
         .catch((error: unknown) => {
-          // Only a wrong passphrase counts against whoever tries.
+          // Only a wrong passphrase counts toward the login rate limit.
           if (asClusterError(error).code !== 'LOGIN_REFUSED') throttle.refund(from);
           throw error;
         });
@@ -88,7 +88,7 @@ function enter({ lifecycle, clock, tokens }: OperatorDeps): Operation {
       const session = await cluster
         .enter({ code: given.code, passphrase, isKept: !isRemote })
         .catch((error: unknown) => {
-          // Only a wrong code counts against whoever tries.
+          // Only a wrong code counts toward the rate limit.
           if (asClusterError(error).code !== 'OPERATOR_CODE_REFUSED') throttle.refund(from);
           throw error;
         });

@@ -1,4 +1,4 @@
-/** Operators with their rights, and the codes by which new ones come. */
+/** Operations that manage operators, their permissions, and the invitation codes for new operators. */
 import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
 import { hex } from '../../../crdt/ids.ts';
@@ -30,7 +30,7 @@ const rights = ['viewer', 'operator', 'admin'] as const;
 const codeTtlMsMax = 30 * 86_400_000;
 const passphrase = z.string().min(1).max(1_024);
 const given = {
-  /** In which the right is good; absent: in all. */
+  /** The environment in which the permission applies. If omitted, it applies in all environments. */
   env: nameSchema.optional(),
   name: nameSchema,
   right: z.enum(rights, `one of ${rights.join(', ')}`).default('operator'),
@@ -161,7 +161,7 @@ function remove(lifecycle: Lifecycle): Operation {
     run: async (context, { name, dryRun }) => {
       const cluster = clusterOf(lifecycle);
       const { roster, node } = cluster;
-      // Several, where codes for one name were used on hosts that did not hear of each other.
+      // One name can have several keys if codes for it were redeemed on hosts that could not reach each other.
       const keys = new Set(operatorsNamed(cluster, name).map(({ publicKey }) => hex(publicKey)));
       const isTheirs = (by: string): boolean =>
         keys.has(roster.session(by as SessionId)?.operatorKey ?? '');
@@ -193,7 +193,7 @@ function remove(lifecycle: Lifecycle): Operation {
       for (const { id } of open) await end(cluster, { subject: 'invite', id }, ending);
       for (const { publicKey } of codes)
         await end(cluster, { subject: 'operator', id: hex(publicKey) }, ending);
-      // The key under which this is signed ends last.
+      // Revoke the caller's own key last, because it signs the other revocations.
       const own = roster.session(session.id)?.operatorKey;
       for (const id of [...keys].toSorted((a, b) => Number(a === own) - Number(b === own)))
         await end(cluster, { subject: 'operator', id }, ending);
@@ -236,7 +236,10 @@ function passwd(lifecycle: Lifecycle): Operation {
   });
 }
 
-/** Of an admin: only he may make an operator. The old key ends with all that was done with it later. */
+/**
+ * Replaces an admin's key, which only an admin can do because it creates a new operator record. The old key is revoked,
+ * which invalidates anything signed with it afterwards.
+ */
 async function renewKey(
   cluster: ClusterAccess,
   context: OperationContext,
@@ -348,7 +351,10 @@ function recover(lifecycle: Lifecycle): Operation {
   });
 }
 
-/** Operators that the recovery key removes. A dispute has to be decided with it: until then hosts do not agree on whose changes count. */
+/**
+ * Returns the operators that the recovery removes. If operators have removed each other, the recovery must settle that
+ * dispute, because hosts disagree on whose changes are valid until it does.
+ */
 function endedBy(
   roster: ClusterAccess['roster'],
   without: readonly string[],
@@ -367,7 +373,7 @@ function endedBy(
   return out;
 }
 
-// ---- Parts ------------------------------------------------------------------------------------------------------
+// ---- Helpers ----
 
 interface Signing {
   readonly session: EditSession;
@@ -387,7 +393,7 @@ function end(
   return cluster.keep(endOf(cluster.roster, ended, ending));
 }
 
-/** A generated passphrase is in the answer, and nowhere else. */
+/** Includes the passphrase in the response if it was generated. It is not stored anywhere. */
 export function shownOnce(given: string | undefined, used: string): { passphrase?: string } {
   return given === undefined ? { passphrase: used } : {};
 }
@@ -400,7 +406,10 @@ function rightsOf(right: string, env: string | undefined): Rights {
   return [{ right, ...(env === undefined ? {} : { env }) }];
 }
 
-/** A right that nobody meant would stand for good. An environment is there with its first host, or the invitation for it. */
+/**
+ * Rejects an unknown environment, because a permission with a typo could never be taken away. An environment exists
+ * once it has a host or an open invitation.
+ */
 function assertKnownEnv(
   { node, roster }: ClusterAccess,
   env: string | undefined,
@@ -417,7 +426,7 @@ function operatorsNamed({ roster }: ClusterAccess, name: string): readonly Opera
   return roster.operators().filter((one) => one.name === name);
 }
 
-/** The one to whom a right is given. */
+/** Finds the single active operator with this name, in order to grant them a permission. */
 function operatorNamed(cluster: ClusterAccess, name: string): OperatorRecord {
   const [found, another] = operatorsNamed(cluster, name);
   if (another !== undefined) {
@@ -438,7 +447,7 @@ function noOperator(name: string): ClusterError {
   return new ClusterError('NOT_FOUND', { kind: 'operator', name, list: 'trellis operator ls' });
 }
 
-/** Without one only the recovery key would help. */
+/** Throws CONFLICT if no admin would remain, because only the recovery key could then restore access. */
 function assertAdminLeft({ roster }: ClusterAccess, leaving: ReadonlySet<string>): void {
   const isAdmin = ({ publicKey }: OperatorRecord): boolean =>
     roster.rightsOf(hex(publicKey)).some(({ right, env }) => right === 'admin' && env === null);

@@ -1,8 +1,8 @@
-/** Answer of `plan advise`. */
+/** Response of `plan advise`. */
 import type { Recommendation } from '../../plan/advice.ts';
 
 export interface AdviceAnswer {
   readonly recommendations: readonly Recommendation[];
-  /** Instances that fit on no host, as 'big-0'. Absent: none, or an earlier release. */
+  /** Instances that cannot be placed on any host, such as 'big-0'. Omitted if there are none, and by older releases. */
   readonly unplaceable?: readonly string[];
 }

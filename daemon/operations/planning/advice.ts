@@ -1,4 +1,4 @@
-/** Operations on clusters that are not there: what a plan would be with other hosts, or with instances elsewhere. */
+/** What-if planning: computes how the plan would change with different hosts or with instances moved elsewhere. */
 import { systemCrypto } from '../../crypto.ts';
 import type { NodeApi } from '../../node-api.ts';
 import {
@@ -63,7 +63,7 @@ function plannedNow(node: NodeApi): Planned {
   return { inputs, plan: makePlan(inputs) };
 }
 
-/** At most some thirty plans, and others have their turn in between. */
+/** Computes the recommendations. This takes up to about 30 plans and yields to the event loop between them. */
 async function advise(context: OperationContext, node: NodeApi): Promise<AdviceAnswer> {
   const now = plannedNow(node);
   const recommendations: Recommendation[] = [];
@@ -78,7 +78,8 @@ async function advise(context: OperationContext, node: NodeApi): Promise<AdviceA
       if (index > 0) context.progress(`looking at host ${index + 1} of ${hosts.length}`);
       const advice = adviceToSpare(now, host, makePlan);
       await add(advice);
-      // Each host was looked at with all others there: a second one could not go as well.
+      // Stop at the first removable host. Each check assumes that all other hosts remain, so two results could not be
+      // combined.
       if (advice !== null) break;
     }
     return { recommendations };

@@ -1,6 +1,6 @@
 /**
- * Steps of a plan for work that runs under a lease. A plan says what runs; votes decide where, and it is where the lease is held.
- * The place that a plan has for it is only where the lease would best be.
+ * Adjusts a plan's steps for workloads that run under a lease. The plan decides what runs, but the voters decide where:
+ * on the host that holds the lease. The plan's placement is only the lease's preferred host.
  */
 import type { PlanInputs, PlanStep } from '../../../crdt/plan.ts';
 import type { LeaseName } from '../../lease/model.ts';
@@ -8,10 +8,10 @@ import { leaseSubjects } from '../../plan/leases.ts';
 import type { LeaseSubject } from '../../plan/leases.ts';
 
 export interface HeldInputs {
-  /** Of the plan in force; null: there is none. */
+  /** The inputs of the active plan, or null if there is none. */
   readonly before: PlanInputs | null;
   readonly after: PlanInputs;
-  /** Name of the host that holds a lease; null: nobody is known to. */
+  /** Returns the name of the host that holds a lease, or null if no holder is known. */
   holderOf(lease: LeaseName): string | null;
 }
 
@@ -27,12 +27,12 @@ export function heldSteps(steps: readonly PlanStep[], inputs: HeldInputs): reado
     const holder = inputs.holderOf(subject.lease);
     const { title: lease } = subject;
     if (step.kind !== 'move') return [{ ...step, host: holder ?? '', lease }];
-    // A move is a step only for work that runs where the plan had it: elsewhere it stays with its lease.
+    // Keep a move only if the workload runs on its previously planned host. Otherwise it stays where its lease is.
     return holder !== null && holder === step.from ? [{ ...step, host: '', lease }] : [];
   });
 }
 
-/** By name of a service; by 'storage NAME' for storage. */
+/** Indexes leases by service name, and by 'storage NAME' for storage. */
 function subjectsOf(inputs: PlanInputs): ReadonlyMap<string, LeaseSubject> {
   const found = new Map<string, LeaseSubject>();
   for (const subject of leaseSubjects(inputs).values()) {

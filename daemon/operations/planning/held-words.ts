@@ -1,4 +1,7 @@
-/** Moves of a plan that a freeze or a maintenance window holds say so, and so do instances that wait for their room. Pure. */
+/**
+ * Pure functions that annotate a plan's steps when a freeze or maintenance window delays a move, or when an instance
+ * must wait for capacity.
+ */
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Placement, PlanInputs, PlanStep } from '../../../crdt/plan.ts';
@@ -13,17 +16,20 @@ interface Around {
   readonly inputs: PlanInputs;
   readonly placements: readonly Placement[];
   readonly view: EnvView;
-  /** Asked only of a plan with a move that has a window. */
+  /** Returns the live instances. Called only if the plan has a move that is subject to a maintenance window. */
   readonly instances: () => readonly LiveInstance[];
 }
 
 interface Held {
   readonly steps: readonly PlanStep[];
-  /** End of the plan's summary: '; db-0 moves only after the freeze'. Empty: nothing is held. */
+  /** A suffix for the plan's summary, such as '; db-0 moves only after the freeze'. Empty if nothing is delayed. */
   readonly summary: string;
 }
 
-/** Windows are named, and not the time left: a plan reads the same whenever it is made. */
+/**
+ * Adds the reasons for delays to the steps. It names windows instead of the time remaining, so that a plan's text does
+ * not depend on when it was computed.
+ */
 export function withHolds(steps: readonly PlanStep[], around: Around): Held {
   const moves = steps.filter(({ effect, object }) => effect === 'move' && object === undefined);
   if (moves.length === 0) return { steps, summary: '' };
@@ -33,7 +39,7 @@ export function withHolds(steps: readonly PlanStep[], around: Around): Held {
   const words = new Map<PlanStep, string>();
   const [frozen, careful]: [PlanStep[], PlanStep[]] = [[], []];
   let seen: ReadonlyMap<string, readonly LiveInstance[]> | null = null;
-  // No window holds an instance that is down, or has begun on its new host.
+  // A window does not delay an instance that is down or has already started on its new host.
   const isKept = (step: PlanStep): boolean => {
     seen ??= Map.groupBy(around.instances(), ({ fact }) => fact.instance);
     const own = seen.get(nameOf(step)) ?? [];
@@ -78,7 +84,10 @@ function windowWords(move: Move, isDrained: boolean): string | null {
   return `waits until its window is open (${[...windows].join(' and ')})${hurry}`;
 }
 
-/** Instances that come to a host whose memory is not enough for them and for those that are held there. */
+/**
+ * Finds instances that must wait because their new host lacks the memory for both them and the instances whose move
+ * away is delayed.
+ */
 function awaitingRoom(
   steps: readonly PlanStep[],
   held: readonly PlanStep[],

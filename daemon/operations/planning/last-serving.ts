@@ -1,4 +1,4 @@
-/** Services of which a plan removes every instance that serves, while it keeps others. */
+/** Finds services for which a plan removes every ready instance and keeps only instances that are not ready. */
 import { listed } from '../../../crdt/listed.ts';
 import type { Plan, PlanStep } from '../../../crdt/plan.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -6,7 +6,7 @@ import { liveInstances, serves } from '../hosts/live-instances.ts';
 
 export interface Unserved {
   readonly service: string;
-  /** Slots that stay, and do not serve. */
+  /** The slots that remain, none of which is ready. */
   readonly slots: readonly string[];
   readonly warning: string;
 }

@@ -1,4 +1,7 @@
-/** Commands that place the same services elsewhere: what they would do can be looked at first, and is done as it was shown. */
+/**
+ * Shared code for commands that only move instances. The plan can be previewed first and is then committed exactly as
+ * shown.
+ */
 import { z } from 'zod';
 import { summaryOf } from '../../plan/plan-words.ts';
 import { envParam, seenPlanParam } from '../define.ts';
@@ -13,7 +16,7 @@ export const otherPlanParams = {
   seenPlan: seenPlanParam,
 };
 
-/** Fails with STALE when another plan was shown. */
+/** Commits a proposal unless this is a dry run. Fails with STALE if it differs from the plan that the user saw. */
 export async function commitSeen(
   context: OperationContext,
   proposal: Proposal,
@@ -25,7 +28,10 @@ export async function commitSeen(
   return proposal.answer;
 }
 
-/** The answer of a command that found no move: steps that others have left uncommitted are not its own. */
+/**
+ * The response of a command that found nothing to move. It omits pending steps from other changes, which are not this
+ * command's.
+ */
 export function withoutMoves({ answer }: Proposal): PlanAnswer {
   const { isQuiet: _, ...rest } = answer;
   const unchanged = (answer.unchanged ?? 0) + (answer.services?.length ?? 0);

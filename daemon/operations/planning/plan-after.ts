@@ -1,4 +1,4 @@
-/** The environment as an edit would make it, and the inputs of a plan for it, before anything is written. */
+/** Computes the environment and the plan inputs that an edit would produce, before anything is written. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import type { EnvView } from '../../../crdt/model.ts';
@@ -18,10 +18,10 @@ export function viewAfter(node: NodeApi, puts: readonly LeafPut[]): EnvView {
   return after;
 }
 
-/** One apply asks for the same several times. */
+/** Caches the resulting views, because one apply requests the same view several times. */
 const views = new WeakMap<readonly LeafPut[], { before: EnvView; after: EnvView }>();
 
-/** `without`: a host that is removed with the edit. */
+/** Returns the plan inputs after `puts`. `without` is a host that is removed along with the edit. */
 export function inputsAfter(
   node: NodeApi,
   puts: readonly LeafPut[],

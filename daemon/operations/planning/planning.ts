@@ -1,6 +1,6 @@
 /**
- * From an edit to a committed plan. Every command that changes what runs where plans and commits in the same step, so that
- * a person needs one command and not three; `noPlan` leaves that to `trellis plan`.
+ * Turns an edit into a committed plan. Every command that changes what runs where also plans and commits, so that the
+ * user needs one command instead of three. `noPlan` leaves those steps to `trellis plan`.
  */
 import { newPrivileges } from '../../../crdt/privileges/objects.ts';
 import type { HostId } from '../../../crdt/ids.ts';
@@ -51,26 +51,29 @@ export interface Proposal {
   readonly inputs: PlanInputs;
   readonly plan: Plan;
   readonly answer: PlanAnswer;
-  /** Committing it would change something: placements, or what is known about the services placed. */
+  /** Whether committing the plan would change anything: the placements, or the specs of the placed services. */
   readonly isNews: boolean;
 }
 
 interface Supposing {
-  /** The document after an edit that is not made yet. */
+  /** The environment after an edit that has not been written yet. */
   readonly view?: EnvView;
-  /** Reason of the moves that somebody has asked for, by writing them into `inputs.previous`. */
+  /** The reason to show for moves that were requested by writing them into `inputs.previous`. */
   readonly asked?: string | undefined;
-  /** A host that is supposed to be lost with all that runs there. Instances of one that is only removed may run on. */
+  /**
+   * A host to treat as lost, along with everything that runs on it. By contrast, the instances of a removed host may
+   * keep running.
+   */
   readonly lost?: HostId;
 }
 
-/** Moves that come with an edit, and that the planner would not make by itself. */
+/** Moves that an edit requests and that the planner would not make on its own. */
 export interface AskedMoves {
   readonly reason: string;
   into(inputs: PlanInputs): PlanInputs;
 }
 
-/** The plan for `inputs`, by default for the cluster as it is. Nothing is committed. */
+/** Computes the plan for `inputs`, which default to the cluster's current state. Nothing is committed. */
 export function propose(
   node: NodeApi,
   inputs: PlanInputs = node.planInputs(),
@@ -99,7 +102,7 @@ export function propose(
     ...objectWarnings(inputs, former),
   ];
   const members = new Set(inputs.hosts.map((host) => host.id));
-  // An instance that does not serve keeps no service from standing still.
+  // An instance that is not ready does not protect its service from downtime.
   const running = runningInstances(node).filter(
     ({ service, slot, host }) =>
       (members.has(host) || host === lost) &&
@@ -126,8 +129,8 @@ export function propose(
 }
 
 /**
- * Another apply at the same moment may have committed this change too: the power that it gives is told all the same, and before that
- * of others. `names`: services of this change.
+ * Includes the host privileges that this change grants, even if a concurrent apply has already committed it. Privileges
+ * of the services in `names` are listed first.
  */
 export function withPowers(
   { answer }: Proposal,
@@ -169,7 +172,10 @@ function isWorthPlanning(inputs: PlanInputs): boolean {
   return objectKinds.some((kind) => kind !== 'role' && listedIn(inputs, kind).length > 0);
 }
 
-/** Liveness is left out, as failover follows it without a plan; so is what the last plan itself contributed. */
+/**
+ * Whether two sets of plan inputs are equivalent. Host liveness is ignored because failover handles it without a plan,
+ * and so are the results of the previous plan.
+ */
 function isSameSituation(a: PlanInputs, b: PlanInputs): boolean {
   return isSameValue(situationOf(a), situationOf(b));
 }
@@ -186,7 +192,7 @@ function isSamePlaces(a: readonly Placement[], b: readonly Placement[]): boolean
   return a.length === b.length && a.every((one, index) => isSame(one, b[index]));
 }
 
-/** The committed plan lags behind the desired state or the hosts. */
+/** Whether the committed plan is out of date with respect to the desired state or the hosts. */
 export function isPlanStale(node: NodeApi): boolean {
   return node.committedPlan() === null
     ? isWorthPlanning(node.planInputs())
@@ -194,7 +200,10 @@ export function isPlanStale(node: NodeApi): boolean {
 }
 
 interface Waiting {
-  /** The answer was made from these, as the node gave them: views of a real node stay the same objects until they change. */
+  /**
+   * The inputs that the cached result was computed from. They can be compared by identity, because a real node returns
+   * the same objects until they change.
+   */
   readonly view: EnvView;
   readonly committed: CommittedPlan | null;
   readonly hosts: string;
@@ -204,7 +213,10 @@ interface Waiting {
 
 const waiting = new WeakMap<NodeApi, Waiting>();
 
-/** Steps of the plan that nobody has applied. Asked at every change of anything: it plans only when what a plan is made from has changed. */
+/**
+ * Counts the plan steps that have not been applied yet. This is called on every state change, so it replans only when
+ * the plan's inputs have changed.
+ */
 export function stepsWaiting(node: NodeApi): number {
   const known = waiting.get(node);
   const view = node.envView();
@@ -233,7 +245,7 @@ function stepCount(node: NodeApi, inputs: PlanInputs): number {
   return outcomeOf(node, inputs).steps.length + objects.length;
 }
 
-/** Fails as NodeApi.commitPlan does. */
+/** Commits a proposal. Fails with the same errors as NodeApi.commitPlan. */
 export function commit(context: OperationContext, proposal: Proposal): Promise<string> {
   const node = nodeOf(context);
   const session = sessionOf(context, 'committing a plan');
@@ -246,7 +258,7 @@ export function commit(context: OperationContext, proposal: Proposal): Promise<s
   });
 }
 
-/** The plan for what is there now. `atOnce`: see `EditOptions`. */
+/** Computes the plan for the current state. For `atOnce`, see `EditOptions`. */
 export function proposePresent(
   node: NodeApi,
   atOnce: readonly string[] = [],
@@ -259,7 +271,7 @@ export function proposePresent(
   return hurried === inputs ? proposal : { ...proposal, isNews: true };
 }
 
-/** Plans what is there now and commits it if that changes anything. */
+/** Plans the current state and commits the plan if it changes anything. */
 async function planAndCommit(
   context: OperationContext,
   { atOnce, moves }: Pick<EditOptions, 'atOnce' | 'moves'>,
@@ -271,7 +283,7 @@ async function planAndCommit(
   return answer;
 }
 
-/** The plan as it would be after these writes, and without a host that is removed with them. */
+/** Computes the plan that would follow these writes, optionally without a host that is removed along with them. */
 export function proposeAfter(
   node: NodeApi,
   puts: readonly LeafPut[],
@@ -282,17 +294,17 @@ export function proposeAfter(
   return propose(node, replacedAtOnce(moves?.into(inputs) ?? inputs, atOnce), supposing);
 }
 
-/** Of its warnings only those that the plan in force has not. */
+/** Returns the plan with only those warnings that the active plan does not already have. */
 function withNews(node: NodeApi, { answer }: Proposal): PlanAnswer {
   return { ...answer, warnings: freshWarnings(answer.warnings, warningsNow(node), []) };
 }
 
-/** Of the plan in force; `trellis plan` shows them at any time. */
+/** Returns the warnings of the active plan, which `trellis plan` shows at any time. */
 export function warningsNow(node: NodeApi): readonly string[] {
   return node.committedPlan()?.plan.warnings ?? [];
 }
 
-/** Warnings that a change brings about, and older ones about the objects that it changes. */
+/** Keeps the warnings that a change introduces, plus existing ones about the objects that it changes. */
 export function freshWarnings(
   warnings: readonly string[],
   before: readonly string[],
@@ -309,20 +321,23 @@ export interface EditOptions {
   readonly wait: boolean;
   readonly timeoutMs: number;
   readonly noPlan?: boolean;
-  /** Writes nothing, and answers what would come of it. */
+  /** Write nothing and only report what would happen. */
   readonly dryRun?: boolean;
-  /** Id of the plan that was shown before. */
+  /** The ID of the plan that the user saw earlier. */
   readonly seenPlan?: string | undefined;
-  /** Deeds, one line each, where the message of the edit does not say it. */
+  /** The actions to show, one per line, if the edit's message does not describe them. */
   readonly deeds?: readonly string[];
-  /** Host that is removed before the edit is made; a dry run plans without it. */
+  /** A host that is removed before the edit is written. A dry run plans without it. */
   readonly without?: HostId | undefined;
-  /** Services whose instances every host replaces by itself, and not one after the other. */
+  /** Services whose instances are replaced on all hosts at once instead of in a rolling update. */
   readonly atOnce?: readonly string[] | undefined;
   readonly moves?: AskedMoves | undefined;
 }
 
-/** Fails with STALE when the plan after these writes is not the one that was shown. Before anything is written. */
+/**
+ * Throws STALE if these writes would produce a different plan than the one the user saw. Call it before writing
+ * anything.
+ */
 export function refuseUnseen(
   node: NodeApi,
   {
@@ -337,7 +352,7 @@ export function refuseUnseen(
   refuseOtherPlan(seenPlan, proposeAfter(node, puts, { without, moves }));
 }
 
-/** Fails with STALE. */
+/** Throws STALE if the proposal is not the plan that the user saw. */
 export function refuseOtherPlan(seenPlan: string | undefined, { answer }: Proposal): void {
   if (seenPlan === undefined || answer.inputHash.startsWith(seenPlan)) return;
   throw new ClusterError('STALE', {
@@ -348,7 +363,7 @@ export function refuseOtherPlan(seenPlan: string | undefined, { answer }: Propos
   });
 }
 
-/** Edits, plans and commits; with `wait` returns when all live members have the edit. */
+/** Writes an edit, then plans and commits. With `wait`, it returns once all online members have received the edit. */
 export async function editAndPlan(
   context: OperationContext,
   options: EditOptions,

@@ -1,4 +1,4 @@
-/** `trellis plan` for the cluster as it is: the plan, moves of the plan in force that still wait, and what is recommended. */
+/** `trellis plan` for the current cluster state: the new plan, the active plan's pending moves, and recommendations. */
 import type { NodeApi } from '../../node-api.ts';
 import { zoneOffset } from '../../time-zones.ts';
 import type { PlanAnswer } from '../edit-answers.ts';

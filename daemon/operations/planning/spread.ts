@@ -1,4 +1,7 @@
-/** `trellis plan spread`: work comes back to hosts that were away, also where it may not move by itself. */
+/**
+ * `trellis plan spread`: moves instances back to hosts that were offline, including instances that are never moved
+ * automatically.
+ */
 import { firstOf } from '../../../crdt/listed.ts';
 import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
 import { systemCrypto } from '../../crypto.ts';
@@ -35,7 +38,7 @@ export const spreadOperations: readonly Operation[] = [
   }),
 ];
 
-/** For people, with the command that does it; null: all is spread. */
+/** Recommends rebalancing, with the command that does it. Returns null if the instances are already balanced. */
 export function adviceToSpread(node: NodeApi): Recommendation | null {
   const inputs = node.planInputs();
   const found = spreadOut(inputs, makePlan);

@@ -1,4 +1,7 @@
-/** Steps of a plan in words: what is done to which instance, and where. Light, since the command line loads it, too. */
+/**
+ * Formats a plan's steps: what happens to which instance, and where. Keep the imports light, because the CLI loads this
+ * file too.
+ */
 import type { Plan, PlanStep, Unplaceable } from '../../../crdt/plan.ts';
 import { withMore } from '../../../crdt/listed.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
@@ -10,7 +13,7 @@ export function stepWords(step: PlanStep): string {
   return `${stepVerb(step)} ${name} ${placeOf(step)}${runsOn}`;
 }
 
-/** A daemon of an earlier release does not say the effect. */
+/** Returns the verb for a step. It falls back to `kind`, because older daemons do not report `effect`. */
 export function stepVerb({ kind, effect }: Pick<PlanStep, 'kind' | 'effect'>): string {
   return effect === 'anew' ? 'make anew' : (effect ?? kind);
 }
@@ -24,7 +27,10 @@ function placeOf({ host, from, lease }: PlanStep): string {
 const linesMax = 200;
 const hostsNamedMax = 5;
 
-/** Each step, each instance that has no place any more, and what they do together. `before`: null where there was no plan. */
+/**
+ * Formats a plan as lines: each step, each newly unplaceable instance, and a summary. `before` is null if there was no
+ * earlier plan.
+ */
 export function stepLines(
   { steps, unplaceable, interrupts, summary, powers = [] }: PlanAnswer,
   before: Pick<Plan, 'unplaceable'> | null,

@@ -1,7 +1,7 @@
-/** Projects and files by what people type for them. */
+/** Resolves the names that users type for projects and files. */
 import { shortSource } from '../../../crdt/file/edit-message.ts';
 
-/** The source of this whole name, else those whose path ends with it, else those that are called so without the ending of the file. */
+/** Finds sources by exact name, then by file name, and finally by file name without its extension. */
 export function sourcesCalled(name: string, sources: Iterable<string>): readonly string[] {
   const all = [...new Set(sources)];
   const ways: readonly ((source: string) => string)[] = [

@@ -1,30 +1,32 @@
-/** Answers about projects: what one of some name would stand on. Types only, for the daemon and whoever asks it. */
+/** Response types for projects, shared by the daemon and its clients. */
 import type { OthersVolume } from '../../../plugins/api.ts';
 import type { FormerProject } from '../desired/apply-answers.ts';
 import type { WorkState } from '../services/service-answers.ts';
 
-/** Ground for a project of some name. */
+/** The cluster details that a client needs to turn a Compose project of a given name into desired state. */
 export interface ProjectGround {
-  /** Of the environment: hosts know fields up to this one. Absent: a host of an earlier release has answered. */
+  /** The environment's feature level, which determines the fields that hosts support. Omitted by older releases. */
   readonly level?: number;
-  /** As it is now; null: there is none of this name. */
+  /** The existing project with this name, or null if there is none. */
   readonly project: {
     readonly role: string;
     readonly mayMove: boolean;
     readonly source: string;
-    /** From where it was applied last. Absent: nobody knows. */
+    /** The host and directory from which the project was last applied. Omitted if unknown. */
     readonly origin?: {
       readonly host: string;
       readonly isSelf: boolean;
       readonly directory: string;
     };
-    /** Profiles whose services the project has, besides services without a profile. Absent: none. */
+    /** The enabled Compose profiles. Services without a profile are always included. Omitted if there are none. */
     readonly profiles?: readonly string[];
-    /** Images of its services, without tags, by their names in the file. Absent: a host of an earlier release has answered. */
+    /**
+     * The image of each service without its tag, keyed by the service's name in the file. Omitted by older releases.
+     */
     readonly images?: Readonly<Record<string, string>>;
-    /** Packed files travel with it, see `file salt`. Absent: a host of an earlier release has answered. */
+    /** Whether the project includes packed files (see `file salt`). Omitted by older releases. */
     readonly hasFiles?: boolean;
-    /** Host that holds its lease. Absent: none does, or it has none. */
+    /** The host that holds the project's lease. Omitted if the project has no lease or no host holds it. */
     readonly runsOn?: string;
   } | null;
   readonly roles: readonly { readonly name: string; readonly hosts: readonly string[] }[];
@@ -33,33 +35,39 @@ export interface ProjectGround {
     readonly roles: readonly string[];
     readonly isSelf: boolean;
     readonly isAlive: boolean;
-    /** Why it cannot hold leases; null: it can. */
+    /** Why the host cannot hold leases, or null if it can. */
     readonly leaseFault: string | null;
-    /** For a new project: the only voter of two hosts. Absent: no. */
+    /** Set, for a new project, if this host is the only voter of a two-host environment. */
     readonly isSoleVoter?: true;
-    /** Something lies where a new project would have its data. */
+    /** Whether the host already has files in the directory where a new project would store its data. */
     readonly hasFiles: boolean;
-    /** Of the directories and devices that were asked for. Absent: nobody asked, or the host does not say. */
+    /**
+     * The requested directories and devices that the host is missing. Omitted if none were requested or the host did
+     * not report them.
+     */
     readonly lacks?: readonly string[];
-    /** Ports that services there have on that host alone: '8123/tcp'. Absent: a host of an earlier release has answered. */
+    /** Ports that services use on this host only, such as '8123/tcp'. Omitted by older releases. */
     readonly ports?: readonly string[];
   }[];
-  /** Ports of the images that were asked about, where they are known to declare any. */
+  /** The exposed ports of the requested images, for those that are known to expose any. */
   readonly declared?: Readonly<Record<string, readonly string[]>>;
-  /** Do the images that were asked about bring a health check? Without those that nobody here knows. */
+  /** Whether each requested image defines a health check. Images that are not available on this host are omitted. */
   readonly checks?: Readonly<Record<string, boolean>>;
-  /** Volumes with files that this host's engine has from elsewhere. Absent: the project is not new, or nobody knows. */
+  /**
+   * Non-empty volumes in this host's container engine that Trellis does not manage. Omitted if the project already
+   * exists or the volumes are unknown.
+   */
   readonly volumes?: readonly OthersVolume[];
-  /** Other projects that were applied from this host last. Absent: the project is not new. */
+  /** Other projects that were last applied from this host. Omitted if the project already exists. */
   readonly others?: readonly FormerProject[];
-  /** Volumes of a new project for which this host has files already, by their directories. */
+  /** The directory names of a new project's volumes that already contain files on this host. */
   readonly begun?: readonly string[];
 }
 
 export interface ProjectRow {
-  /** Name of a Compose project, or the path of another file: `project stop` takes both. */
+  /** The name of a Compose project, or the path of another file. `project stop` accepts both. */
   readonly name: string;
-  /** Where its storage is active, then all others on which something of it runs. */
+  /** The host where the project's storage is active, followed by all other hosts that run its instances. */
   readonly hosts: readonly string[];
   readonly services: readonly { readonly name: string; readonly condition: WorkState }[];
 }

@@ -1,4 +1,4 @@
-/** `trellis project ls`: what each Compose file, or another file, has in the cluster, and where that runs. */
+/** `trellis project ls`: lists the services of each Compose project or other file, and the hosts that they run on. */
 import { compareText } from '../../../crdt/codec.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -37,7 +37,7 @@ function projectRows(node: NodeApi, world: LeaseWorld): ProjectRow[] {
   );
   const standings = withoutVoters(serviceStandings(node, guarded, instances), world);
   const conditions = new Map(standings.map(({ row }) => [row.name, row.condition]));
-  // Services made by single commands belong to no file, and so to no project.
+  // Services created by individual commands have no file, so they belong to no project.
   const services = [...node.envView().services.values()].filter(
     ({ source }) => source !== '' && source !== commandSource,
   );
@@ -60,7 +60,10 @@ function projectRows(node: NodeApi, world: LeaseWorld): ProjectRow[] {
     .toSorted((a, b) => compareText(a.name, b.name));
 }
 
-/** None: it has no storage that moves, or nobody holds it. */
+/**
+ * Returns the host that holds the project's storage lease. Empty if the project has no exclusive storage or no host
+ * holds it.
+ */
 function homeOf(world: LeaseWorld, project: string): readonly string[] {
   const subject = world.subjects.find(({ storage }) => storage === project);
   const holder = subject === undefined ? null : holderOf(world, subject.name);

@@ -1,4 +1,4 @@
-/** Keeps from where, and with which profiles, a project was applied last, and tells it. */
+/** Records and reports the host, directory and profiles with which a project was last applied. */
 import { imageWithoutTag } from '../../../crdt/containers/image-name.ts';
 import { levelOfPuts, firstLevel } from '../../../crdt/levels.ts';
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
@@ -19,7 +19,10 @@ import type { FormerProject } from '../desired/apply-answers.ts';
 import { envDoc } from '../member-access.ts';
 import { overlay } from '../planning/overlay.ts';
 
-/** Nothing where it is known already, and below the level that it takes. `after`: as `puts` leave it. */
+/**
+ * Builds the writes that record a project's origin and profiles. It skips unchanged values and those that need a higher
+ * feature level. `after` is the environment after `puts`.
+ */
 export function originPuts(
   node: NodeApi,
   project: {
@@ -61,7 +64,7 @@ export function originRow(
   return { ...kept, origin: { host: name, isSelf: host === node.self.host, directory } };
 }
 
-/** Without their tags, by the names that the file gives its services. */
+/** Returns a project's images without their tags, keyed by the service names in its file. */
 function imagesOf(
   node: NodeApi,
   { name, source }: Pick<Storage, 'name' | 'source'>,
@@ -73,7 +76,7 @@ function imagesOf(
   );
 }
 
-/** Projects that were applied from a directory of this host last. */
+/** Returns the projects that were last applied from a directory on this host. */
 export function projectsFromHere(node: NodeApi): readonly FormerProject[] {
   const { storage } = node.envView();
   const reader = node.reader(envDoc(node));

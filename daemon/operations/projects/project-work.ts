@@ -1,4 +1,7 @@
-/** `trellis project start`, `stop` and `restart`: all services that a Compose file, or another file, made, in one edit with one plan. */
+/**
+ * `trellis project start`, `stop` and `restart`: change all services of a Compose project or other file in one edit and
+ * one plan.
+ */
 import { z } from 'zod';
 import type { Service } from '../../../crdt/objects.ts';
 import { ClusterError } from '../../errors.ts';
@@ -25,11 +28,11 @@ export const projectWorkOperations: readonly Operation[] = (
     group: 'project',
     command,
     summary: summaries[command],
-    /** `project`: name of a Compose project, or the path of another file. */
+    /** `project` is the name of a Compose project, or the path of another file. */
     params: params({ project: z.string().min(1).max(sourceCharsMax), ...changeShape }),
     run: (context, given) => {
       const all = servicesOfProject(nodeOf(context, given), given.project);
-      // A stopped one stays so: it was not meant to run.
+      // A restart skips stopped services, because they are not supposed to run.
       const services = command === 'restart' ? all.filter(({ isEnabled }) => isEnabled) : all;
       const message = `${command} project ${given.project}`;
       return changeServices(context, given, { services, message }, workPuts[command]);
@@ -37,7 +40,7 @@ export const projectWorkOperations: readonly Operation[] = (
   }),
 );
 
-/** Fails with NOT_FOUND, and AMBIGUOUS where several files are called so. */
+/** Returns a project's services. Throws NOT_FOUND, or AMBIGUOUS if several files match the name. */
 export function servicesOfProject(node: NodeApi, project: string): readonly Service[] {
   const all = [...node.envView().services.values()];
   const choices = sourcesCalled(
