@@ -7,9 +7,9 @@ import type { z } from 'zod';
 type Issue = z.core.$ZodIssue;
 
 const types: Readonly<Record<string, string>> = {
-  string: 'a text',
+  string: 'a string',
   number: 'a number',
-  int: 'a whole number',
+  int: 'an integer',
   boolean: 'true or false',
   array: 'a list',
   object: 'an object',

@@ -10,9 +10,9 @@ export function loginLinkLines(link: LoginLinkAnswer): readonly string[] {
   return [
     url,
     '',
-    `The web page: this address logs in as ${operator}, once and until ${expiresAt.slice(11, 16)} UTC.`,
-    ...(others.length === 0 ? [] : [`The same page is at ${others.join(', ')}.`]),
-    'Your browser will warn, since only this cluster vouches for the certificate. Go on if its SHA-256 fingerprint is',
+    `This link opens the web UI and logs you in as ${operator}. It works once and expires at ${expiresAt.slice(11, 16)} UTC.`,
+    ...(others.length === 0 ? [] : [`The web UI is also available at ${others.join(', ')}.`]),
+    "Your browser will show a warning, because the certificate is signed by the cluster's own CA. Continue if its SHA-256 fingerprint is:",
     fingerprint,
   ];
 }

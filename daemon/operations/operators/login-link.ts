@@ -21,7 +21,7 @@ function link({ lifecycle }: OperatorDeps, links: LoginLinks): Operation {
   return define({
     group: 'operator',
     command: 'link',
-    summary: 'the address of the web page, which logs in once',
+    summary: 'Create a one-time login link for the web UI',
     access: 'viewer',
     privilege: 'none',
     // A browser session can only be started under a login that is stored on this host.
@@ -31,7 +31,7 @@ function link({ lifecycle }: OperatorDeps, links: LoginLinks): Operation {
     run: async (context): Promise<LoginLinkAnswer> => {
       const cluster = clusterOf(lifecycle);
       refuseRemoved(cluster.node);
-      const session = sessionOf(context, 'a link that logs in');
+      const session = sessionOf(context, 'creating a login link');
       const { addresses, fingerprint } = cluster.webPage();
       const code = links.make(cluster.roster.session(session.id)?.loginKey ?? '');
       // The code goes in the URL fragment, which browsers do not send, so it appears in no request or log.
@@ -52,7 +52,7 @@ function redeem({ lifecycle, clock, tokens }: OperatorDeps, links: LoginLinks): 
   return define({
     group: 'operator',
     command: 'redeem',
-    summary: 'a bearer token for the code of a link to the web page',
+    summary: 'Exchange the code of a web UI login link for a bearer token',
     access: 'public',
     privilege: 'none',
     isMutation: true,
@@ -70,8 +70,8 @@ function redeem({ lifecycle, clock, tokens }: OperatorDeps, links: LoginLinks): 
       if (session === null) {
         const reason =
           loginKey === null
-            ? 'it was used already, is older than 10 minutes, or is of another host'
-            : 'the login that made it has ended';
+            ? 'it was already used, is older than 10 minutes, or was created on another host'
+            : 'the login that created it is no longer valid';
         throw new ClusterError('LOGIN_LINK_REFUSED', { reason });
       }
       throttle.succeeded(from);

@@ -28,7 +28,7 @@ function list(lifecycle: Lifecycle): Operation {
   return define({
     group: 'operator',
     command: 'logins',
-    summary: 'who is logged in where, on all hosts',
+    summary: 'List the active logins on all hosts',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -49,7 +49,7 @@ function logout(lifecycle: Lifecycle, tokens: TokenIssuer): Operation {
   return define({
     group: 'operator',
     command: 'logout',
-    summary: 'end a login: on this host, of this bearer token, or all of yours everywhere',
+    summary: 'Log out on this host, revoke the current bearer token, or revoke all of your logins',
     access: 'viewer',
     privilege: 'none',
     isMutation: true,
@@ -64,14 +64,14 @@ function logout(lifecycle: Lifecycle, tokens: TokenIssuer): Operation {
       const cluster = clusterOf(lifecycle);
       const { caller } = context;
       if (given.all || given.login !== undefined) {
-        const session = sessionOf(context, 'ending other logins');
+        const session = sessionOf(context, 'revoking other logins');
         return endLogins(cluster, context, session, given.login ?? null);
       }
       if (caller.via === 'socket') {
         const operators = await cluster.logout(given.operator ?? null);
         if (operators.length === 0 && given.operator !== undefined)
           throw new ClusterError('NOT_FOUND', {
-            kind: 'login here of an operator',
+            kind: 'logged-in operator',
             name: given.operator,
             list: 'trellis operator logins',
           });
@@ -120,7 +120,7 @@ async function endLogins(
       for (const one of answer.ended) ended.set(one.session ?? one.login, one);
       refused += answer.refused;
     }
-    const reason = `ended by ${session.operator}`;
+    const reason = `revoked by ${session.operator}`;
     const sign = (bytes: Uint8Array): Uint8Array => sessions.sign(session.id, bytes);
     // If a host has already closed a browser session, do not also revoke the login that it was started under.
     const isOpen = (one: RosterSession): boolean => isMeant(one) && !ended.has(one.id);
@@ -163,7 +163,7 @@ function noneEnded(tried: {
 }): ClusterError {
   const { id, session, notReached } = tried;
   if (tried.refused > 0) {
-    const action = 'end the login of somebody else';
+    const action = "revoke another operator's login";
     return new ClusterError('FORBIDDEN', { operator: session.operator, action });
   }
   if (notReached.length === 0)
@@ -174,8 +174,8 @@ function noneEnded(tried: {
     });
   const silent = notReached.map(({ host, reason }) => `${host} ${reason}`).join(', ');
   return new ClusterError('CONFLICT', {
-    reason: `no host that was asked knows a login ${id}; ${silent}`,
-    todo: `run \`trellis logout --login ${id}\` again when all hosts answer`,
+    reason: `login ${id} was not found on any host that responded; ${silent}`,
+    todo: `run \`trellis logout --login ${id}\` again when all hosts are online`,
   });
 }
 

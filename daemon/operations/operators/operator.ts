@@ -28,8 +28,7 @@ function login({ lifecycle, clock, tokens }: OperatorDeps): Operation {
   return define({
     group: 'operator',
     command: 'login',
-    summary:
-      'unlock an operator’s key for at most 12 hours: on this host, or over HTTPS for a bearer token',
+    summary: 'Log in for up to 12 hours, on this host or over HTTPS to get a bearer token',
     access: 'public',
     privilege: 'none',
     isMutation: true,
@@ -69,7 +68,7 @@ function enter({ lifecycle, clock, tokens }: OperatorDeps): Operation {
   return define({
     group: 'operator',
     command: 'enter',
-    summary: 'become an operator with the code of `operator add`, under a passphrase of your own',
+    summary: 'Register as an operator with a code from `operator add` and your own passphrase',
     access: 'public',
     privilege: 'none',
     isMutation: true,
@@ -106,7 +105,7 @@ function whoami(): Operation {
   return define({
     group: 'operator',
     command: 'whoami',
-    summary: 'who is logged in, and until when',
+    summary: 'Show the logged-in operator and when the login expires',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,

@@ -33,7 +33,7 @@ const given = {
   /** The environment in which the permission applies. If omitted, it applies in all environments. */
   env: nameSchema.optional(),
   name: nameSchema,
-  right: z.enum(rights, `one of ${rights.join(', ')}`).default('operator'),
+  right: z.enum(rights, `must be one of ${rights.join(', ')}`).default('operator'),
 };
 
 export function operatorsOperations(lifecycle: Lifecycle): readonly Operation[] {
@@ -52,7 +52,7 @@ function list(lifecycle: Lifecycle): Operation {
   return define({
     group: 'operator',
     command: 'ls',
-    summary: 'list operators, their rights, and codes that wait for one',
+    summary: 'List operators, their permissions and pending invitations',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -83,26 +83,26 @@ function add(lifecycle: Lifecycle): Operation {
   return define({
     group: 'operator',
     command: 'add',
-    summary: 'make a code with which somebody becomes an operator',
+    summary: 'Create an invitation code for a new operator',
     access: 'admin',
     privilege: 'none',
     isMutation: true,
     params: params({
       ...given,
-      ttlMs: z.int().min(1_000).max(codeTtlMsMax, 'at most 30 days').default(86_400_000),
+      ttlMs: z.int().min(1_000).max(codeTtlMsMax, 'must be at most 30 days').default(86_400_000),
     }),
     run: async (context, { name, right, env, ttlMs }) => {
       const cluster = clusterOf(lifecycle);
       assertKnownEnv(cluster, env, context.clock.wallMs());
       if (cluster.roster.operators().some((one) => one.name === name)) {
         throw new ClusterError('CONFLICT', {
-          reason: `there is an operator ${name}`,
-          todo: `give him another right with \`trellis operator grant ${name}\`, or choose another name`,
+          reason: `operator ${name} already exists`,
+          todo: `choose another name, or give them more permissions with \`trellis operator grant ${name}\``,
         });
       }
       const { session, sign } = signerOf(cluster, context, 'adding an operator');
       const older = cluster.roster.operatorCodes().filter((one) => one.name === name);
-      const ending = { by: session.id, reason: 'another code took its place', sign };
+      const ending = { by: session.id, reason: 'replaced by a new code', sign };
       for (const { publicKey } of older)
         await end(cluster, { subject: 'operator', id: hex(publicKey) }, ending);
       const expiresAtWallMs = context.clock.wallMs() + ttlMs;
@@ -126,7 +126,8 @@ function grant(lifecycle: Lifecycle): Operation {
   return define({
     group: 'operator',
     command: 'grant',
-    summary: 'give an operator one more right; to have fewer, he is removed and added again',
+    summary:
+      'Grant an operator a permission; to reduce permissions, remove the operator and add them again',
     access: 'admin',
     privilege: 'none',
     isMutation: true,
@@ -135,7 +136,7 @@ function grant(lifecycle: Lifecycle): Operation {
       const cluster = clusterOf(lifecycle);
       assertKnownEnv(cluster, env, context.clock.wallMs());
       const record = operatorNamed(cluster, name);
-      const { session, sign } = signerOf(cluster, context, 'giving a right');
+      const { session, sign } = signerOf(cluster, context, 'granting a permission');
       const more = rightsOf(right, env);
       await cluster.keep(
         seal(
@@ -153,7 +154,7 @@ function remove(lifecycle: Lifecycle): Operation {
   return define({
     group: 'operator',
     command: 'rm',
-    summary: 'remove an operator: his logins, codes and invitations end everywhere',
+    summary: 'Remove an operator and revoke their logins, codes and invitations on all hosts',
     access: 'admin',
     privilege: 'none',
     isMutation: true,
@@ -178,14 +179,14 @@ function remove(lifecycle: Lifecycle): Operation {
       const changes = node.changesBy(({ session: by }) => isTheirs(by));
       const plan =
         keys.size === 0
-          ? [`withdraw the code for ${name}`]
+          ? [`revoke the invitation code for ${name}`]
           : [
-              `end all logins of ${name} on all hosts`,
+              `revoke all logins of ${name} on all hosts`,
               ...open.map(({ id }) => `revoke invitation ${id.slice(0, 8)}`),
               ...codes
                 .filter((one) => one.name !== name)
-                .map((one) => `end the code for ${one.name}`),
-              `keep ${counted(changes.length, 'value')} that ${name} had set; \`trellis operator revert ${name}\` takes them back`,
+                .map((one) => `revoke the invitation code for ${one.name}`),
+              `keep ${counted(changes.length, 'value')} set by ${name}; to revert these changes, run \`trellis operator revert ${name}\``,
             ];
       const answer = { name, wasInvited: keys.size === 0, changes: changes.length, plan };
       if (dryRun) return answer;
@@ -206,7 +207,8 @@ function passwd(lifecycle: Lifecycle): Operation {
   return define({
     group: 'operator',
     command: 'passwd',
-    summary: 'choose another passphrase; with newKey also another key, which ends all logins',
+    summary:
+      'Change your passphrase; with newKey, also replace your key and revoke all of your logins',
     access: 'viewer',
     privilege: 'none',
     isMutation: true,
@@ -218,7 +220,7 @@ function passwd(lifecycle: Lifecycle): Operation {
     }),
     run: async (context, request) => {
       const cluster = clusterOf(lifecycle);
-      const { session, sign } = signerOf(cluster, context, 'a new passphrase');
+      const { session, sign } = signerOf(cluster, context, 'changing the passphrase');
       const { operator } = session;
       const next = request.newPassphrase ?? generatePassphrase();
       const resealed = await resealOperator(cluster.roster, {
@@ -252,8 +254,8 @@ async function renewKey(
   if (!own.some(({ right, env }) => right === 'admin' && env === null)) {
     const name = session.operator;
     throw new ClusterError('CONFLICT', {
-      reason: 'only an admin can make a new key for himself',
-      todo: `ask one to run \`trellis operator rm ${name}\`, then \`trellis operator add ${name}\``,
+      reason: 'only an admin can replace their own key',
+      todo: `ask an admin to run \`trellis operator rm ${name}\` and then \`trellis operator add ${name}\``,
     });
   }
   const { operator } = session;
@@ -285,7 +287,7 @@ function recover(lifecycle: Lifecycle): Operation {
   return define({
     group: 'operator',
     command: 'recover',
-    summary: 'make a new admin with the recovery key; or only check what you wrote down',
+    summary: 'Create a new admin with the recovery key, or only verify the key',
     access: 'public',
     privilege: 'none',
     isSocketOnly: true,
@@ -306,8 +308,8 @@ function recover(lifecycle: Lifecycle): Operation {
         throw new ClusterError('INVALID', {
           reason:
             found === null
-              ? 'that is no recovery key, or it was mistyped'
-              : `that is the recovery key of another cluster (${found.clusterName})`,
+              ? 'this is not a valid recovery key; check it for typos'
+              : `this recovery key is for another cluster (${found.clusterName})`,
         });
       }
       if (request.check) return { cluster: node.clusterName, operator: null, removed: [] };
@@ -319,8 +321,8 @@ function recover(lifecycle: Lifecycle): Operation {
       const taken = roster.operators().some(({ name }) => name === request.name);
       if (taken && !request.without.includes(request.name)) {
         throw new ClusterError('CONFLICT', {
-          reason: `there is an operator ${request.name}`,
-          todo: `choose another name with --name, or end that one with --without ${request.name}`,
+          reason: `operator ${request.name} already exists`,
+          todo: `choose another name with --name, or remove the existing operator with --without ${request.name}`,
         });
       }
       const { clusterId } = node;
@@ -366,8 +368,8 @@ function endedBy(
   if (disputed.length > 0 && !disputed.some((one) => out.includes(one))) {
     const names = disputed.map(({ name }) => name).join(' and ');
     throw new ClusterError('CONFLICT', {
-      reason: `${names} have removed each other, and hosts do not agree until it is decided who counts`,
-      todo: 'name whom you do not trust with --without',
+      reason: `${names} have removed each other, so hosts disagree on whose changes are valid`,
+      todo: 'use --without to name the operator that you do not trust',
     });
   }
   return out;
@@ -419,7 +421,9 @@ function assertKnownEnv(
   const known = new Set([node.env, ...[...node.hosts(), ...invited].map((one) => one.env)]);
   if (env === undefined || known.has(env)) return;
   const names = [...known].toSorted(compareText).join(', ');
-  throw new ClusterError('INVALID', { reason: `there is no environment ${env}, only ${names}` });
+  throw new ClusterError('INVALID', {
+    reason: `environment ${env} does not exist; known environments: ${names}`,
+  });
 }
 
 function operatorsNamed({ roster }: ClusterAccess, name: string): readonly OperatorRecord[] {
@@ -431,15 +435,15 @@ function operatorNamed(cluster: ClusterAccess, name: string): OperatorRecord {
   const [found, another] = operatorsNamed(cluster, name);
   if (another !== undefined) {
     throw new ClusterError('CONFLICT', {
-      reason: `there are several operators ${name}`,
-      todo: `end them all with \`trellis operator rm ${name}\`, then add one again`,
+      reason: `several operators are named ${name}`,
+      todo: `remove them all with \`trellis operator rm ${name}\`, then add one again`,
     });
   }
   if (found !== undefined) return found;
   if (cluster.roster.operatorCodes().every((one) => one.name !== name)) throw noOperator(name);
   throw new ClusterError('CONFLICT', {
-    reason: `${name} has not used the code yet`,
-    todo: `make another one with the right that you mean: \`trellis operator add ${name} --right RIGHT\`; it takes the place of the first`,
+    reason: `${name} has not used their invitation code yet`,
+    todo: `run \`trellis operator add ${name} --right RIGHT\` to replace the code with one that has the intended permission`,
   });
 }
 
@@ -454,7 +458,7 @@ function assertAdminLeft({ roster }: ClusterAccess, leaving: ReadonlySet<string>
   const left = roster.operators().filter((one) => !leaving.has(hex(one.publicKey)));
   if (left.some(isAdmin)) return;
   throw new ClusterError('CONFLICT', {
-    reason: 'nobody else is an admin',
-    todo: 'make somebody one first: `trellis operator add NAME --right admin`',
+    reason: 'cannot remove the last admin',
+    todo: 'add another admin first with `trellis operator add NAME --right admin`',
   });
 }

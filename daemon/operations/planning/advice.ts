@@ -29,7 +29,7 @@ export const adviceOperations: readonly Operation[] = [
   define({
     group: 'plan',
     command: 'advise',
-    summary: 'hosts that are not needed, and what would give everything a place',
+    summary: 'Suggest hosts that could be removed, or changes that would make all instances fit',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -39,7 +39,8 @@ export const adviceOperations: readonly Operation[] = [
   define({
     group: 'plan',
     command: 'make-room',
-    summary: 'move instances with care, to give others a place or end an overbooking',
+    summary:
+      'Move instances safely to free up capacity for others or to relieve an overcommitted host',
     access: 'operator',
     privilege: 'none',
     isMutation: true,
@@ -75,7 +76,7 @@ async function advise(context: OperationContext, node: NodeApi): Promise<AdviceA
   if (now.plan.unplaceable.length === 0 && overbookedHosts(now).length === 0) {
     const hosts = emptiestHosts(now);
     for (const [index, host] of hosts.entries()) {
-      if (index > 0) context.progress(`looking at host ${index + 1} of ${hosts.length}`);
+      if (index > 0) context.progress(`checking host ${index + 1} of ${hosts.length}`);
       const advice = adviceToSpare(now, host, makePlan);
       await add(advice);
       // Stop at the first removable host. Each check assumes that all other hosts remain, so two results could not be

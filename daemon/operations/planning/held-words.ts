@@ -52,7 +52,7 @@ export function withHolds(steps: readonly PlanStep[], around: Around): Held {
     const freeze = freezeOf(move);
     const window = windowWords(move, from.isDrained);
     if (freeze !== null) {
-      words.set(step, `not while ${freeze.why} (\`${freeze.command}\`)`);
+      words.set(step, `blocked while ${freeze.why} (\`${freeze.command}\`)`);
       frozen.push(step);
     } else if (window !== null && isKept(step)) {
       words.set(step, window);
@@ -72,7 +72,7 @@ export function withHolds(steps: readonly PlanStep[], around: Around): Held {
 }
 
 function runWords(isNow: boolean): string {
-  return `a run under way is ${isNow ? 'ended' : 'waited for'}, and the output of past runs is not taken along`;
+  return `a run in progress is ${isNow ? 'stopped' : 'allowed to finish'}, and the output of past runs is not moved`;
 }
 
 function windowWords(move: Move, isDrained: boolean): string | null {
@@ -80,8 +80,8 @@ function windowWords(move: Move, isDrained: boolean): string | null {
     carefulIn(move).flatMap(({ window }) => window ?? move.view.window ?? []),
   );
   if (windows.size === 0) return null;
-  const hurry = isDrained ? ', unless the drain is --now' : '';
-  return `waits until its window is open (${[...windows].join(' and ')})${hurry}`;
+  const hurry = isDrained ? ', unless the host is drained with --now' : '';
+  return `waits for its maintenance window (${[...windows].join(' and ')})${hurry}`;
 }
 
 /**
@@ -106,7 +106,9 @@ function awaitingRoom(
     return steps
       .filter(({ kind, lease }) => (kind === 'start' || kind === 'move') && lease === undefined)
       .filter((step) => step.host === host.name && memoryOf([step.service]) > 0)
-      .map((step) => [step, `waits for the room of ${listed(staying.map(nameOf))}`] as const);
+      .map(
+        (step) => [step, `waits for the capacity used by ${listed(staying.map(nameOf))}`] as const,
+      );
   });
 }
 

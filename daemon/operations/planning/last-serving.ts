@@ -32,7 +32,7 @@ export function leftUnserved(
     if (facts.some(({ slot }) => slots.includes(slot))) return [];
     const left = listed(slots.map((slot) => `${service}-${slot}`));
     const gone = listed(facts.map(({ instance }) => instance));
-    const warning = `only instances of ${service} that do not serve are left (${left}), and all that serve are removed (${gone}): look with \`trellis ps ${service}\``;
+    const warning = `all ready instances of ${service} are removed (${gone}), and the remaining ones are not ready (${left}): run \`trellis ps ${service}\` for details`;
     return { service, slots, warning };
   });
 }

@@ -356,10 +356,10 @@ export function refuseUnseen(
 export function refuseOtherPlan(seenPlan: string | undefined, { answer }: Proposal): void {
   if (seenPlan === undefined || answer.inputHash.startsWith(seenPlan)) return;
   throw new ClusterError('STALE', {
-    what: 'what the plan was made from',
+    what: "the plan's inputs",
     since: `plan ${seenPlan} was shown`,
     look: '--dry-run',
-    override: 'the command without the plan',
+    override: 'the command without a plan ID',
   });
 }
 

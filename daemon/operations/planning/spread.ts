@@ -22,7 +22,7 @@ export const spreadOperations: readonly Operation[] = [
   define({
     group: 'plan',
     command: 'spread',
-    summary: 'move instances to hosts that have fewer of their service',
+    summary: 'Rebalance instances onto hosts that run fewer instances of their service',
     access: 'operator',
     privilege: 'none',
     isMutation: true,
@@ -44,7 +44,7 @@ export function adviceToSpread(node: NodeApi): Recommendation | null {
   const found = spreadOut(inputs, makePlan);
   if (found === null) return null;
   const moves = firstOf(moveWords(found.moves, inputs), movesNamedMax);
-  return { text: `spread instances again: ${moves}`, command: 'trellis plan spread' };
+  return { text: `rebalance instances: ${moves}`, command: 'trellis plan spread' };
 }
 
 function makePlan(inputs: PlanInputs): Plan {

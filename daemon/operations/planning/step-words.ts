@@ -9,19 +9,19 @@ import type { PlanAnswer } from '../edit-answers.ts';
 export function stepWords(step: PlanStep): string {
   const { effect, object, service, slot } = step;
   const name = object === 'storage' ? `storage ${service}` : `${service}-${slot}`;
-  const runsOn = effect === 'change' && object === undefined ? ' without a stop' : '';
+  const runsOn = effect === 'change' && object === undefined ? ' without a restart' : '';
   return `${stepVerb(step)} ${name} ${placeOf(step)}${runsOn}`;
 }
 
 /** Returns the verb for a step. It falls back to `kind`, because older daemons do not report `effect`. */
 export function stepVerb({ kind, effect }: Pick<PlanStep, 'kind' | 'effect'>): string {
-  return effect === 'anew' ? 'make anew' : (effect ?? kind);
+  return effect === 'anew' ? 'recreate' : (effect ?? kind);
 }
 
 function placeOf({ host, from, lease }: PlanStep): string {
   if (lease === undefined) return from === undefined ? `on ${host}` : `from ${from} to ${host}`;
-  if (from !== undefined) return `from ${from} to another host that may hold ${lease}`;
-  return host === '' ? `on the host that takes ${lease}` : `on ${host}, which holds ${lease}`;
+  if (from !== undefined) return `from ${from} to another host that can hold ${lease}`;
+  return host === '' ? `on the host that acquires ${lease}` : `on ${host}, which holds ${lease}`;
 }
 
 const linesMax = 200;
@@ -50,5 +50,5 @@ function noPlaceWords({ service, slot, perHost }: Unplaceable): string {
   const reasons = perHost.slice(0, hostsNamedMax).map(({ host, reason }) => `${host}: ${reason}`);
   const more = perHost.length - reasons.length;
   const all = more > 0 ? [...reasons, `and ${more} more hosts`] : reasons;
-  return [`${service}-${slot} fits on no host`, ...all].join('; ');
+  return [`${service}-${slot} cannot be placed on any host`, ...all].join('; ');
 }

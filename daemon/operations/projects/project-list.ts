@@ -16,7 +16,7 @@ export const projectListOperations: readonly Operation[] = [
   define({
     group: 'project',
     command: 'ls',
-    summary: 'list projects with their hosts and services',
+    summary: 'List projects with their hosts and services',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,

@@ -60,7 +60,7 @@ export function originRow(
   const origin = originOf(reader.leaf(id, originPointer));
   if (origin === null) return kept;
   const { host, directory } = origin;
-  const name = hostNames(node).get(host) ?? 'a host that has left';
+  const name = hostNames(node).get(host) ?? 'a former member';
   return { ...kept, origin: { host: name, isSelf: host === node.self.host, directory } };
 }
 

@@ -15,9 +15,9 @@ import { changeCommon, changeServices, changeShape, workPuts } from '../services
 const sourceCharsMax = 200;
 
 const summaries = {
-  start: 'run the stopped services of a project again',
-  stop: 'stop all services of a project; their places are kept',
-  restart: 'make all that runs of a project anew',
+  start: 'Start the stopped services of a project',
+  stop: 'Stop all services of a project and keep their placements',
+  restart: 'Recreate all running instances of a project',
 } as const;
 
 export const projectWorkOperations: readonly Operation[] = (
