@@ -1,13 +1,13 @@
 /**
- * An operation on another host, under the caller's own session: the target trusts the operator's signature, never the host
- * that passes it on.
+ * Runs an operation on another host under the caller's own session. The target trusts the operator's signature, never
+ * the forwarding host.
  *
- * The first message is the signed call together with its session's record (which may not have reached the target yet). The
- * target checks: signature, that the session lives and nobody removed it or its operator, that the call is for this very
- * host, was made within `clockSkewMsMax`, and was never seen before. Then `ServerLine`s come back and, for two-way
- * operations, `ClientLine`s go there, one JSON value per message, once the target has said that the operation looks for them: what it
- * refuses before that is still a refusal to whoever asked. There is no private key of the session at the target, so
- * nothing can be edited or signed there in the operator's name.
+ * The first message contains the signed call and the session's record, which may not have reached the target yet. The
+ * target checks the signature, that the session is valid and neither it nor its operator was revoked, that the call is
+ * addressed to this host, that its timestamp is within `clockSkewMsMax`, and that it is not a replay. It then sends
+ * `ServerLine`s, one JSON value per message. For bidirectional operations, `ClientLine`s are forwarded once the target
+ * reports that the operation is reading them, so an earlier rejection still reaches the caller as an error. The target
+ * never has the session's private key, so it cannot edit or sign anything in the operator's name.
  */
 import { decode, encode } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -27,25 +27,28 @@ import { PastCalls } from './past-calls.ts';
 import type { ServerLine } from './wire.ts';
 import { fromWireError, toWireError } from './wire-error.ts';
 
-/** Clocks of hosts may differ by this much. */
+/** Maximum allowed difference between the clocks of two hosts. */
 const clockSkewMsMax = 10 * 60_000;
-/** Calls remembered so that none runs twice; more within the window are refused. */
+/** Maximum number of calls remembered for replay protection. Further calls within the window are rejected. */
 const noncesMax = 100_000;
 const firstMessageTimeoutMs = 10_000;
-/** A program at either end may take its time before it reads on. A host that is gone ends the stream much sooner. */
+/**
+ * Send timeout, which is long because the process at either end may be slow to read. A failed host closes the stream
+ * much sooner.
+ */
 const readerPatienceMs = 24 * 3_600_000;
-/** Input goes to a host that has not said by then that it has begun: those of earlier releases never do. */
+/** After this long, input is forwarded even without a `begun` line, because older releases never send one. */
 const beginMsMax = 1_000;
 
-/** Earlier releases skip kinds of lines that they do not know. */
+/** A line sent between hosts. Older releases ignore line types that they do not know. */
 type PeerLine = ServerLine | { readonly type: 'begun' };
 
 export interface RemoteCallerOptions {
   readonly clusterId: string;
   readonly net: Pick<PeerNetwork, 'openStream'>;
-  /** Null: no such member. */
+  /** Returns a host's node ID, or null if it is not a member. */
   readonly nodeOf: (host: HostId) => NodeId | null;
-  /** The session's signed record; null when it is not of this host. */
+  /** Returns a session's signed record, or null if the session was not started on this host. */
   readonly sessionRecord: (id: SessionId) => SignedBytes | null;
   readonly sign: (id: SessionId, bytes: Uint8Array) => Uint8Array;
   readonly clock: Clock;
@@ -72,7 +75,7 @@ export function createRemoteCaller(options: RemoteCallerOptions): RemoteCaller {
       } finally {
         begun.settle(false);
         signal?.removeEventListener('abort', abort);
-        // Also the end of a call that failed half-way: the target stops working for us.
+        // Always abort the stream, so that the target also stops working on a call that failed partway.
         stream.abort('the call has ended');
       }
     },
@@ -94,7 +97,8 @@ function callMessage(
       target: host,
       group: call.group,
       command: call.command,
-      // As JSON: CBOR would refuse what JSON allows, and the target's schema reads JSON.
+      // Encode the parameters as JSON, because CBOR rejects some values that JSON allows and the target's schema
+      // expects JSON.
       params: JSON.stringify(call.params ?? {}),
       nonce: systemRandom.bytes(16),
       at: options.clock.wallMs(),
@@ -104,7 +108,7 @@ function callMessage(
   return encode([signedCall, options.sessionRecord(session.id)]);
 }
 
-/** Whether the target has taken the call up. */
+/** Tracks whether the target has started the call. */
 class Beginning {
   readonly #settled = Promise.withResolvers<boolean>();
   readonly #timer: Timer;
@@ -113,7 +117,7 @@ class Beginning {
     this.#timer = clock.setTimer(beginMsMax, () => this.settle(true));
   }
 
-  /** False: it has ended without. */
+  /** Resolves to false if the call ended without starting. */
   get isBegun(): Promise<boolean> {
     return this.#settled.promise;
   }
@@ -130,7 +134,7 @@ async function forwardInput(io: StreamIo, stream: MessageStream, begun: Beginnin
     for await (const line of io.input) await stream.send(textBytes(line), readerPatienceMs);
     await stream.close();
   } catch (error) {
-    // Either side is gone; the reader of replies reports it.
+    // One side has disconnected. `readReplies` reports the error.
     stream.abort(asClusterError(error).message);
   }
 }
@@ -157,7 +161,7 @@ async function readReplies(
       case 'begun':
       case undefined:
       default:
-        // A kind of line that a newer host knows.
+        // Ignore line types from newer releases.
         break;
     }
   }
@@ -169,7 +173,7 @@ async function readReplies(
   });
 }
 
-// ---- At the target ------------------------------------------------------------------------------------------------
+// ---- Target side ----
 
 export interface RemoteServerOptions {
   readonly clusterId: string;
@@ -179,13 +183,13 @@ export interface RemoteServerOptions {
   readonly roster: RosterAccess;
   readonly clock: Clock;
   readonly log: Log;
-  /** See `PastCalls`. */
+  /** The file that stores the nonces of past calls. See `PastCalls`. */
   readonly pastCallsFile?: string;
-  /** Somebody has the keys of a login that is over. */
+  /** Called when a call is signed by a revoked login, which means that someone still has its keys. */
   readonly onLate?: (session: SessionId) => void;
 }
 
-/** Serves calls from other members until the network stops. Takes the network's one stream handler. */
+/** Serves calls from other members until the network stops. This claims the network's only stream handler. */
 export function serveRemoteCalls(options: RemoteServerOptions): void {
   const guard = new CallGuard(options);
   options.net.onStream(async (from, stream) => {
@@ -231,7 +235,7 @@ async function* inputOf(messages: AsyncIterator<Uint8Array>): AsyncGenerator<unk
   }
 }
 
-/** Decides whether a call may run here, once. Exported for tests. */
+/** Decides whether a remote call may run on this host, and ensures that it runs only once. Exported for tests. */
 export class CallGuard {
   readonly #options: Omit<RemoteServerOptions, 'net' | 'bus'>;
   readonly #past: PastCalls;
@@ -239,11 +243,11 @@ export class CallGuard {
   constructor(options: Omit<RemoteServerOptions, 'net' | 'bus'>) {
     this.#options = options;
     const { clock, log, pastCallsFile: file = null } = options;
-    // Twice the skew: a call may have been made that far in our future.
+    // Keep nonces for twice the allowed skew, because a call's timestamp may be that far in the future.
     this.#past = new PastCalls({ file, keepMs: 2 * clockSkewMsMax, clock, log });
   }
 
-  /** Fails with CALL_REFUSED, BUSY. */
+  /** Validates a call message. Throws CALL_REFUSED or BUSY. */
   check(message: Uint8Array): { call: Call; caller: Caller } {
     const parts = decode(message);
     const [signedCall, sessionRecord] = Array.isArray(parts) ? (parts as unknown[]) : [];
@@ -325,12 +329,15 @@ function textBytes(value: unknown): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(value));
 }
 
-/** Null for what is no JSON: dropped, as a member of another version may send it. */
+/**
+ * Parses a line, or returns null if it is not JSON. Such lines are dropped, because a member on another version may
+ * send them.
+ */
 function parseLine(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(new TextDecoder().decode(bytes)) as unknown;
   } catch {
-    // Garbage from a member is an expected input.
+    // Malformed input from a member is expected and is not a bug.
     return null;
   }
 }

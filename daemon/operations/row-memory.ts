@@ -1,6 +1,6 @@
 /**
- * Rows of the looks before, for whoever looks again and again: what comes of the same things is the same object, so that nobody has to
- * judge it, compare it or write it down a second time. A look at a thousand services then costs what has changed in them.
+ * Caches rows between repeated scans. Unchanged inputs yield the same row object, so callers do not need to evaluate,
+ * compare or serialize it again. The cost of scanning a thousand services is then proportional to what changed.
  */
 interface Kept {
   readonly parts: readonly unknown[];
@@ -11,8 +11,9 @@ export class RowMemory {
   readonly #kept = new WeakMap<object, Kept>();
 
   /**
-   * `of`: what it is about; it is forgotten with that. `parts`: all else that decides it, each compared by identity. `isKept` is false of a
-   * row that rests on more than those, or on the time: it is made anew by each look.
+   * Returns the cached row for `of`, or builds it. The entry is dropped when `of` is garbage collected. `parts` lists
+   * the row's other inputs, compared by identity. `isKept` must return false for a row that depends on anything else,
+   * such as the time, so that it is rebuilt on every scan.
    */
   keep<Row extends object>(
     of: object,

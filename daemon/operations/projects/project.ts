@@ -1,6 +1,7 @@
 /**
- * `project ground`: what a project would stand on. Whoever turns a Compose file into desired state asks this first: which role
- * there is, and whether its hosts can hold leases, without which nothing may move with its data.
+ * `project ground`: reports what a client needs to know before converting a Compose file to desired state. That
+ * includes the existing roles and whether their hosts can hold leases, which a project needs in order to move with its
+ * data.
  */
 import { z } from 'zod';
 import { projectsDir } from '../../../crdt/compose/project-name.ts';
@@ -32,7 +33,7 @@ import type { Operation, OperationContext } from '../operation.ts';
 import { originRow, projectsFromHere } from './project-origin.ts';
 import { roleRows } from '../hosts/role.ts';
 
-/** A guard that has just been started says soon what it can do. */
+/** How long to wait for a newly started guard process to report its capabilities. */
 const guardWaitMs = 5_000;
 const imagesMax = 1_000;
 
@@ -45,8 +46,8 @@ export const projectOperations: readonly Operation[] = [
     privilege: 'none',
     isMutation: false,
     /**
-     * `uses`: directories and devices that the project has of its host; `images`: those that it has in the network of its host, with ports
-     * that nobody has said; `checks`: images of which it matters whether they bring a health check.
+     * `uses` lists the host directories and devices that the project needs. `images` lists its images that run on the
+     * host network without declared ports. `checks` lists the images to inspect for a health check.
      */
     params: params({
       ...envParam,
@@ -127,8 +128,8 @@ function imagesOnHosts(node: NodeApi): readonly string[] {
 }
 
 /**
- * Fixed ports of what runs there, but for those that every host answers on. What is only made ready there, and runs under its lease
- * elsewhere, has none.
+ * Returns the fixed ports that services use on a host, excluding ports published on every host. A standby instance
+ * whose lease is held elsewhere uses no ports.
  */
 function portsOn(
   node: NodeApi,
@@ -151,7 +152,10 @@ function portsOn(
   return [...new Set(found)].toSorted();
 }
 
-/** Null: there is no engine, or it does not say. */
+/**
+ * Lists this host's volumes that Trellis does not manage. Returns null if there is no container engine or it does not
+ * respond.
+ */
 async function volumesHere(context: OperationContext): Promise<readonly OthersVolume[] | null> {
   if (context.runtime === null) return null;
   try {
@@ -164,7 +168,9 @@ async function volumesHere(context: OperationContext): Promise<readonly OthersVo
   }
 }
 
-/** A state that is not known by then counts as a fault. */
+/**
+ * Waits briefly for the guard's status. If it is still unknown afterwards, the host counts as unable to hold leases.
+ */
 async function untilGuarded(context: OperationContext): Promise<void> {
   const { leases, clock } = context;
   const deadlineMs = clock.monotonicMs() + guardWaitMs;
@@ -176,7 +182,7 @@ async function untilGuarded(context: OperationContext): Promise<void> {
   });
 }
 
-/** Why exclusive work cannot run there; a host that is not listed can take it. */
+/** Maps each host that cannot run exclusive services to the reason. Hosts that are not listed can run them. */
 function gateFaults(context: OperationContext, node: NodeApi): ReadonlyMap<HostId, string> {
   const { facts, status } = worldOf(node, context.leases);
   const said = new Map(facts.map(({ host, fact }) => [host.id, fact.gateFault]));

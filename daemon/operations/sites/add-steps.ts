@@ -1,4 +1,4 @@
-/** The plan of `trellis site add` as people read it: who does what, and why. */
+/** Describes the plan of `trellis site add` for users: which host does what, and why. */
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { ServicePort } from '../../../crdt/objects.ts';
@@ -26,14 +26,14 @@ interface Adding {
   readonly made: NewService | null;
   readonly plan: PlanAnswer | null;
   readonly names: readonly NameInDns[];
-  /** Published ports of the service that the site takes over. */
+  /** The service's published ports that the site takes over. */
   readonly takeover: readonly ServicePort[];
 }
 
 const lookMsMax = 5_000;
 const hostsNamedMax = 5;
 
-/** Throws CONFLICT where no balancer could serve the site. */
+/** Builds the steps for adding a site. Throws CONFLICT if no load balancer could serve it. */
 export async function addSteps(
   context: OperationContext,
   adding: Adding,

@@ -1,4 +1,7 @@
-/** `trellis site add`: one plan over service, balancers and certificate. It writes the fields that a file would, by the same way. */
+/**
+ * `trellis site add`: creates one plan that covers the service, the load balancers and the certificate. It generates a
+ * file and applies it through the normal apply path.
+ */
 import { stringify } from 'yaml';
 import { z } from 'zod';
 import { objectInFile } from '../../../crdt/kinds/object.ts';
@@ -54,7 +57,7 @@ const addParams = params({
 });
 type Given = z.infer<typeof addParams>;
 
-/** An authority that has its proof needs a few seconds. */
+/** How long to wait for a certificate. A certificate authority needs a few seconds once the challenge is answered. */
 const certificateMsMax = 30_000;
 
 export const addOperation = define({
@@ -129,7 +132,10 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
   }
 }
 
-/** `was`: the site as it is, so that only what the command says is written. */
+/**
+ * Generates the file to apply. `was` describes the current site, so that only the fields given in the command are
+ * written.
+ */
 async function textsOf(
   context: OperationContext,
   name: string,
@@ -168,7 +174,7 @@ async function textsOf(
     known === undefined || flag === undefined
       ? null
       : `--${flag} is for a new service, and ${service} exists`;
-  // With the same image it may be the very command that has made the service.
+  // If the image matches, this may be a rerun of the command that created the service, so only warn.
   if (unused !== null && image === undefined) throw usage(unused);
   const before = present === undefined ? {} : objectInFile('site', present);
   const other = present?.service === service ? {} : { port: undefined };
@@ -186,7 +192,7 @@ async function textsOf(
   };
 }
 
-/** 'none' takes a list away. */
+/** Converts the command's flags to site fields. The value 'none' clears a list. */
 function siteFields(given: Given, hasPort: boolean): object {
   const list = (words: readonly string[]): readonly string[] | undefined =>
     words.join() === 'none' ? undefined : words.flatMap((one) => one.split(','));
@@ -215,7 +221,9 @@ async function inputsWith(
   return inputsAfter(node, compare(context, file, wanted, was).result.edit.puts);
 }
 
-/** With `isPatient`, once its certificate is in force or is known not to come soon. */
+/**
+ * Returns the site's row. With `isPatient`, it first waits until the certificate is active or is known to be delayed.
+ */
 async function rowAfter(
   context: OperationContext,
   name: string,
@@ -241,7 +249,10 @@ function usage(reason: string): ClusterError {
   return new ClusterError('USAGE', { reason, command: 'site add' });
 }
 
-/** Nobody has written a file, so no line of one is named. */
+/**
+ * Converts a file error to a parameter error without line numbers, because the file was generated and the user never
+ * saw it.
+ */
 function inOwnWords(error: unknown): unknown {
   const { code, details } = asClusterError(error);
   if (code !== 'FILE_INVALID') return error;

@@ -1,4 +1,7 @@
-/** `trellis lb …`: the balancers of the environment, and an administrator's own haproxy. */
+/**
+ * `trellis lb …`: inspects the environment's load balancers, and adopts an administrator's existing haproxy
+ * configuration.
+ */
 import { z } from 'zod';
 import { balancerTopic } from '../../../crdt/facts/balancer-fact.ts';
 import { siteKind } from '../../../crdt/kinds/site.ts';
@@ -69,7 +72,7 @@ export function balancerOperations(tools: HostTools): readonly Operation[] {
     }),
     define({
       ...viewer,
-      // Lines that people include may hold passwords.
+      // Not available to viewers, because included configuration lines may contain passwords.
       access: 'local',
       command: 'config',
       summary: 'the configuration of haproxy on a host',
@@ -192,7 +195,10 @@ function stateOf(
   return isOfNow && fact?.adopted === (adopted ?? '') ? 'running' : 'coming';
 }
 
-/** Until every balancer that answers has taken up what is wanted, or has stopped where nothing is. Throws TIMED_OUT. */
+/**
+ * Waits until every reachable load balancer has applied the desired configuration, or has stopped if it has nothing to
+ * serve. Throws TIMED_OUT.
+ */
 export async function waitForBalancers(
   context: OperationContext,
   timeoutMs: number,
@@ -241,7 +247,10 @@ async function configuration(
   });
 }
 
-/** Without `sites`, with those that the host carries. */
+/**
+ * Validates a configuration with this host's haproxy. If `sites` is omitted, the sites that the host currently serves
+ * are used.
+ */
 function tryHere(
   node: NodeApi,
   tools: HostTools,
@@ -266,7 +275,7 @@ function tryHere(
     })) ??
     sitesOn(node, node.self.host).map((one) => ({ ...desiredSite(one, new Set()), include: [] }));
   const { trust = [], adopted: paths = {} } = node.envView().siteSettings ?? {};
-  // A site's lines may name what the administrator's file declares, such as a list of users.
+  // Include the adopted file, because a site's lines may refer to something that it declares, such as a userlist.
   return balancerOf(tools).tryOut({
     sites,
     trust,
@@ -297,12 +306,12 @@ async function adopt(context: OperationContext, given: AdoptGiven): Promise<Edit
     ? `lb adopt --off on ${on.name}`
     : `lb adopt ${given.file} on ${on.name}`;
   const edited = await editAndPlan(context, { ...given, deeds, noPlan: true }, { message, puts });
-  // People who look at no plan first must still hear that sites of their own are gone.
+  // Users who did not preview the plan must still learn that the sites in their own configuration are no longer served.
   const isUntold = given.off && given.dryRun !== true && edited.hash !== null;
   const all = [...(isUntold ? [deeds.join(': ')] : warnings), ...(edited.warnings ?? [])];
   const answer = all.length === 0 ? edited : { ...edited, warnings: all };
   if (given.dryRun === true) return answer;
-  // A host does nothing until there is a plan.
+  // Hosts do not act until a plan exists.
   if (node.committedPlan() === null) await commit(context, propose(node));
   await waitForBalancers(context, given.timeoutMs);
   return answer;
@@ -319,7 +328,10 @@ function offDeeds(
   return [`${name} no longer serves what the administrator's file says`, then];
 }
 
-/** Throws CONFLICT where haproxy does not take the file together with our lines. */
+/**
+ * Describes what adopting a file will do. Throws CONFLICT if haproxy rejects the file combined with the lines that
+ * Trellis adds.
+ */
 async function adoptDeeds(
   context: OperationContext,
   on: Parameters<typeof runOn>[1],

@@ -1,4 +1,4 @@
-/** Certificates as answers tell of them. */
+/** Builds the API rows for certificates. */
 import { balancerTopic, readBalancerFact } from '../../../crdt/facts/balancer-fact.ts';
 import { certificateId, certificateName, isOrdered } from '../../../crdt/sites/certificate-id.ts';
 import type { SiteSettings } from '../../../crdt/sites/site.ts';
@@ -10,7 +10,7 @@ import type { CertificateRow } from './site-answers.ts';
 
 const beingOrdered = 'it is being ordered';
 
-/** By id. */
+/** Returns the row of each certificate, by certificate ID. */
 export function certificateRows(
   node: NodeOfSites,
   nowMs: number,
@@ -58,7 +58,10 @@ function uploadedState({ best }: Standing, settings: SiteSettings, nowMs: number
   return { state: best.untilMs <= nowMs ? 'expired' : 'valid', reason: null };
 }
 
-/** True: every balancer that answers has it in force, or it is known not to come soon. */
+/**
+ * Whether there is no reason to keep waiting: the certificate is active on every reachable load balancer, or is known
+ * to be delayed.
+ */
 export function isSettled(node: NodeApi, row: CertificateRow | null): boolean {
   if (row === null) return true;
   if (row.state !== 'valid') return row.kind === 'acme' && row.reason !== beingOrdered;

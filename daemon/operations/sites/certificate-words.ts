@@ -1,4 +1,7 @@
-/** How a certificate stands, in one clause. Without imports that run, since the command line and the page load it, too. */
+/**
+ * Formats a certificate's status as one clause. Use only type imports, because the CLI and the web UI load this file
+ * too.
+ */
 import type { CertificateRow } from './site-answers.ts';
 
 export function certificateWords(

@@ -1,4 +1,4 @@
-/** `trellis cert …`: the certificates of sites. */
+/** `trellis cert …`: manages the TLS certificates of sites. */
 import { z } from 'zod';
 import { listed } from '../../../crdt/listed.ts';
 import { nameSchema } from '../../../crdt/records.ts';
@@ -32,7 +32,7 @@ const changing = {
   timeLimitMs: 3_700_000,
 } as const;
 const pem = z.string().max(200_000);
-/** Words that `tls` of a site has for something else. */
+/** Names that a certificate cannot have, because they have another meaning in a site's `tls` setting. */
 const reserved = [
   'acme',
   'off',
@@ -50,7 +50,7 @@ const reserved = [
   '1',
 ];
 const uploadedMax = 200;
-/** Clocks differ a little. */
+/** Allowance for clock skew when checking that a certificate is already valid. */
 const earlyMsMax = 300_000;
 
 export function certificateOperations(tools: HostTools): readonly Operation[] {
@@ -201,7 +201,9 @@ function remove(context: OperationContext, given: EditOptions & Named): Promise<
   );
 }
 
-/** Runs on a balancer of the domain: the key is made where it is used. */
+/**
+ * Renews a certificate on one of the domain's load balancers, so that the private key is generated where it is used.
+ */
 async function renew(
   context: OperationContext,
   tools: HostTools,

@@ -1,4 +1,7 @@
-/** The records that lead a site's names to its balancers, and where those names lead now. */
+/**
+ * Computes the DNS records that point a site's names at its load balancers, and looks up where those names currently
+ * resolve.
+ */
 import { BlockList } from 'node:net';
 import type { HostView } from '../../../crdt/model.ts';
 import { domainsOf } from '../../../crdt/sites/resolve.ts';
@@ -10,7 +13,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { hostFactOf } from '../hosts/host-rows.ts';
 import type { DnsRecordRow, NameInDns } from './site-answers.ts';
 
-/** Metadata by which a host says the address of the router or cloud in front of it. */
+/** The host metadata key for the public address of the router or cloud NAT in front of a host. */
 export const publicAddressKey = 'public-address';
 
 const unreachable = new BlockList();
@@ -61,7 +64,10 @@ function addressesOfHost(node: NodeApi, host: HostView): readonly string[] {
   ];
 }
 
-/** A public address of each kind; where the host has none of IPv4, the one at which members reach it. */
+/**
+ * Returns a host's public IPv4 and IPv6 records. Without a public IPv4 address, it uses the address at which other
+ * members reach the host.
+ */
 function recordsOf(node: NodeApi, host: HostView): readonly DnsRecordRow[] {
   const all = addressesOfHost(node, host);
   const [v4, v6] = [false, true].map((isV6) =>

@@ -1,4 +1,7 @@
-/** Where a site's name leads and which records to set, in words. Without imports that run, since the command line and the page load it, too. */
+/**
+ * Describes where a site's name resolves and which DNS records to set. Use only type imports, because the CLI and the
+ * web UI load this file too.
+ */
 import type { NameInDns } from './site-answers.ts';
 
 export function dnsWords({ name, leadsTo, isRight, records }: NameInDns): string {

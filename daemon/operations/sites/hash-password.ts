@@ -1,12 +1,12 @@
-/** `trellis site hash-password`: makes an entry for a site's `basicAuth`. Nothing is stored. */
+/** `trellis site hash-password`: creates an entry for a site's `basicAuth`. Nothing is stored. */
 import { randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import { userPattern, userWords } from '../../../crdt/sites/basic-auth.ts';
 import { define, envParam, params } from '../define.ts';
 
-/** haproxy computes the hash for every request; this cost takes about 4 ms. */
+/** The bcrypt cost is low because haproxy computes the hash for every request. This value takes about 4 ms. */
 const costFactor = 6;
-/** bcrypt ignores the rest. */
+/** bcrypt ignores everything after the first 72 bytes of a password. */
 const passwordBytesMax = 72;
 
 export const hashPasswordOperation = define({

@@ -1,9 +1,9 @@
-/** Sites by the names that people type. */
+/** Resolves the site names that users type. */
 import { readSiteName } from '../../../crdt/sites/site-name.ts';
 import type { Site } from '../../../crdt/sites/site.ts';
 import { ClusterError } from '../../errors.ts';
 
-/** Throws INVALID. */
+/** Normalizes a site name. Throws INVALID if it is malformed. */
 export function siteName(typed: string): string {
   const read = readSiteName(typed);
   if ('name' in read) return read.name;
@@ -12,7 +12,7 @@ export function siteName(typed: string): string {
   });
 }
 
-/** Also by an alias. Throws INVALID, NOT_FOUND. */
+/** Finds a site by its name or an alias. Throws INVALID or NOT_FOUND. */
 export function findSite<Found extends Site>(sites: readonly Found[], typed: string): Found {
   const name = siteName(typed);
   const found =

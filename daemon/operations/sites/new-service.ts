@@ -1,4 +1,7 @@
-/** The service of a site that is added with an image alone: what the image says of itself fills it in, and every answer can be overridden. */
+/**
+ * Builds the service for a site that is added with only an image. Defaults come from the image's metadata, and each can
+ * be overridden.
+ */
 import { labelPattern } from '../../../crdt/file/field-reader.ts';
 import { balancerRole } from '../../../crdt/sites/resolve.ts';
 import { placeOfSite } from '../../../crdt/sites/site-name.ts';
@@ -20,15 +23,15 @@ export interface ServiceWish {
 }
 
 export interface NewService {
-  /** As in a file. */
+  /** The service's fields as they would appear in a file. */
   readonly fields: Readonly<Record<string, unknown>>;
-  /** 'port 8080 (the only one that the image names)'. */
+  /** Explains the chosen port, such as 'port 8080 (the only one that the image exposes)'. */
   readonly portWords: string;
-  /** 'one on each, role web'. */
+  /** Explains the placement, such as 'one per host, role web'. */
   readonly placeWords: string;
 }
 
-/** Of several that an image names, these speak HTTP as a rule. */
+/** Ports that usually serve HTTP, used to choose when an image exposes several. */
 const usualPorts = [80, 8080, 8000, 3000];
 
 export async function newService(
@@ -40,7 +43,7 @@ export async function newService(
   const { port, why } = portOf(wish, hints);
   const role = wish.role ?? roleOf(nodeOf(context), labels['trellis.role']);
   const health = wish.health ?? labels['trellis.health'];
-  // Instances on several hosts would each have data of their own.
+  // Run a single instance if the image has volumes, because instances on different hosts would each have separate data.
   const count = wish.count ?? (volumes.length > 0 ? 1 : null);
   const forData = wish.count === undefined ? `, since the image keeps data in ${volumes[0]}` : '';
   return {
@@ -57,7 +60,7 @@ export async function newService(
   };
 }
 
-/** An image that no host has is fetched only where its port is not given. */
+/** Reads an image's ports, volumes and labels. An image that no host has is pulled only if no port was given. */
 async function hintsOf(
   context: OperationContext,
   { image, port }: ServiceWish,
@@ -114,7 +117,10 @@ function roleOf(node: NodeApi, preferred: string | undefined): string {
   throw new ClusterError('USAGE', { reason, command: 'site add' });
 }
 
-/** 'shop' for shop.example.com, 'api' for example.com/api; all of the name where that is taken. */
+/**
+ * Derives a service name from a site name: 'shop' for shop.example.com and 'api' for example.com/api. If that is taken,
+ * it uses the full site name.
+ */
 export function serviceNameFor(site: string, isTaken: (name: string) => boolean): string {
   const place = placeOfSite(site);
   const dashed = (text: string): string =>

@@ -1,4 +1,4 @@
-/** A site takes over the ports, such as 80, that its own service publishes on the balancers. */
+/** Lets a site take over ports, such as 80, that its own service publishes on the load balancer hosts. */
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
@@ -22,7 +22,7 @@ export function portsToTake(
   );
 }
 
-/** The service keeps these ports inside its container. */
+/** Builds the writes that unpublish ports. The service keeps listening on them inside its container. */
 export function unpublishPuts(service: Service, ports: readonly ServicePort[]): readonly LeafPut[] {
   return ports
     .flatMap(({ name, expose }) => [
@@ -33,7 +33,10 @@ export function unpublishPuts(service: Service, ports: readonly ServicePort[]): 
     .map((pointer) => ({ object: service.id, pointer, value: null }));
 }
 
-/** The file of a service may go on publishing a port that a site from elsewhere has taken over: the port stays with the site. */
+/**
+ * Ignores published ports in a service's file if a site from another source has taken them over, so that the site keeps
+ * them.
+ */
 export function withoutTakenPorts(file: DesiredFile, inputs: PlanInputs | undefined): DesiredFile {
   if (inputs?.sites === undefined) return file;
   const sites = Map.groupBy(resolveSites(inputs), ({ site }) => site.service);

@@ -1,6 +1,6 @@
 /**
- * Shapes of the answers about sites, their balancers and their certificates: types only, shared with the client's views.
- * A contract: add fields, never change or drop one.
+ * Response types for sites, their load balancers and their certificates, shared with the CLI's views. These are a
+ * stable API: add fields, but never change or remove one.
  */
 import type { EditAnswer } from '../edit-answers.ts';
 import type { UnheardHost } from '../unheard-host.ts';
@@ -8,44 +8,50 @@ import type { UnheardHost } from '../unheard-host.ts';
 export interface SiteRow {
   readonly name: string;
   readonly service: string;
-  /** Inside the container; null: the site leads nowhere. */
+  /** The backend port inside the container, or null if the site has no backend. */
   readonly port: number | null;
-  /** Names of the hosts that carry it. */
+  /** The names of the load balancer hosts that serve the site. */
   readonly balancers: readonly string[];
-  /** `partly`: some of its balancers do not serve it. `coming`: none has taken it up yet. */
+  /**
+   * The site's state. `partly` means that some of its load balancers are not serving it, and `coming` that none has
+   * applied it yet.
+   */
   readonly state: 'serving' | 'partly' | 'coming' | 'down';
-  /** Why it is not `serving`; null: it is. */
+  /** Why the site is not `serving`, or null if it is. */
   readonly reason: string | null;
-  /** Null: nothing has to be done. */
+  /** The suggested next step, or null if no action is needed. */
   readonly todo: string | null;
-  /** 'acme', 'off', or the name of an uploaded certificate. */
+  /** The TLS mode: 'acme', 'off', or the name of an uploaded certificate. */
   readonly tls: string;
-  /** Of its own domain; null: it has no HTTPS. */
+  /** The certificate for the site's main domain, or null if the site does not use HTTPS. */
   readonly certificate: CertificateRow | null;
-  /** Where visitors find it now; null: it is a TCP port or a wildcard. */
+  /** The site's current URL, or null for a TCP port or a wildcard domain. */
   readonly url: string | null;
 }
 
 export interface SiteDetails extends SiteRow {
-  /** The file that it belongs to, or 'command'. */
+  /** The file that defines the site, or 'command' if a command created it. */
   readonly source: string;
   readonly aliases: readonly string[];
-  /** Null: everybody. */
+  /** The networks that may access the site, or null if everyone may. */
   readonly allow: readonly string[] | null;
   readonly sticky: boolean;
   readonly timeoutMs: number;
-  /** Between balancer and service: 'http', 'https' or 'h2c'. Absent: the host does not say. */
+  /**
+   * The protocol between the load balancer and the service: 'http', 'https' or 'h2c'. Omitted if the host does not
+   * report it.
+   */
   readonly protocol?: string;
-  /** Names of the users of its basic authentication. Absent: no password is required. */
+  /** The user names for basic authentication. Omitted if no password is required. */
   readonly users?: readonly string[];
   readonly stripPrefix?: boolean;
   readonly hosts: readonly SiteOnHost[];
-  /** Hosts that have an instance and fail a balancer's check. */
+  /** The hosts whose instances are failing a load balancer's health check. */
   readonly failing: readonly { readonly host: string; readonly answer: string }[];
-  /** Of its domain and aliases. */
+  /** The certificates for the site's domain and aliases. */
   readonly certificates: readonly CertificateRow[];
   readonly names: readonly NameInDns[];
-  /** Balancers whose requests are not counted in. */
+  /** The load balancers that did not respond, whose requests are missing from the counts. */
   readonly unheard: readonly UnheardHost[];
 }
 
@@ -54,25 +60,25 @@ export interface SiteOnHost {
   readonly state: 'serving' | 'coming' | 'down';
   readonly reason: string | null;
   readonly todo: string | null;
-  /** Since its balancer was started; null: it was not asked, or did not answer. */
+  /** Request counts since the load balancer started. Null if it was not queried or did not respond. */
   readonly count: RequestCount | null;
 }
 
 export interface RequestCount {
-  /** At a TCP port: connections. */
+  /** Number of requests, or of connections for a TCP port. */
   readonly requests: number;
-  /** Answers from 500 on. */
+  /** Number of responses with status 500 or higher. */
   readonly errors: number;
   readonly open: number;
 }
 
 export interface NameInDns {
   readonly name: string;
-  /** As the name servers of the asked host say; null: none answers. */
+  /** The addresses that the name resolves to on the queried host, or null if no DNS server responded. */
   readonly leadsTo: readonly string[] | null;
-  /** True: each of those is an address of a balancer. */
+  /** Whether every resolved address belongs to one of the site's load balancers. */
   readonly isRight: boolean;
-  /** One for each balancer and kind of address. */
+  /** The DNS records to set: one for each load balancer and address family. */
   readonly records: readonly DnsRecordRow[];
 }
 
@@ -80,77 +86,92 @@ export interface DnsRecordRow {
   readonly type: 'A' | 'AAAA';
   readonly value: string;
   readonly host: string;
-  /** The internet does not reach this address: a public record needs that of the router or cloud in front of the host. */
+  /**
+   * Whether the address is unreachable from the internet. A public DNS record then needs the address of the router or
+   * cloud NAT in front of the host.
+   */
   readonly isPrivate: boolean;
 }
 
 export interface CertificateRow {
-  /** The domain of an ordered one, the name of an uploaded one. */
+  /** The domain of an ACME certificate, or the name of an uploaded one. */
   readonly name: string;
   readonly kind: 'acme' | 'uploaded';
-  /** `waiting`: there is none yet. `failing`: there is none, or it is not renewed, because orders are refused. */
+  /**
+   * The certificate's state. `waiting` means that it has not been issued yet, and `failing` that it cannot be issued or
+   * renewed because orders are rejected.
+   */
   readonly state: 'valid' | 'waiting' | 'failing' | 'expired' | 'missing';
-  /** In the words of the authority, where it has spoken; null: all is well. */
+  /** What is wrong, in the certificate authority's own words if it gave a reason. Null if there is no problem. */
   readonly reason: string | null;
   readonly names: readonly string[];
   readonly sites: readonly string[];
   readonly issuer: string | null;
-  /** ISO 8601; null: there is none. */
+  /** Start of the validity period in ISO 8601, or null if there is no certificate. */
   readonly from: string | null;
   readonly until: string | null;
-  /** Of the next order or look; null: none is to come. */
+  /** Time of the next order or check, or null if none is scheduled. */
   readonly next: string | null;
-  /** Names of the hosts that have it. */
+  /** The names of the hosts that have the certificate. */
   readonly hosts: readonly string[];
 }
 
 export interface SiteAddAnswer extends EditAnswer {
-  /** One line for what the site is. */
+  /** A one-line summary of the site. */
   readonly headline: string;
-  /** The plan as people read it. */
+  /** The plan's steps in readable form. */
   readonly parts: readonly { readonly who: string; readonly what: string; readonly why: string }[];
   readonly names: readonly NameInDns[];
-  /** As a file would say it. */
+  /** The equivalent desired state file. */
   readonly text: string;
-  /** Null: it was a dry run. */
+  /** The resulting site, or null in a dry run. */
   readonly site: SiteRow | null;
 }
 
 export interface BalancerRow {
   readonly host: string;
   readonly address: string | null;
-  /** `unheard`: its daemon does not answer, and its haproxy may well go on. */
+  /**
+   * The load balancer's state. `unheard` means that its daemon is not responding, although its haproxy may still be
+   * running.
+   */
   readonly state: 'running' | 'installing' | 'coming' | 'failed' | 'unheard';
   readonly reason: string | null;
-  /** Of haproxy. */
+  /** The haproxy version. */
   readonly version: string | null;
   readonly sites: readonly string[];
   readonly ports: readonly number[];
-  /** Path of the administrator's configuration that it carries too. */
+  /**
+   * The path of the administrator's haproxy configuration that this load balancer also serves, or null if there is
+   * none.
+   */
   readonly adopted: string | null;
-  /** Ports that others have, sites that are left out, and hosts that fail its checks. */
+  /** Problems: ports in use by other programs, sites that are not served, and hosts that fail health checks. */
   readonly troubles: readonly string[];
 }
 
-/** Of the one host that is asked. */
+/** The load balancer status of the queried host. */
 export interface BalancerLook {
   readonly host: string;
   readonly isInstalled: boolean;
-  /** Of the ports that were asked about. */
+  /** The requested ports that are in use by another program. */
   readonly taken: readonly { readonly port: number; readonly by: string }[];
-  /** Commands of ufw or firewalld with which those ports would be opened. Absent: none is needed. */
+  /** The ufw or firewalld commands that would open the requested ports. Omitted if none are needed. */
   readonly openings?: readonly string[];
   readonly counts: readonly (RequestCount & { readonly site: string })[];
 }
 
 export interface BalancerTrial {
-  /** False: the host has no haproxy to ask. */
+  /** Whether the configuration was validated. False if the host has no haproxy. */
   readonly isTried: boolean;
-  /** `site` null: it is about the administrator's file. */
+  /** The errors that haproxy reported. `site` is null for an error in the administrator's file. */
   readonly refusals: readonly { readonly site: string | null; readonly reason: string }[];
-  /** Lines that are put into our copy of the administrator's file. */
+  /** The lines that Trellis adds to its copy of the administrator's file. */
   readonly insertions: readonly { readonly section: string; readonly lines: readonly string[] }[];
-  /** Of 80 and 443, those on which that file listens for IPv4 alone. Absent: the host does not say. */
+  /**
+   * Which of ports 80 and 443 the administrator's file listens on for IPv4 only. Omitted if the host does not report
+   * it.
+   */
   readonly withoutIpv6?: readonly number[];
 }
 

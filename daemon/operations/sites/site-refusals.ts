@@ -1,4 +1,4 @@
-/** Sites that only the hosts can tell to be wrong: refused before anything is written. */
+/** Site validation that needs information from the hosts. It runs before anything is written. */
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { certificateId } from '../../../crdt/sites/certificate-id.ts';
 import { domainsOf, resolveSites } from '../../../crdt/sites/resolve.ts';
@@ -19,7 +19,7 @@ import type { BalancerTrial } from './site-answers.ts';
 const trialMsMax = 20_000;
 const askedMax = 3;
 
-/** Only what is new with `after`. Throws FILE_INVALID. */
+/** Throws FILE_INVALID for site problems that `after` introduces. Existing problems are ignored. */
 export async function refuseSiteFaults(
   context: OperationContext,
   after: PlanInputs,
@@ -58,7 +58,10 @@ function uncovered(node: NodeApi, sites: readonly ResolvedSite[]): readonly stri
   });
 }
 
-/** Where no haproxy can be asked yet, a balancer leaves such a site out and says why. */
+/**
+ * Validates the sites' included lines with haproxy. If no haproxy is available yet, the load balancer later skips an
+ * invalid site and reports why.
+ */
 async function refusedLines(
   context: OperationContext,
   sites: readonly ResolvedSite[],
