@@ -63,7 +63,7 @@ export function createRemoteCaller(options: RemoteCallerOptions): RemoteCaller {
       const first = callMessage(options, host, call, session);
       const { signal } = control;
       const stream = await options.net.openStream(node, signal === undefined ? {} : { signal });
-      const abort = (): void => stream.abort('the caller went away');
+      const abort = (): void => stream.abort('the caller disconnected');
       signal?.addEventListener('abort', abort, { once: true });
       const begun = new Beginning(options.clock);
       try {
@@ -168,8 +168,8 @@ async function readReplies(
   control.signal?.throwIfAborted();
   throw new ClusterError('HOST_UNREACHABLE', {
     host,
-    state: 'it broke off its answer',
-    ago: 'a moment ago',
+    state: 'connection closed before the response was complete',
+    ago: 'just now',
   });
 }
 
@@ -195,7 +195,7 @@ export function serveRemoteCalls(options: RemoteServerOptions): void {
   options.net.onStream(async (from, stream) => {
     const messages = stream.messages[Symbol.asyncIterator]();
     const timer = options.clock.setTimer(firstMessageTimeoutMs, () =>
-      stream.abort('no call in time'),
+      stream.abort('timed out waiting for the call'),
     );
     const first = await messages.next();
     timer.cancel();
@@ -253,7 +253,7 @@ export class CallGuard {
     const [signedCall, sessionRecord] = Array.isArray(parts) ? (parts as unknown[]) : [];
     const opened = signedCall instanceof Uint8Array ? openAs('call', signedCall) : null;
     if (opened === null)
-      throw this.#refused('it is not a call', 'upgrade the older of the two hosts');
+      throw this.#refused('the message is not a valid call', 'upgrade the older of the two hosts');
     if (sessionRecord instanceof Uint8Array)
       this.#options.roster.meet(sessionRecord, { isGuest: true });
     const session = this.#session(opened);
@@ -272,12 +272,16 @@ export class CallGuard {
     const { roster, clock, clusterId, self } = this.#options;
     const { record } = opened;
     if (record.clusterId !== clusterId)
-      throw this.#refused('it is from another cluster', 'ask a host of that cluster');
-    if (record.target !== self) throw this.#refused('it is meant for another host', 'try again');
+      throw this.#refused(
+        'it is from another cluster',
+        'run the command on a host in that cluster',
+      );
+    if (record.target !== self) throw this.#refused('it is addressed to another host', 'try again');
     const session = roster.session(record.session as SessionId);
-    if (session === null) throw this.#refused('its session is not known here', 'log in again');
+    if (session === null)
+      throw this.#refused('its session is unknown on that host', 'log in again');
     if (!systemCrypto.verify(session.sessionKey, signedBytes(opened.payload), opened.signature)) {
-      throw this.#refused('its signature is wrong', 'log in again');
+      throw this.#refused('its signature is invalid', 'log in again');
     }
     const operator = roster
       .operators()
@@ -297,11 +301,12 @@ export class CallGuard {
     if (skewMs > clockSkewMsMax) {
       throw this.#refused(
         `the clocks of the two hosts differ by ${Math.round(skewMs / 60_000)} min`,
-        'set the clocks',
+        'synchronize the clocks with NTP',
       );
     }
     const nonce = hex(record.nonce);
-    if (this.#past.has(nonce)) throw this.#refused('it ran here already', 'call again');
+    if (this.#past.has(nonce))
+      throw this.#refused('it is a duplicate of an earlier call', 'try again');
     if (this.#past.size >= noncesMax)
       throw new ClusterError('BUSY', { max: noncesMax, what: 'calls' });
     this.#past.add(nonce);
@@ -314,7 +319,7 @@ export class CallGuard {
     } catch (error) {
       throw new ClusterError(
         'INVALID',
-        { reason: 'the parameters of the call are not JSON' },
+        { reason: "the call's parameters are not valid JSON" },
         error,
       );
     }

@@ -41,7 +41,7 @@ export const projectOperations: readonly Operation[] = [
   define({
     group: 'project',
     command: 'ground',
-    summary: 'what a project of this name would stand on',
+    summary: 'Show the roles, hosts and existing data that are available to a project',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -163,7 +163,7 @@ async function volumesHere(context: OperationContext): Promise<readonly OthersVo
   } catch (error) {
     const { code, message } = asClusterError(error);
     context.log.info('project.volumes-not-looked', { code });
-    context.progress(`the engine of this host does not say which volumes it has: ${message}`);
+    context.progress(`could not list the volumes in this host's container engine: ${message}`);
     return null;
   }
 }
@@ -178,7 +178,7 @@ async function untilGuarded(context: OperationContext): Promise<void> {
   await until(context, {
     timeoutMs: 2 * guardWaitMs,
     check: () => (isOver() ? true : null),
-    timedOut: () => new ClusterError('GUARD_UNREACHABLE', { reason: 'it does not answer' }),
+    timedOut: () => new ClusterError('GUARD_UNREACHABLE', { reason: 'it is not responding' }),
   });
 }
 
@@ -186,6 +186,6 @@ async function untilGuarded(context: OperationContext): Promise<void> {
 function gateFaults(context: OperationContext, node: NodeApi): ReadonlyMap<HostId, string> {
   const { facts, status } = worldOf(node, context.leases);
   const said = new Map(facts.map(({ host, fact }) => [host.id, fact.gateFault]));
-  said.set(node.self.host, status === null ? 'no guard runs' : status.gateFault);
+  said.set(node.self.host, status === null ? 'no guard is running' : status.gateFault);
   return new Map([...said].flatMap(([host, fault]) => (fault === null ? [] : [[host, fault]])));
 }

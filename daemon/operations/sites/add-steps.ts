@@ -42,8 +42,8 @@ export async function addSteps(
   const { name, service } = one.site;
   if (balancers.length === 0)
     throw new ClusterError('CONFLICT', {
-      reason: `no host has role ${one.role}, so none would carry ${name}`,
-      todo: `give it to one: \`trellis role add ${one.role} --host HOST\``,
+      reason: `no host has role ${one.role}, so no load balancer would serve ${name}`,
+      todo: `assign the role with \`trellis role add ${one.role} --host HOST\``,
     });
   const starting = (plan?.steps ?? []).filter(
     (step) => step.service === service && step.effect === 'add',
@@ -64,7 +64,7 @@ export async function addSteps(
     ...adding.takeover.map(({ host }) => ({
       who: who(balancers.map((balancer) => balancer.name)),
       what: `take over port ${host} from ${service}`,
-      why: `from then on only sites answer there; ${one.service?.source} can stay as it is`,
+      why: `the port will then serve only sites; ${one.service?.source} does not need to change`,
     })),
     ...(await balancerSteps(context, adding)),
     ...certificateSteps(nodeOf(context), adding),
@@ -106,12 +106,12 @@ async function balancerSteps(
       .committedPlan()
       ?.inputs.sites?.some(({ name }) => name === one.site.name) !== true;
   const what = isNew
-    ? `serve it on ${ports.length === 1 ? 'port' : 'ports'} ${ports.join(' and ')}`
+    ? `serve the site on ${ports.length === 1 ? 'port' : 'ports'} ${ports.join(' and ')}`
     : `change: ${line?.what}`;
   return [
     ...(lacking.length === 0
       ? []
-      : [{ who: who(lacking), what: 'install haproxy', why: "the distribution's package" }]),
+      : [{ who: who(lacking), what: 'install haproxy', why: "from the distribution's packages" }]),
     ...(line === undefined
       ? []
       : [
@@ -126,7 +126,7 @@ async function balancerSteps(
     ...unheard.map(({ host, reason }) => ({
       who: host,
       what: reason,
-      why: 'it follows when it is back',
+      why: 'it will apply the change when it is back online',
     })),
   ];
 }
@@ -136,7 +136,7 @@ function openingSteps(looks: readonly BalancerLook[]): readonly Step[] {
   return [...Map.groupBy(all, ({ what }) => what)].map(([what, each]) => ({
     who: who(each.map(({ host }) => host)),
     what,
-    why: 'that firewall is on there, and closes the port',
+    why: 'that firewall is active on the host and blocks the port',
   }));
 }
 
@@ -153,7 +153,13 @@ function certificateSteps(node: NodeApi, { one, balancers }: Adding): readonly S
   const orderer = balancers.find(({ liveness }) => liveness === 'alive') ?? balancers[0];
   const what =
     domains.length === 1 ? 'order a certificate' : `order ${domains.length} certificates`;
-  return [{ who: orderer?.name ?? '', what, why: `${authority}; going on accepts its terms` }];
+  return [
+    {
+      who: orderer?.name ?? '',
+      what,
+      why: `${authority}; by continuing, you accept its terms of service`,
+    },
+  ];
 }
 
 function who(hosts: readonly string[]): string {

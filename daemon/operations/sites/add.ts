@@ -63,7 +63,7 @@ const certificateMsMax = 30_000;
 export const addOperation = define({
   group: 'site',
   command: 'add',
-  summary: 'add a site, with its service if an image is given; or change one',
+  summary: 'Add or update a site, and create its service if an image is given',
   access: 'operator',
   privilege: 'none',
   isMutation: true,
@@ -75,7 +75,8 @@ export const addOperation = define({
 async function add(context: OperationContext, given: Given): Promise<SiteAddAnswer> {
   const node = nodeOf(context, given);
   const typed = given.domain ?? given.site;
-  if (typed === undefined) throw usage('name its domain, as in --domain shop.example.com');
+  if (typed === undefined)
+    throw usage("specify the site's domain, for example --domain shop.example.com");
   const name = siteName(typed);
   const { text, was, service, made, notes } = await textsOf(context, name, given);
   const file = {
@@ -155,12 +156,14 @@ async function textsOf(
     present?.service ??
     (image === undefined ? undefined : serviceNameFor(name, (one) => view.services.has(one)));
   if (service === undefined)
-    throw usage('say what answers there: --image IMAGE for a new service, or --service NAME');
+    throw usage(
+      "specify the site's backend: --image IMAGE for a new service, or --service NAME for an existing one",
+    );
   const known = view.services.get(service);
   if (known !== undefined && image !== undefined && known.image !== image)
     throw new ClusterError('CONFLICT', {
-      reason: `service ${service} exists, with image ${known.image}`,
-      todo: `give it the new one with \`trellis service update ${service} --image ${image}\`, or name a new service with --service`,
+      reason: `service ${service} already exists with image ${known.image}`,
+      todo: `change its image with \`trellis service update ${service} --image ${image}\`, or name a new service with --service`,
     });
   const made =
     known === undefined && image !== undefined
@@ -173,7 +176,7 @@ async function textsOf(
   const unused =
     known === undefined || flag === undefined
       ? null
-      : `--${flag} is for a new service, and ${service} exists`;
+      : `--${flag} applies only to a new service, but ${service} already exists`;
   // If the image matches, this may be a rerun of the command that created the service, so only warn.
   if (unused !== null && image === undefined) throw usage(unused);
   const before = present === undefined ? {} : objectInFile('site', present);
@@ -188,7 +191,9 @@ async function textsOf(
     service,
     made,
     notes:
-      unused === null ? [] : [`${unused}: it stays as it is; see \`trellis help service update\``],
+      unused === null
+        ? []
+        : [`${unused}: the service is not changed; see \`trellis help service update\``],
   };
 }
 
@@ -234,13 +239,16 @@ async function rowAfter(
   const row = (): SiteRow | null =>
     siteStandings(node, clock.wallMs()).find((one) => one.row.name === name)?.row ?? null;
   if (!isPatient || isSettled(node, row()?.certificate ?? null)) return row();
-  context.progress(`http answers on ${row()?.balancers.join(', ')}; ordering a certificate`);
+  context.progress(`HTTP is available on ${row()?.balancers.join(', ')}; ordering a certificate`);
   const endMs = clock.monotonicMs() + certificateMsMax;
   await until(context, {
     timeoutMs: 2 * certificateMsMax,
     check: () =>
       isSettled(node, row()?.certificate ?? null) || clock.monotonicMs() >= endMs ? true : null,
-    timedOut: () => new ClusterError('INTERNAL', { reason: 'a wait outlasted its end' }),
+    timedOut: () =>
+      new ClusterError('INTERNAL', {
+        reason: 'the wait for the certificate exceeded its deadline',
+      }),
   });
   return row();
 }

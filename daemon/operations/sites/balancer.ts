@@ -34,14 +34,17 @@ const host = z.string().min(1).max(64).optional();
 const path = z
   .string()
   .max(500)
-  .regex(programPathPattern, 'must be an absolute path of letters, digits and . _ + @ -');
+  .regex(
+    programPathPattern,
+    'must be an absolute path that contains only letters, digits and . _ + @ -',
+  );
 const viewer = { group: 'lb', access: 'viewer', privilege: 'none', isMutation: false } as const;
 const triedSite = z.strictObject({
-  name: z.string().refine(isSiteName, 'the name of a site'),
+  name: z.string().refine(isSiteName, 'must be a valid site name'),
   include: z
     .string()
     .max(200_000)
-    .refine((text) => includeFault(text) === null, 'lines of a backend'),
+    .refine((text) => includeFault(text) === null, 'must be valid haproxy backend lines'),
 });
 
 export function balancerOperations(tools: HostTools): readonly Operation[] {
@@ -49,7 +52,7 @@ export function balancerOperations(tools: HostTools): readonly Operation[] {
     define({
       ...viewer,
       command: 'show',
-      summary: 'the balancers, what each carries, and what is wrong there',
+      summary: 'Show the load balancers, their sites and any problems',
       params: params({ ...envParam, host }),
       run: (context, given) => {
         const node = memberOf(context, given);
@@ -63,7 +66,7 @@ export function balancerOperations(tools: HostTools): readonly Operation[] {
       ...viewer,
       command: 'look',
       summary:
-        "this host's haproxy: whether it is installed, who has these ports, and the requests of a site",
+        "Show whether haproxy is installed on this host, what uses the given ports, and a site's request counts",
       params: params({
         ports: z.array(z.int().min(1).max(65_535)).max(8).optional(),
         site: z.string().max(500).optional(),
@@ -75,7 +78,7 @@ export function balancerOperations(tools: HostTools): readonly Operation[] {
       // Not available to viewers, because included configuration lines may contain passwords.
       access: 'local',
       command: 'config',
-      summary: 'the configuration of haproxy on a host',
+      summary: 'Show the haproxy configuration of a host',
       params: params({ ...envParam, host }),
       run: (context, given) => configuration(context, tools, given),
     }),
@@ -84,10 +87,11 @@ export function balancerOperations(tools: HostTools): readonly Operation[] {
       access: 'operator',
       privilege: {
         of: ({ sites = [], adopted }) =>
-          sites.length === 0 && adopted === undefined ? null : 'have haproxy read files as root',
+          sites.length === 0 && adopted === undefined ? null : 'make haproxy read files as root',
       },
       command: 'try',
-      summary: "ask this host's haproxy about lines of sites, or about an administrator's file",
+      summary:
+        "Validate sites' included lines or an administrator's configuration file with this host's haproxy",
       params: params({
         sites: z.array(triedSite).max(siteKind.countMax).optional(),
         adopted: path.optional(),
@@ -97,10 +101,10 @@ export function balancerOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'lb',
       command: 'adopt',
-      summary: "let a host's balancer carry the administrator's own configuration of haproxy too",
+      summary: "Make a host's load balancer also serve an existing haproxy configuration",
       access: 'operator',
       privilege: {
-        of: ({ off }) => (off ? null : 'have haproxy run a configuration file as root'),
+        of: ({ off }) => (off ? null : 'make haproxy run a configuration file as root'),
       },
       isMutation: true,
       timeLimitMs: 3_700_000,
@@ -160,11 +164,11 @@ function balancerRows(node: NodeApi): readonly BalancerRow[] {
       ...(fact?.taken ?? []).map(({ port, by }) => `port ${port} is in use by ${by}`),
       ...(fact?.leftOut ?? []).map(({ site, reason }) =>
         site === adopted
-          ? `${site} is refused, and its last good version is in force: ${reason}`
-          : `${site} is left out: ${reason}`,
+          ? `${site} was rejected, so its last valid version is still active: ${reason}`
+          : `${site} is not being served: ${reason}`,
       ),
       ...(fact?.down ?? []).map(
-        (check) => `${check.pool} on ${check.host} fails its check: ${check.answer}`,
+        (check) => `${check.pool} on ${check.host} is failing its health check: ${check.answer}`,
       ),
     ];
     const ports = [...new Set(sites.flatMap(listenedFor))].toSorted((a, b) => a - b);
@@ -219,9 +223,9 @@ export async function waitForBalancers(
     check: () => (behind().length === 0 ? true : null),
     timedOut: () =>
       new ClusterError('TIMED_OUT', {
-        what: `waiting for the balancer of ${behind().join(', ')}`,
+        what: `waiting for the load balancer on ${behind().join(', ')}`,
         seconds: roundedSeconds(timeoutMs),
-        todo: 'the change is made; look with `trellis lb show`',
+        todo: 'the change was saved; run `trellis lb show` to check its progress',
       }),
   });
 }
@@ -242,8 +246,8 @@ async function configuration(
   const found = await balancerOf(tools).configuration();
   if (found !== null) return { host: asked.name, ...found };
   throw new ClusterError('CONFLICT', {
-    reason: `${asked.name} is no balancer`,
-    todo: 'name one of `trellis lb show` with --host',
+    reason: `${asked.name} is not a load balancer`,
+    todo: 'use --host to select one of the hosts listed by `trellis lb show`',
   });
 }
 
@@ -323,9 +327,9 @@ function offDeeds(
 ): readonly string[] {
   const then =
     sitesOn(node, id).length > 0
-      ? 'ours keeps its ports for the sites'
-      : "ours ends; the distribution's haproxy.service is started again if it was switched off for this, any other by you";
-  return [`${name} no longer serves what the administrator's file says`, then];
+      ? "Trellis's haproxy keeps its ports for the remaining sites"
+      : "Trellis's haproxy stops; the distribution's haproxy.service is restarted if the adoption disabled it, and you must start any other haproxy yourself";
+  return [`${name} no longer serves the adopted haproxy configuration`, then];
 }
 
 /**
@@ -348,20 +352,20 @@ async function adoptDeeds(
   if (reason !== '')
     throw new ClusterError('CONFLICT', {
       reason: `${file} on ${on.name} cannot be adopted: ${reason}`,
-      todo: 'nothing was changed; correct that, or name another file',
+      todo: 'nothing was changed; fix the problem or specify another file',
     });
   const warnings = (trial.withoutIpv6 ?? []).map(
     (port) =>
-      `${file} listens on port ${port} for IPv4 alone, and so will the sites of ${on.name}; for IPv6 add a line like \`bind :::${port} v6only\``,
+      `${file} listens on port ${port} for IPv4 only, so the sites on ${on.name} will too; for IPv6, add a line such as \`bind :::${port} v6only\``,
   );
   const deeds = [
-    `${on.name} runs a copy of ${file}, which stays as it is and is watched`,
+    `${on.name} runs a copy of ${file}; the original is not modified and is watched for changes`,
     ...trial.insertions.flatMap(({ section, lines }) => [
-      `in the copy, ${section} gets:`,
+      `in the copy, these lines are added to ${section}:`,
       ...lines.map((line) => `  ${line}`),
     ]),
-    'files that it names, such as certificates, are watched too; a renewal hook must run `systemctl reload trellis-lb`, and must not reload or restart haproxy.service',
-    'the haproxy that runs this file now is stopped and switched off once ours serves; connections that it has may end',
+    'files that it refers to, such as certificates, are also watched; a renewal hook must run `systemctl reload trellis-lb`, and must not reload or restart haproxy.service',
+    "the haproxy that currently runs this file is stopped and disabled once Trellis's haproxy is ready; its open connections may be dropped",
   ];
   return { deeds, warnings };
 }

@@ -8,7 +8,7 @@ import type { NodeOfSites, Standing } from '../../certificates/standing.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { CertificateRow } from './site-answers.ts';
 
-const beingOrdered = 'it is being ordered';
+const beingOrdered = 'the order is in progress';
 
 /** Returns the row of each certificate, by certificate ID. */
 export function certificateRows(
@@ -49,11 +49,11 @@ function orderedState({ best, last }: Standing, nowMs: number): State {
 }
 
 function uploadedState({ best }: Standing, settings: SiteSettings, nowMs: number): State {
-  if (best === null) return { state: 'missing', reason: 'no host that answers has it' };
+  if (best === null) return { state: 'missing', reason: 'no reachable host has the certificate' };
   if (!isAsWanted(best, settings))
     return {
       state: 'missing',
-      reason: 'no host that answers has it, and another one of this name is in force',
+      reason: 'no reachable host has the certificate, and a different one with this name is active',
     };
   return { state: best.untilMs <= nowMs ? 'expired' : 'valid', reason: null };
 }

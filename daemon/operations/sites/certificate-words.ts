@@ -9,15 +9,15 @@ export function certificateWords(
   nowMs: number,
 ): string {
   const span = (iso: string): string => spanWords(Math.abs(Date.parse(iso) - nowMs));
-  const again = next === null || Date.parse(next) <= nowMs ? '' : `; next try in ${span(next)}`;
+  const again = next === null || Date.parse(next) <= nowMs ? '' : `; next attempt in ${span(next)}`;
   if (from === null || until === null)
     return `none${state === 'missing' ? '' : ' yet'}: ${reason}${again}`;
-  const life = state === 'expired' ? `ran out ${span(until)} ago` : `valid for ${span(until)} more`;
+  const life = state === 'expired' ? `expired ${span(until)} ago` : `expires in ${span(until)}`;
   const held = `${life}, issued ${span(from)} ago${issuer === null || issuer === '' ? '' : ` by ${issuer}`}`;
   if (reason !== null)
-    return `${held}; ${state === 'missing' ? '' : 'not renewed: '}${reason}${again}`;
+    return `${held}; ${state === 'missing' ? '' : 'renewal pending: '}${reason}${again}`;
   if (next === null) return held;
-  return `${held}; ${Date.parse(next) <= nowMs ? 'being renewed' : `renewed in ${span(next)}`}`;
+  return `${held}; ${Date.parse(next) <= nowMs ? 'renewal in progress' : `renews in ${span(next)}`}`;
 }
 
 function spanWords(ms: number): string {

@@ -58,7 +58,7 @@ export function certificateOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'cert',
       command: 'ls',
-      summary: 'list certificates: until when they hold, who has them, and why one is missing',
+      summary: 'List certificates with their expiry, hosts and problems',
       access: 'viewer',
       privilege: 'none',
       isMutation: false,
@@ -71,7 +71,7 @@ export function certificateOperations(tools: HostTools): readonly Operation[] {
     define({
       ...changing,
       command: 'put',
-      summary: 'upload a certificate with its key, or replace one',
+      summary: 'Upload or replace a certificate and its private key',
       params: params({
         ...envParam,
         name: nameSchema,
@@ -84,14 +84,14 @@ export function certificateOperations(tools: HostTools): readonly Operation[] {
     define({
       ...changing,
       command: 'rm',
-      summary: 'remove an uploaded certificate that no site uses',
+      summary: 'Remove an uploaded certificate that no site uses',
       params: params({ ...editParams, name: z.string().min(1).max(300) }),
       run: remove,
     }),
     define({
       ...changing,
       command: 'renew',
-      summary: 'order the certificate of a domain now',
+      summary: 'Order a new certificate for a domain now',
       params: params({ ...envParam, name: z.string().min(1).max(300), timeoutMs: timeoutMsParam }),
       run: (context, given) => renew(context, tools, given),
     }),
@@ -113,9 +113,9 @@ async function put(
   const { name } = given;
   const known = Object.keys(node.envView().siteSettings?.certificates ?? {});
   if (reserved.includes(name))
-    throw invalid(`a certificate cannot be called ${name}, which means something else in \`tls\``);
+    throw invalid(`a certificate cannot be named ${name}, which is a reserved value of \`tls\``);
   if (!known.includes(name) && known.length >= uploadedMax)
-    throw invalid(`there are ${uploadedMax} uploaded certificates already`);
+    throw invalid(`the limit of ${uploadedMax} uploaded certificates has been reached`);
   const id = certificateId(name, '');
   const read = usable(`${given.chain}\n${given.key}`, context.clock.wallMs());
   const lost =
@@ -124,7 +124,7 @@ async function put(
       ?.domains.filter((domain) => !covers(read.names, domain)) ?? [];
   if (lost.length > 0)
     throw invalid(
-      `certificate ${name} serves ${listed(lost)}, and this one is for ${listed(read.names)}`,
+      `certificate ${name} is used for ${listed(lost)}, but the new one covers only ${listed(read.names)}`,
     );
   const edit = {
     message: `put certificate ${name}`,
@@ -138,7 +138,7 @@ async function put(
   const certificate = await inForce(context, id, given.timeoutMs);
   const warnings = read.lacksChain
     ? [
-        'it comes without the certificates of its issuer, and many programs will refuse it: upload the full chain',
+        "the upload does not include the issuer's intermediate certificates, so many clients will reject it: upload the full chain",
       ]
     : [];
   return { ...receipt, warnings, certificate };
@@ -146,11 +146,10 @@ async function put(
 
 function usable(text: string, nowMs: number): SiteCertificate {
   const read = readCertificate(text);
-  if ('fault' in read) throw invalid(`the certificate is of no use: ${read.fault}`);
-  if (read.untilMs <= nowMs)
-    throw invalid(`the certificate has run out at ${dateWords(read.untilMs)}`);
+  if ('fault' in read) throw invalid(`the certificate cannot be used: ${read.fault}`);
+  if (read.untilMs <= nowMs) throw invalid(`the certificate expired at ${dateWords(read.untilMs)}`);
   if (read.fromMs > nowMs + earlyMsMax)
-    throw invalid(`the certificate holds only from ${dateWords(read.fromMs)}`);
+    throw invalid(`the certificate is not valid until ${dateWords(read.fromMs)}`);
   return read;
 }
 
@@ -168,9 +167,9 @@ function inForce(
     },
     timedOut: () =>
       new ClusterError('TIMED_OUT', {
-        what: 'giving the certificate to the balancers',
+        what: 'distributing the certificate to the load balancers',
         seconds: roundedSeconds(timeoutMs),
-        todo: 'it goes on by itself; look with `trellis cert ls` and `trellis lb show`',
+        todo: 'it continues in the background; run `trellis cert ls` and `trellis lb show` to check its progress',
       }),
   });
 }
@@ -181,8 +180,8 @@ function remove(context: OperationContext, given: EditOptions & Named): Promise<
   const { sites, siteSettings } = node.envView();
   if (needsOf(node.committedPlan()?.inputs).has(certificateId('acme', name)))
     throw new ClusterError('CONFLICT', {
-      reason: `the certificate of ${name} is ordered for a site`,
-      todo: 'give the site `tls: off`, or remove it',
+      reason: `the certificate for ${name} is ordered automatically for a site`,
+      todo: 'set `tls: off` on the site, or remove the site',
     });
   if (!Object.hasOwn(siteSettings?.certificates ?? {}, name))
     throw new ClusterError('NOT_FOUND', { kind: 'certificate', name, list: 'trellis cert ls' });
@@ -190,10 +189,10 @@ function remove(context: OperationContext, given: EditOptions & Named): Promise<
   if (users.length > 0)
     throw new ClusterError('CONFLICT', {
       reason: `certificate ${name} is used by ${listed(users)}`,
-      todo: 'give those sites another one first',
+      todo: 'assign another certificate to those sites first',
     });
   const puts = [{ object: 'settings' as const, pointer: certificatePointer(name), value: null }];
-  const deeds = [`remove certificate ${name}; hosts delete its key an hour later`];
+  const deeds = [`remove certificate ${name}; hosts delete its key after one hour`];
   return editAndPlan(
     context,
     { ...given, deeds, noPlan: true },
@@ -215,12 +214,12 @@ async function renew(
   const need = needsOf(node.committedPlan()?.inputs).get(id);
   if (need === undefined)
     throw new ClusterError('NOT_FOUND', {
-      kind: 'ordered certificate',
+      kind: 'ACME certificate',
       name,
       list: 'trellis cert ls',
     });
   if (need.hosts.includes(node.self.host)) {
-    context.progress(`renewing the certificate of ${name}`);
+    context.progress(`renewing the certificate for ${name}`);
     await tools.certificates().renew(id);
     return await inForce(context, id, given.timeoutMs);
   }
@@ -229,8 +228,8 @@ async function renew(
     .find((host) => need.hosts.includes(host.id) && host.liveness === 'alive');
   if (balancer === undefined)
     throw new ClusterError('CONFLICT', {
-      reason: `no balancer of ${name} answers`,
-      todo: 'look with `trellis lb show`',
+      reason: `no load balancer for ${name} is online`,
+      todo: 'run `trellis lb show` for details',
     });
   const call = { group: 'cert', command: 'renew', params: { name, timeoutMs: given.timeoutMs } };
   return (await runOn(context, balancer, call)) as CertificateRow;

@@ -5,18 +5,18 @@
 import type { NameInDns } from './site-answers.ts';
 
 export function dnsWords({ name, leadsTo, isRight, records }: NameInDns): string {
-  if (isRight) return `${name} leads to ${leadsTo?.join(', ')}`;
+  if (isRight) return `${name} resolves to ${leadsTo?.join(', ')}`;
   const now =
     leadsTo === null
-      ? `No name server answers here for ${name}`
+      ? `No DNS server responded for ${name}`
       : leadsTo.length === 0
-        ? `${name} leads nowhere yet`
-        : `${name} leads to ${leadsTo.join(', ')}, which is not known as the address of its balancers`;
+        ? `${name} does not resolve yet`
+        : `${name} resolves to ${leadsTo.join(', ')}, which is not a known address of its load balancers`;
   if (records.length === 0) return now;
   const behind = records.filter(({ isPrivate }) => isPrivate).map(({ host }) => host);
   const more =
     behind.length === 0
       ? ''
-      : `; for visitors from the internet take the public address of ${behind.join(', ')} instead`;
-  return `${now}. Records to set: ${records.map(({ type, value }) => `${type} ${value}`).join(', ')}${more}`;
+      : `; for clients on the internet, use the public address of ${behind.join(', ')} instead`;
+  return `${now}. Set these DNS records: ${records.map(({ type, value }) => `${type} ${value}`).join(', ')}${more}`;
 }

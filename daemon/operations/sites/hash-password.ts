@@ -12,7 +12,7 @@ const passwordBytesMax = 72;
 export const hashPasswordOperation = define({
   group: 'site',
   command: 'hash-password',
-  summary: 'hash a password for the basic authentication of a site',
+  summary: "Hash a password for a site's basic authentication",
   access: 'operator',
   isMutation: false,
   privilege: 'none',
@@ -24,7 +24,7 @@ export const hashPasswordOperation = define({
       .regex(/^\P{Cc}+$/u, 'must be one line of text')
       .refine(
         (text) => Buffer.byteLength(text) <= passwordBytesMax,
-        `must have at most ${passwordBytesMax} bytes`,
+        `must be at most ${passwordBytesMax} bytes long`,
       ),
   }),
   run: async (_context, { user, password }) => ({

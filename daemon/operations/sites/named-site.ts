@@ -8,7 +8,7 @@ export function siteName(typed: string): string {
   const read = readSiteName(typed);
   if ('name' in read) return read.name;
   throw new ClusterError('INVALID', {
-    reason: `the name of a site ${read.fault}; not ${JSON.stringify(typed.slice(0, 100))}`,
+    reason: `a site name ${read.fault}; got ${JSON.stringify(typed.slice(0, 100))}`,
   });
 }
 

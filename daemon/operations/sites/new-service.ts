@@ -45,7 +45,8 @@ export async function newService(
   const health = wish.health ?? labels['trellis.health'];
   // Run a single instance if the image has volumes, because instances on different hosts would each have separate data.
   const count = wish.count ?? (volumes.length > 0 ? 1 : null);
-  const forData = wish.count === undefined ? `, since the image keeps data in ${volumes[0]}` : '';
+  const forData =
+    wish.count === undefined ? `, because the image stores data in ${volumes[0]}` : '';
   return {
     fields: {
       role,
@@ -56,7 +57,7 @@ export async function newService(
       ...(wish.environment === undefined ? {} : { env: wish.environment }),
     },
     portWords: `port ${port}${why}`,
-    placeWords: `${count === null ? 'one on each' : `${count} in all${forData}`}, role ${role}`,
+    placeWords: `${count === null ? 'one per host' : `${count} in total${forData}`}, role ${role}`,
   };
 }
 
@@ -70,7 +71,7 @@ async function hintsOf(
   try {
     const local = (await context.runtime?.imageHints(image)) ?? null;
     if (local !== null || held !== undefined || port !== undefined) return local ?? bare;
-    context.progress(`fetching ${image}, to read what it says of itself`);
+    context.progress(`pulling ${image} to read its metadata`);
     await pushImage(context, image, { mayPull: true });
     return (await context.runtime?.imageHints(image)) ?? bare;
   } catch (error) {
@@ -85,19 +86,19 @@ function portOf(
 ): { port: number; why: string } {
   const said = port ?? labels['trellis.port'];
   if (said !== undefined && /^\d{1,5}$/.test(said))
-    return { port: Number(said), why: port === undefined ? ' (as a label of the image says)' : '' };
+    return { port: Number(said), why: port === undefined ? ' (from an image label)' : '' };
   const tcp = ports.filter((one) => one.endsWith('/tcp')).map((one) => Number.parseInt(one, 10));
   const usual = usualPorts.filter((one) => tcp.includes(one));
   if (port === undefined && tcp.length === 1)
-    return { port: tcp[0]!, why: ' (the only one that the image names)' };
+    return { port: tcp[0]!, why: ' (the only one that the image exposes)' };
   if (port === undefined && usual.length === 1)
-    return { port: usual[0]!, why: ` (of ${tcp.join(', ')}, which the image names)` };
+    return { port: usual[0]!, why: ` (the image exposes ${tcp.join(', ')})` };
   const has =
     port !== undefined
-      ? `${port} is no number`
-      : `${image} names ${tcp.length === 0 ? 'no port' : `the ports ${tcp.join(', ')}`}`;
+      ? `${port} is not a number`
+      : `${image} exposes ${tcp.length === 0 ? 'no ports' : `ports ${tcp.join(', ')}`}`;
   throw new ClusterError('USAGE', {
-    reason: `${has}: say with --port on which one the program listens`,
+    reason: `${has}: use --port to specify the port that the container listens on`,
     command: 'site add',
   });
 }
@@ -112,8 +113,8 @@ function roleOf(node: NodeApi, preferred: string | undefined): string {
   if (role !== undefined) return role;
   const reason =
     all.length === 0
-      ? 'no host has a role: give one with `trellis role add web`'
-      : `say with --role which hosts are to run it: ${all.join(', ')}`;
+      ? 'no host has a role: assign one with `trellis role add web`'
+      : `use --role to choose the hosts that run the service: ${all.join(', ')}`;
   throw new ClusterError('USAGE', { reason, command: 'site add' });
 }
 
@@ -140,7 +141,7 @@ export function serviceNameFor(site: string, isTaken: (name: string) => boolean)
   const name = names.find((one) => labelPattern.test(one) && /^[a-z]/.test(one) && !isTaken(one));
   if (name !== undefined) return name;
   throw new ClusterError('USAGE', {
-    reason: 'say with --service what its new service is called',
+    reason: "use --service to name the site's new service",
     command: 'site add',
   });
 }

@@ -53,7 +53,7 @@ function uncovered(node: NodeApi, sites: readonly ResolvedSite[]): readonly stri
     return domain === undefined
       ? []
       : [
-          `site ${one.site.name}: certificate ${one.tls} is for ${names.join(', ')}, and not for ${domain}`,
+          `site ${one.site.name}: certificate ${one.tls} covers ${names.join(', ')}, but not ${domain}`,
         ];
   });
 }
@@ -80,7 +80,7 @@ async function refusedLines(
     ...new Set(
       refusals.map(
         ({ site, reason }) =>
-          `haproxy refuses the include of ${site === null ? 'a site' : `site ${site}`}: ${reason}`,
+          `haproxy rejects the included lines of ${site === null ? 'a site' : `site ${site}`}: ${reason}`,
       ),
     ),
   ];
