@@ -1,4 +1,4 @@
-/** Findings about work that does not get where the plan has it, and about hosts with more than they can carry. Pure. */
+/** Findings for instances that cannot move to their planned host, and for overbooked hosts. */
 import { instanceName, line, plain, ranks, things } from '../../live/findings-draft.ts';
 import type { Draft } from '../../live/findings-draft.ts';
 import { leftWords, todosOf, waitsForWindow } from '../hosts/left-work.ts';
@@ -28,12 +28,15 @@ export function moveFindings({ moves, drained, overbooked }: Situation): readonl
   ];
 }
 
-/** Work that may never move is no trouble, and neither is a drain that makes headway. */
+/**
+ * Creates a finding for a blocked drain. A drain that is making progress, or whose remaining instances can never move,
+ * is not a problem.
+ */
 function drainFinding({ host: { name }, isDone, left }: DrainedHost): Draft[] {
   const held = left.filter(({ stays, todo }) => todo !== undefined || (stays && !isDone));
   if (held.length === 0) return [];
   const todos = todosOf(held);
-  // Beside work that is on its way, only a window is a reason to speak.
+  // If no action is required, report the drain only when it is waiting for a maintenance window.
   if (todos.length === 0 && !held.some(waitsForWindow)) return [];
   return [
     {

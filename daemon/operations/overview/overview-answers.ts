@@ -1,6 +1,6 @@
 /**
- * Shapes of the answers about the cluster as a whole, its alerts and its events: types only, shared with the client's views.
- * A contract: add fields, never change or drop one.
+ * Response types for cluster status, alerts and events, shared with the CLI. These types are public API: add fields,
+ * but never change or remove one.
  */
 import type { EventEntry } from '../../node-api.ts';
 import type { ExclusiveRow, QuorumAnswer } from '../leases/lease-answers.ts';
@@ -10,12 +10,12 @@ import type { ServiceRow } from '../services/service-answers.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 
 export interface AlertAckAnswer extends EditAnswer {
-  /** Ids of the alerts. */
+  /** The IDs of the acknowledged alerts and findings. */
   readonly acknowledged: readonly string[];
 }
 
 export interface StatusAnswer {
-  /** Nothing differs. */
+  /** Whether the cluster matches its desired state. */
   readonly ok: boolean;
   readonly cluster: string;
   readonly env: string;
@@ -26,26 +26,38 @@ export interface StatusAnswer {
     readonly spare: boolean;
   }[];
   readonly conflicts: number;
-  /** Parts of the documents that cannot be used. */
+  /** Descriptions of invalid parts of the configuration, which are ignored. */
   readonly problems: readonly string[];
   readonly alarms: readonly EventRow[];
-  /** Alerts that are not over, acknowledged or not. */
+  /** All active alerts, including acknowledged ones. */
   readonly alerts: readonly AlertRow[];
-  /** Exclusive services that should run. */
+  /** The exclusive services that should be running. */
   readonly exclusive: readonly ExclusiveRow[];
   readonly quorum: QuorumAnswer;
   readonly unplaceable: readonly string[];
-  /** Inputs of the plan have changed since it was committed. */
+  /** Whether the configuration or the hosts have changed since the plan was committed. */
   readonly planIsStale: boolean;
-  /** One line for each difference. */
+  /** One line for each difference between the desired and the actual state. */
   readonly differences: readonly string[];
-  /** One line for each storage of which files were set aside, which is no difference. Absent: none, or an earlier release. */
+  /**
+   * One line for each storage that has quarantined data. This does not affect `ok`. Omitted if there is none, and by
+   * older releases.
+   */
   readonly setAside?: readonly string[];
-  /** One line for each long copy in progress, and for each failover whose previous primary is away. Absent: none, or an earlier release. */
+  /**
+   * One line for each long copy in progress, and for each failover whose previous primary is still offline. Omitted if
+   * there is none, and by older releases.
+   */
   readonly replication?: readonly string[];
-  /** One line for each drained host on which something stays, or that may have been forgotten. Absent: none, or an earlier release. */
+  /**
+   * One line for each drained host that still runs instances or has been drained for a long time. Omitted if there is
+   * none, and by older releases.
+   */
   readonly drains?: readonly string[];
-  /** One line for each move that waits for a window, and for each overbooked host. Absent: none, or an earlier release. */
+  /**
+   * One line for each move that is waiting for a maintenance window, and for each overbooked host. Omitted if there is
+   * none, and by older releases.
+   */
   readonly placing?: readonly string[];
 }
 
@@ -59,21 +71,21 @@ export interface EventRow {
   readonly details?: EventEntry['details'];
 }
 
-/** Something that happened at a moment: `cluster/moment`. */
+/** One entry in the timeline that `cluster/moment` returns. */
 export interface MomentRow {
   readonly at: string;
-  /** An event of a host, an edit of an operator, or the end of an instance's program. */
+  /** The type of entry: a host event, a configuration change (`edit`) or a container exit (`end`). */
   readonly what: 'event' | 'edit' | 'end';
-  /** Null: it was changed for all. */
+  /** The host, or null for a configuration change, which applies to all hosts. */
   readonly host: string | null;
   readonly severity: EventEntry['severity'];
   readonly text: string;
-  /** Of an event. */
+  /** The event kind. Present only for events. */
   readonly kind?: string;
-  /** Of an edit. */
+  /** The operator who made the change. Present only for configuration changes. */
   readonly operator?: string;
   readonly hash?: string;
-  /** Of an end. */
+  /** The instance that exited. Present only for container exits. */
   readonly instance?: string;
   readonly exitCode?: number | null;
 }
@@ -81,23 +93,23 @@ export interface MomentRow {
 export interface MomentAnswer {
   readonly from: string;
   readonly until: string;
-  /** Oldest first. */
+  /** The timeline entries, oldest first. */
   readonly rows: readonly MomentRow[];
-  /** Rows that are missing, farther from the moment than those that are here. */
+  /** The number of entries omitted because of the row limit. */
   readonly leftOut: number;
-  /** Of these hosts only the last end of each instance is known. */
+  /** Hosts that did not respond. For these, only the last exit of each instance is included. */
   readonly unheard: readonly UnheardHost[];
 }
 
-/** As `GET /api/v1/events` sends it: the entry as it is kept, and what `EventRow` has besides. */
+/** An event as streamed by `GET /api/v1/events`. */
 export interface FollowedEvent {
-  /** Id of the host. */
+  /** The ID of the host that emitted the event. */
   readonly host: string;
   readonly hostName: string;
   readonly seq: number;
-  /** Milliseconds since 1970, by the clock of that host. */
+  /** The Unix time in milliseconds, according to that host's clock. */
   readonly atWallMs: number;
-  /** The same as ISO 8601. */
+  /** The event time in ISO 8601 format. */
   readonly at: string;
   readonly kind: string;
   readonly severity: EventEntry['severity'];
@@ -106,18 +118,18 @@ export interface FollowedEvent {
 }
 
 export interface AlertRow {
-  /** '<kind>:<subject>'; what `alert ack` takes. */
+  /** The alert ID, in the form '<kind>:<subject>'. Pass it to `alert ack`. */
   readonly id: string;
   readonly kind: string;
   readonly severity: 'warn' | 'alarm';
   readonly subject: string;
   readonly text: string;
-  /** The next step for a person. */
+  /** The recommended next step for the operator. */
   readonly todo: string;
-  /** ISO 8601, of the earliest host that reported it. */
+  /** When the alert was first raised on any host (ISO 8601). */
   readonly since: string;
-  /** Hosts that report it. */
+  /** The hosts that report the alert. */
   readonly reportedBy: readonly string[];
-  /** Null: nobody has seen it yet. */
+  /** Who acknowledged the alert and when, or null if it is unacknowledged. */
   readonly acknowledged: { readonly at: string; readonly operator: string | null } | null;
 }

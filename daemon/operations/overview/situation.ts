@@ -1,4 +1,7 @@
-/** The environment as this host knows it now, worked out once for all who tell of it: `status`, the findings and the live stream. */
+/**
+ * Collects this host's current view of the environment. It is computed once and shared by `status`, the findings and
+ * the live stream.
+ */
 import type { ClusterError } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
@@ -42,47 +45,56 @@ import { silentAlertKind, silentSince } from '../hosts/silence.ts';
 import { withRefusals } from '../leases/untaken.ts';
 import { withoutVoters } from '../leases/voterless.ts';
 
-/** An alarm among the events is over when it is written: it counts as a difference only while it is new. Alerts last. */
+/**
+ * How long an alarm event affects the status. Unlike an alert, an event has no end, so it counts only while it is
+ * recent.
+ */
 const alarmFreshMs = 60_000;
 
 export interface Situation {
   readonly cluster: string;
   readonly env: string;
   readonly self: string;
-  /** Why this host is out of the cluster; then it hears nobody, and says nothing of others. Null: it is a member. */
+  /**
+   * Why this host was removed from the cluster, or null if it is a member. A removed host has no information about
+   * other hosts.
+   */
   readonly removed: ClusterError | null;
   readonly world: LeaseWorld;
   readonly events: readonly EventRow[];
   readonly services: readonly ServiceStanding[];
-  /** Of hosts that answer, as `ps` lists them. */
+  /** The instances on reachable hosts, as `ps` lists them. */
   readonly instances: readonly InstanceRow[];
-  /** Services that are in no plan yet. */
+  /** The names of services that have not been planned yet. */
   readonly unplanned: ReadonlySet<string>;
-  /** By exclusive service: the dead host that held its lease last. */
+  /** For each exclusive service whose lease was last held by a dead host, the name of that host. */
   readonly lost: ReadonlyMap<string, string>;
-  /** Services that no other host takes over, since their places or files are bound to their hosts. Empty while no host is dead. */
+  /**
+   * Services that cannot fail over, because their placement or data ties them to their hosts. Empty while no host is
+   * dead.
+   */
   readonly bound: ReadonlySet<string>;
-  /** Names of hosts that the plan has work for. */
+  /** The names of hosts that have instances in the plan. */
   readonly homes: ReadonlySet<string>;
-  /** By storage of which nobody else has a copy: the dead host that should have one. */
+  /** For each storage whose replicas are all on dead hosts, the name of one of those hosts. */
   readonly uncopied: ReadonlyMap<string, string>;
   readonly lostOriginals: readonly LostOriginal[];
-  /** Titles of leases by their names. */
+  /** The display name of each lease. */
   readonly titles: ReadonlyMap<string, string>;
-  /** Titles of leases that no host takes by itself, since an operator has frozen them. */
+  /** The display names of frozen leases, which no host acquires automatically. */
   readonly frozen: ReadonlySet<string>;
-  /** Of all hosts, also of those that are not heard. */
+  /** The instances on all hosts, including unreachable ones. */
   readonly everywhere: readonly InstanceRow[];
-  /** Instances that run and are not wanted there. */
+  /** Instances that are running on a host where they should not be. */
   readonly extra: readonly InstanceRow[];
   readonly hosts: readonly HostRow[];
-  /** By name of the host, ISO 8601. */
+  /** When each unreachable host was last seen (ISO 8601), by host name. */
   readonly silentSince: ReadonlyMap<string, string>;
   readonly roles: readonly RoleRow[];
-  /** Of the events, those that are still so. */
+  /** Recent alarm events whose cause has not been resolved. */
   readonly alarms: readonly EventRow[];
   readonly alerts: readonly AlertRow[];
-  /** Ids of alerts that no host has raised yet, so that nobody knows since when they last. */
+  /** The IDs of alerts that no host has raised yet, so their start time is unknown. */
   readonly unraised: ReadonlySet<string>;
   readonly exclusive: readonly ExclusiveRow[];
   readonly unheldStorage: readonly string[];
@@ -92,16 +104,19 @@ export interface Situation {
   readonly conflicts: readonly ConflictRow[];
   readonly planIsStale: boolean;
   readonly drained: readonly DrainedHost[];
-  /** See `StatusAnswer`. */
+  /** Status lines about drained hosts. */
   readonly drains: readonly string[];
   readonly moves: readonly WaitingMove[];
   readonly overbooked: readonly Overbooked[];
   readonly stepsWaiting: number;
-  /** By id of an alert or finding. */
+  /** Looks up the acknowledgement of an alert or finding. */
   acknowledgement(id: string): Acknowledgement | null;
 }
 
-/** `memory`: of whoever looks again and again; ages of instances are not those of now then. */
+/**
+ * Builds the current view of the environment. Callers that poll can pass `memory` to reuse rows, at the cost of stale
+ * instance ages.
+ */
 export function situationOf(
   node: NodeApi,
   nowWallMs: number,
@@ -123,7 +138,7 @@ export function situationOf(
   };
   if (removed !== null) return { ...nothing, ...around, removed };
   const guarded = guardedServices(world);
-  // One look for a service and for its instances: they are shown side by side.
+  // Compute the instance rows once, so that services and their instances are consistent with each other.
   const everywhere = instanceRows(node, { guarded, memory, all: true });
   const instances = everywhere.filter(isHeardOf(node, guarded));
   const services = withoutVoters(
@@ -208,7 +223,7 @@ const nothing: Omit<
   stepsWaiting: 0,
 };
 
-/** Asked at every look, and the same for as long as the plan is. */
+/** Caches the overbooked hosts of each plan, because they are needed on every poll. */
 const overbookedBy = new WeakMap<CommittedPlan, readonly Overbooked[]>();
 
 function overbookedIn(committed: CommittedPlan): readonly Overbooked[] {
@@ -232,7 +247,9 @@ function placingIn(
   };
 }
 
-/** One that leaves is on its way, and nobody has to do anything. */
+/**
+ * Returns the instances that should not be running. Draining instances are left out, because they stop without help.
+ */
 function unwanted(node: NodeApi, instances: readonly InstanceRow[]): readonly InstanceRow[] {
   return extraInstances(node, instances).filter(({ isLeaving }) => isLeaving !== true);
 }
@@ -246,7 +263,7 @@ function unplannedIn(node: NodeApi): ReadonlySet<string> {
   );
 }
 
-/** A lease goes to another host when the time of its holder is over: until then nobody else has it. */
+/** Finds exclusive services whose lease holder is dead. No other host can acquire such a lease until it expires. */
 function lostWith(node: NodeApi): ReadonlyMap<string, string> {
   const dead = new Map(
     node.hosts().flatMap(({ id, name, liveness }) => (liveness === 'dead' ? [[id, name]] : [])),
@@ -279,7 +296,7 @@ function homesIn(node: NodeApi): ReadonlySet<string> {
   return new Set([...hosts].flatMap((host) => names.get(host) ?? []));
 }
 
-/** Where a host that answers could have a copy and has none, the trouble is another. */
+/** Finds storage that has no replica only because the replica hosts are dead. */
 function uncopiedBy(node: NodeApi, alerts: readonly AlertRow[]): ReadonlyMap<string, string> {
   if (!alerts.some(({ kind }) => kind === 'no-copy')) return new Map();
   const dead = new Set(
@@ -318,7 +335,7 @@ function alarmsIn(
   );
 }
 
-/** Of a lease whose service or storage is gone since. */
+/** Whether the event is about a lease whose service or storage has since been deleted. */
 function isOfDeleted({ details }: EventRow, { subjects }: LeaseWorld): boolean {
   const lease = details?.['lease'];
   if (typeof lease !== 'string' || !/^(service|storage)\//.test(lease)) return false;

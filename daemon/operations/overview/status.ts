@@ -1,4 +1,4 @@
-/** `trellis status`: the cluster against its desired state, from what this host knows now. Asks nobody, so it is quick. */
+/** `trellis status`: compares the cluster with its desired state. It uses only local data, so it responds quickly. */
 import { z } from 'zod';
 import { storageProgress } from '../../alerts/storage.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
@@ -26,7 +26,7 @@ export const statusOperations: readonly Operation[] = [
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
-    // `all` and `redundancy` only change what people are shown; the answer is always whole.
+    // `all` and `redundancy` affect only the CLI's text output. The response is always complete.
     params: params({
       ...envParam,
       all: z.boolean().optional(),
@@ -86,7 +86,10 @@ function storageRemarks({ world }: Situation): Pick<StatusAnswer, 'setAside' | '
   };
 }
 
-/** Moves away from drained hosts are told with their drain. */
+/**
+ * Returns status lines for waiting moves and overbooked hosts. Moves off drained hosts are reported with the drain
+ * instead.
+ */
 function placingRemarks({ moves, drained, overbooked }: Situation): readonly string[] {
   const hosts = new Set(drained.map(({ host }) => host.name));
   return [
@@ -97,7 +100,10 @@ function placingRemarks({ moves, drained, overbooked }: Situation): readonly str
   ];
 }
 
-/** An instance that waits for its successor is wanted where it is, and a failing successor counts also when it does not run. */
+/**
+ * Reports instances that run on the wrong host. For an instance that is being moved, explains what the move is waiting
+ * for.
+ */
 function instanceDifferences({ extra, moves }: Situation): readonly Difference[] {
   const texts = new Map(
     extra.map(({ instance, host }) => {
@@ -113,9 +119,12 @@ function instanceDifferences({ extra, moves }: Situation): readonly Difference[]
   return [...texts].map(([place, text]) => about('instance', place, text));
 }
 
-/** A thing of the cluster that is not as desired. */
+/** A reference to a cluster object that a difference or finding is about. */
 export interface Thing {
-  /** 'service', 'instance', 'host', 'role', 'storage', 'conflict', 'problem', 'event', 'alert', 'voters', 'plan'. */
+  /**
+   * The object type: 'service', 'instance', 'host', 'role', 'storage', 'conflict', 'problem', 'event', 'alert',
+   * 'voters' or 'plan'.
+   */
   readonly kind: string;
   readonly name: string;
 }
@@ -125,7 +134,10 @@ export interface Difference {
   readonly about: readonly Thing[];
 }
 
-/** People are told of all of these, or something is kept from them: see `live/findings.ts`. */
+/**
+ * Lists every difference between the desired and the actual state. Each one must also be covered by a finding (see
+ * `live/findings.ts`).
+ */
 export function differencesIn(seen: Situation): readonly Difference[] {
   const { removed, env } = seen;
   if (removed !== null)
@@ -153,7 +165,7 @@ export function differencesIn(seen: Situation): readonly Difference[] {
       ),
     ),
     ...quorumDifferences(seen.quorum, seen.exclusive.length, env),
-    // Services are told of above, whether somebody has seen it or not.
+    // Service alerts are skipped, because unhealthy services are listed above even when acknowledged.
     ...seen.alerts
       .filter((alert) => alert.acknowledged === null && alert.kind !== serviceAlertKind)
       .map(alertDifference),
@@ -167,7 +179,7 @@ function about(kind: string, name: string, text: string): Difference {
   return { text, about: [{ kind, name }] };
 }
 
-/** One line for a service that is not as desired: how many of its instances run or are healthy, and why. */
+/** Formats the status line of an unhealthy service, with its instance counts and the cause. */
 function serviceDifference(row: ServiceRow): string {
   const { running, desired, healthy, cause } = row;
   if (row.condition === 'stopping') return `service ${row.name}: ${cause ?? runText(row)}`;
@@ -207,7 +219,7 @@ function alarmDifference({ host, seq, text }: EventRow): Difference {
   return about('event', `${host}/${seq}`, `alarm on ${host}: ${text}`);
 }
 
-/** Leases that nobody holds, unless it is said already why what runs under them does not start. */
+/** Returns the exclusive services without a lease holder whose failure is not already explained in their own status. */
 function unexplained(
   exclusive: readonly ExclusiveRow[],
   services: readonly ServiceRow[],
@@ -221,7 +233,7 @@ function holderDifference({ service, lease }: ExclusiveRow): Difference {
   return about('service', service, text);
 }
 
-/** Said once, and only where it matters: without exclusive work nobody needs voters. */
+/** Reports a lost quorum, but only if there are exclusive services that need it. */
 function quorumDifferences(quorum: QuorumAnswer, exclusive: number, env: string): Difference[] {
   if (exclusive === 0 || quorum.mode === 'none' || quorum.hasQuorum) return [];
   return [about('voters', env, `voters: ${quorum.ifOneMoreGoes}`)];

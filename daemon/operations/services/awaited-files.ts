@@ -1,4 +1,4 @@
-/** Files that work waits for: their host does not answer, and no other one may go on with what it has. */
+/** Finds services that cannot start because their latest data is on an unreachable host. */
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -10,18 +10,21 @@ import { copiesOf } from '../storage/storage-copies.ts';
 import type { CopyOn } from '../storage/storage-copies.ts';
 
 export interface AwaitedFiles {
-  /** Null: they are in a volume of its image. */
+  /** The name of the storage, or null if the data is in an anonymous volume of the image. */
   readonly storage: string | null;
   readonly path: string;
-  /** Has the newest of them, and does not answer. */
+  /** The unreachable host that has the latest data. */
   readonly host: string;
-  /** Of the hosts that answer the one with the newest copy, and how old that is; null: none has any. */
+  /** The reachable host with the most recent replica and a description of its age, or null if there is none. */
   readonly next: { readonly host: string; readonly words: string } | null;
-  /** Copies are made: whoever goes on takes the lease by force. */
+  /** Whether the storage is replicated, so that an operator can force another host to take over. */
   readonly isCopied: boolean;
 }
 
-/** Null: it waits for no files. `home`: where the plan has the instance, for services that have files on several hosts. */
+/**
+ * Returns the data that a service is waiting for, or null if there is none. `home` is the instance's planned host,
+ * which matters when each host has its own data.
+ */
 export function awaitedFiles(
   node: NodeApi,
   service: Service,
@@ -37,9 +40,9 @@ export function awaitedFiles(
   const newest = isOne ? copies[0] : copies.find(({ host }) => host === home?.id);
   if (newest === undefined || newest.isAlive) return null;
   const living = isCopied ? copies.filter(({ isAlive }) => isAlive) : [];
-  // A living host has a copy in sync: the work goes on there as soon as the voters agree.
+  // If a live host has an in-sync replica, the service fails over to it as soon as the lease is granted.
   if (living.some(({ isInSync }) => isInSync)) return null;
-  // After `lease force-active` a live host has the lease, or a later epoch, with or without files.
+  // After `lease force-active`, a live host has the lease or a newer epoch, even if it has no data.
   const holder = node
     .leaseHolders()
     .get(leaseNameOf(node.env, { kind: 'storage', id: storage.id }));
@@ -56,7 +59,7 @@ export function awaitedFiles(
   };
 }
 
-/** Files that the service has written into volumes of its image, on a host that is dead; see `kept-data.ts`. */
+/** Finds data that the service wrote to an anonymous volume on a host that is now dead. */
 function awaitedData(
   node: NodeApi,
   service: Service,
@@ -75,7 +78,7 @@ function awaitedData(
   return null;
 }
 
-/** By name of the service; those that wait for none are left out. */
+/** Returns the data that each blocked service is waiting for, by service name. */
 export function allAwaitedFiles(node: NodeApi): ReadonlyMap<string, AwaitedFiles> {
   const isAnyDead = node.hosts().some(({ liveness }) => liveness === 'dead');
   const services = isAnyDead ? [...node.envView().services.values()] : [];

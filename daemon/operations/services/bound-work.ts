@@ -1,6 +1,6 @@
 /**
- * Work that cannot leave its host, because its files are there alone, in a storage or in volumes of its image: said before something
- * is asked in vain.
+ * Finds services that cannot leave their host because it has the only copy of their data, so that a drain or move can
+ * be refused with a clear reason.
  */
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';
@@ -14,21 +14,21 @@ import { isOfOneHost } from '../../plan/storage-files.ts';
 
 export interface BoundWork {
   readonly role: string;
-  /** Null: in volumes. */
+  /** The storage that contains the data, or null if it is in an anonymous volume. */
   readonly storage: Storage | null;
-  /** For people: where they are. */
+  /** A description of where the data is stored. */
   readonly place: string;
-  /** Names, sorted. */
+  /** The names of the affected services, sorted. */
   readonly services: readonly string[];
 }
 
-/** Storage of one host that a service follows; null: it may be anywhere. */
+/** Returns the single-host storage that a service uses, or null if its storage does not tie it to a host. */
 export function boundStorage(view: Pick<EnvView, 'storage'>, service: Service): Storage | null {
   const storage = service.follows === undefined ? undefined : view.storage.get(service.follows);
   return storage !== undefined && isOfOneHost(storage) ? storage : null;
 }
 
-/** Work that runs on this host now and stays there, whatever is asked of it; what an operator has stopped is in nobody's way. */
+/** Returns the services that are tied to this host by their data. Stopped services are left out. */
 export function boundWorkOn(node: NodeApi, host: HostId): readonly BoundWork[] {
   const view = node.envView();
   const here = new Set(
@@ -39,7 +39,7 @@ export function boundWorkOn(node: NodeApi, host: HostId): readonly BoundWork[] {
   for (const service of view.services.values()) {
     const storage = boundStorage(view, service);
     const path = mayKeepData(service) ? data.get(service.name) : undefined;
-    // A service that runs on every host has its own files on each: none of them would have to move.
+    // A per-host service has separate data on each host, so none of its instances needs to move.
     const isOne = service.count.perRole !== undefined;
     const isHere = service.isEnabled && isOne && here.has(service.id);
     if (!isHere || (storage === null && path === undefined)) continue;
@@ -60,7 +60,7 @@ export function volumeWords(path: string): string {
   return `${path}, a volume of its image`;
 }
 
-/** Where inside services have written on this host, by name; nothing of those that have not. */
+/** Returns the container path of the anonymous volume in which each service has written data on this host. */
 function dataOn(node: NodeApi, host: HostId): ReadonlyMap<string, string> {
   const owner = node.hosts().find(({ id }) => id === host)?.node;
   const fact = owner === undefined ? null : node.fact('docker', owner);
@@ -70,7 +70,7 @@ function dataOn(node: NodeApi, host: HostId): ReadonlyMap<string, string> {
   );
 }
 
-/** Files that instances have written into volumes, as their hosts report them now. */
+/** Collects the anonymous volumes that contain data, as currently reported by the hosts. */
 export function keptDataOf(node: Pick<NodeApi, 'env' | 'hosts' | 'facts'>): KeptData {
   const kept = new KeptData();
   const members = node
@@ -80,7 +80,7 @@ export function keptDataOf(node: Pick<NodeApi, 'env' | 'hosts' | 'facts'>): Kept
   return kept;
 }
 
-/** Storage that a lease is about, or that the services under it follow; null: none. */
+/** Returns the storage that a lease protects or that its services use, or null if there is none. */
 export function storageOfLease(
   view: Pick<EnvView, 'storage' | 'services'>,
   { storage, services }: { readonly storage: string | null; readonly services: readonly string[] },
@@ -89,7 +89,7 @@ export function storageOfLease(
   return view.storage.get(storage ?? followed ?? '') ?? null;
 }
 
-/** How its files could be on other hosts too. Null: they are in a volume. */
+/** Explains how to make the data available on other hosts. `storage` is null for an anonymous volume. */
 export function waysToMove(storage: Pick<Storage, 'name'> | null): string {
   if (storage === null)
     return 'in the file, `follows` and `mounts` put them into a storage, which can be copied to other hosts';
@@ -97,7 +97,7 @@ export function waysToMove(storage: Pick<Storage, 'name'> | null): string {
   return `in the file, \`driver: sync\` with \`exclusive: true\` keeps copies of ${name} on the other hosts, and \`shared: true\` says that all hosts see the same directory`;
 }
 
-/** Throws CONFLICT when something would stay. `partly`: the flag that does all else. */
+/** Throws CONFLICT if a service cannot leave the host. `partly` is the flag that moves only the other services. */
 export function assertNothingBound(
   node: NodeApi,
   host: { readonly id: HostId; readonly name: string },

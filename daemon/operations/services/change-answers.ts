@@ -1,48 +1,56 @@
 /**
- * Shapes of the answers about changes of services that are under way: types only, shared with the client's views.
- * A contract: add fields, never change or drop one.
+ * Response types for rollouts, shared with the CLI. These types are public API: add fields, but never change or remove
+ * one.
  */
 
-/** One place of a service. */
+/** The rollout state of one slot of a service. */
 export interface ChangedSlot {
-  /** 'site-0'. */
+  /** The instance name, such as 'site-0'. */
   readonly instance: string;
   readonly host: string;
   /**
-   * `there`: it is as it is to be. `replacing`: its host replaces it now. `waiting`: it runs as before, until its turn comes. `refused`: the
-   * new version did not serve there. `missing`: nothing serves there.
+   * The state of the slot.
+   * - `there`: it runs the target version.
+   * - `replacing`: its instance is being replaced.
+   * - `waiting`: it runs the old version and is waiting for its rollout step.
+   * - `refused`: the new version did not become ready.
+   * - `missing`: it has no ready instance.
    */
   readonly state: 'there' | 'replacing' | 'waiting' | 'refused' | 'missing';
-  /** As `from` and `to`; null: nothing runs. */
+  /** The running version, in the same form as `from` and `to`, or null if nothing is running. */
   readonly version: string | null;
-  /** Why the new version did not serve there, or why it cannot be tried now; null: nothing is known. */
+  /** Why the new version failed or cannot be started in this slot, or null if no problem is known. */
   readonly why: string | null;
 }
 
 export interface ChangeAnswer {
   readonly service: string;
-  /** 'image demo/site:1 → :2, env LOG_LEVEL'. */
+  /** A summary of what changes, such as 'image demo/site:1 → :2, env LOG_LEVEL'. */
   readonly what: string;
-  /** ':1', or 'the former version' where the image has the same name. */
+  /** The previous version: an image tag such as ':1', or a description if the image name is unchanged. */
   readonly from: string;
   readonly to: string;
   /**
-   * `going`: instances are replaced. `waiting`: none is replaced now, though some are to be. `halted`: the new version did not serve, and
-   * the service is to stay as it is then. `back`: it did not serve, and all instances are as before. `done`: all are as wanted.
+   * The state of the rollout.
+   * - `going`: instances are being replaced.
+   * - `waiting`: it is paused.
+   * - `halted`: the new version failed, and the rollout stopped.
+   * - `back`: the new version failed and was rolled back.
+   * - `done`: it is complete.
    */
   readonly state: 'going' | 'waiting' | 'halted' | 'back' | 'done';
-  /** The change waits because operators want it so: for a window, or in a frozen environment. Absent: it does not. */
+  /** Set when the rollout is paused on purpose, by a maintenance window or a frozen environment. */
   readonly isHeld?: true;
-  /** When an operator made the change, ISO 8601; null: nobody knows any more. */
+  /** When an operator started the rollout (ISO 8601), or null if that is no longer known. */
   readonly since: string | null;
-  /** Host that says whose turn it is; null: none does, or no turn is needed. */
+  /** The host that coordinates the rollout, or null if there is none or none is needed. */
   readonly turnsFrom: string | null;
-  /** In the order of the plan. */
+  /** The state of each slot, in plan order. */
   readonly slots: readonly ChangedSlot[];
-  /** For people: how far it has come, and why it went no further; null: it is done. */
+  /** A description of the rollout's progress and of what is blocking it, or null if it is complete. */
   readonly cause: string | null;
-  /** Next step; null: it goes on by itself. */
+  /** The recommended next step, or null if no action is needed. */
   readonly todo: string | null;
-  /** The command that leads back to the version before; null: there is none. */
+  /** The command that rolls back to the previous version, or null if there is none. */
   readonly back: string | null;
 }

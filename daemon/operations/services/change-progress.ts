@@ -1,6 +1,6 @@
 /**
- * How far changes of services have come, instance by instance, and why one stands still or went back: from the plan in force, and from
- * what hosts say of their instances and turns. What turns are: `daemon/plan/turns.ts`.
+ * Computes the progress of rollouts for each instance, and why one is stalled or was rolled back. The inputs are the
+ * active plan and the status that hosts report. See `daemon/plan/turns.ts` for how rollout steps work.
  */
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { TurnsFact } from '../../../crdt/facts/turns-fact.ts';
@@ -27,10 +27,10 @@ import { isoOf } from '../time-words.ts';
 import type { ChangeAnswer, ChangedSlot } from './change-answers.ts';
 import { changeWords } from './change-state.ts';
 
-/** Edits among which the one that changed a service is looked for. */
+/** The number of recent edits to search for the one that started a rollout. */
 const editsMax = 200;
 
-/** Changes that are under way or went back, by name of the service. Nothing is worked out where there is none. */
+/** Returns the rollouts that are in progress or were rolled back, by service name. */
 export function changesIn(node: NodeApi): ReadonlyMap<string, ChangeAnswer> {
   const shown = (node.committedPlan()?.inputs.changes ?? []).filter(
     ({ isDone, isBack }) => isDone !== true || isBack === true,
@@ -38,7 +38,10 @@ export function changesIn(node: NodeApi): ReadonlyMap<string, ChangeAnswer> {
   return shown.length === 0 ? new Map() : changesOf(node, new Set(shown.map((one) => one.service)));
 }
 
-/** Last changes of these services, complete or not. Services that have not changed since they were made are left out. */
+/**
+ * Returns the latest rollout of each given service, even if it is complete. Services that were never updated are left
+ * out.
+ */
 export function changesOf(
   node: NodeApi,
   services: ReadonlySet<ObjectId>,
@@ -53,7 +56,7 @@ export function changesOf(
     const goal = goals.of(id);
     const service = inputs.services.find((one) => one.id === id);
     if (service?.isEnabled !== true || goal === null || goal.change === null) continue;
-    // A job has no instances to replace: a change counts from its next run.
+    // Jobs have no rollout, because a change takes effect with the next run.
     if (service.run !== undefined) continue;
     found.set(service.name, answerOf(goal, service, places.get(id) ?? [], around));
   }
@@ -62,7 +65,7 @@ export function changesOf(
 
 const sha256 = (bytes: Uint8Array): Uint8Array => systemCrypto.sha256(bytes);
 
-/** Inputs of a plan never change once it is made. */
+/** Caches the rollout targets of each plan. Plan inputs are immutable. */
 const known = new WeakMap<PlanInputs, Goals>();
 
 function goalsOf(inputs: PlanInputs): Goals {
@@ -76,9 +79,9 @@ interface Around {
   readonly inputs: PlanInputs;
   readonly hosts: ReadonlyMap<HostId, HostView>;
   readonly names: ReadonlyMap<string, string>;
-  /** Slots that are replaced now, or have a turn. */
+  /** The slots that are being replaced or are allowed to start their replacement. */
   readonly turned: ReadonlySet<string>;
-  /** Name of the host that gives turns; null: none does. */
+  /** The name of the host that coordinates rollouts, or null if there is none. */
   readonly giver: string | null;
 }
 
@@ -92,13 +95,16 @@ function lookAround(node: NodeApi, inputs: PlanInputs): Around {
   const [newest] = facts
     .flatMap(({ host, gives }) => (gives === undefined ? [] : [{ host, ...gives }]))
     .toSorted((a, b) => b.term[0] - a.term[0] || b.term[1] - a.term[1]);
-  // A turn without a revision is taken back.
+  // A rollout step with an empty revision has been revoked.
   const given = (newest?.turns ?? []).filter(([, revision]) => revision !== '');
   const turned = new Set([...facts.flatMap(({ busy }) => busy), ...given].map(([key]) => key));
   return { node, inputs, hosts, names, turned, giver: newest?.host ?? null };
 }
 
-/** Why the version that is wanted did not serve in this instance's place, where there is none to go back to; else null. */
+/**
+ * Returns why the desired version failed in this instance's slot, but only if there is no previous version to roll back
+ * to.
+ */
 export function deadEndOf(node: NodeApi, fact: InstanceFact): string | null {
   const inputs = node.committedPlan()?.inputs;
   if (inputs === undefined || fact.refused === undefined || fact.isDue !== true) return null;
@@ -106,7 +112,9 @@ export function deadEndOf(node: NodeApi, fact: InstanceFact): string | null {
   return goal?.other === null && hasRefusedIt(fact, goal) ? fact.refused.reason : null;
 }
 
-/** Is all that does not serve of a service on this host of another version than the wanted one, and has yet to get its turn? */
+/**
+ * Whether all failing instances of the service on this host run the previous version and have not been replaced yet.
+ */
 export function failsAsBefore(node: NodeApi, service: string, hostName: string): boolean {
   const inputs = node.committedPlan()?.inputs;
   const host = node.hosts().find(({ name }) => name === hostName);
@@ -141,7 +149,7 @@ function answerOf(
   const seen = places.map((place) =>
     slotOf(place, {
       wanted: wanted.revision,
-      /** The version that operators want, also where all go back to the one before. */
+      /** The version that the operator requested, even if it is being rolled back. */
       tried: { revision: revisionOf(service, image, sha256), change },
       versions: isBack ? { target: from, other: to } : { target: to, other: from },
       around,
@@ -157,7 +165,7 @@ function answerOf(
     isOver: change?.isDone === true,
     isWatched: giver !== null,
     onFailure: service.update?.onFailure,
-    // Without turns every host tries the new version at once, beside its old instances.
+    // With `--now`, every host starts the new version at the same time, so no host is untouched.
     untouched: change?.isNow === true ? [] : [...new Set(untouched)],
     noWayBack: [...new Set(seen.flatMap((one) => (one.hasRefusedWanted ? one.slot.host : [])))],
     refusal: change?.refusal ?? null,
@@ -197,14 +205,15 @@ function slotOf(
   const isHeard = host !== undefined && host.liveness !== 'dead' && host.liveness !== 'left';
   const fact = isHeard ? instanceOn(around.node, host, `${serviceName}-${slot}`) : undefined;
   const runs = fact !== undefined && fact.state === 'running' && fact.containerId !== '';
-  // A host that does not say what it runs knows no turns, and has replaced at once what is not due.
+  // A host that reports no revision runs an older release, which replaces instances immediately.
   const isOfWanted = runs && (fact.revision ?? wanted) === wanted;
   const isThere = isOfWanted && fact.isDue !== true;
   const hasRefused =
     fact?.refused !== undefined && hasRefusedIt(fact, { wanted: tried, change: tried.change });
   const refusal = hasRefused ? (fact.refused?.reason ?? null) : null;
   const isWell = fact?.health === 'none' || fact?.health === 'healthy';
-  // A slot keeps its turn while its new instance is watched: a program that keeps ending runs in between.
+  // A slot stays in its rollout step while the new instance is monitored, because a crashing process can look healthy
+  // between exits.
   const isTurned = around.turned.has(slotKey(service, slot));
   const isOld = runs && !isThere && !(isOfWanted && fact.health === 'unhealthy');
   const state =
@@ -249,7 +258,7 @@ function instanceOn(node: NodeApi, host: HostView, instance: string): InstanceFa
   return fact?.instances?.find((one) => one.instance === instance);
 }
 
-/** See `changeWords`. */
+/** Explains why a rollout is not replacing any instance. `isMeant` is set if the pause is intentional. */
 function whyNobody(
   goal: Goal,
   slots: readonly ChangedSlot[],
@@ -301,7 +310,7 @@ function whyNobody(
   };
 }
 
-/** A dead host whose last word was that it replaces an instance of the service, in a slot that the plan has no more. */
+/** Finds a dead host that was replacing an instance of the service in a slot that is no longer in the plan. */
 function silentReplacer(service: ObjectId, node: NodeApi): HostView | undefined {
   const planned = new Set(node.effectivePlacements().map((one) => slotKey(one.service, one.slot)));
   return deadHost(node, ({ busy }) =>
@@ -319,7 +328,10 @@ function deadHost(node: NodeApi, hasSaid: (last: TurnsFact) => boolean): HostVie
 
 const moments = new WeakMap<PlanInputs, Map<ObjectId, number | null>>();
 
-/** When an operator changed more than the number of the service's instances last; null: that edit is not here any more. */
+/**
+ * Returns when an operator last changed the service, ignoring scaling, or null if that edit is no longer in the
+ * history.
+ */
 function changedAt(node: NodeApi, inputs: PlanInputs, service: ObjectId): number | null {
   const found = moments.get(inputs) ?? new Map<ObjectId, number | null>();
   moments.set(inputs, found);
@@ -327,7 +339,7 @@ function changedAt(node: NodeApi, inputs: PlanInputs, service: ObjectId): number
   if (before !== undefined) return before;
   const { given } = inputs.services.find(({ id }) => id === service) ?? {};
   const { values, configFiles } = node.envView();
-  // A value or a file that it takes changes it too.
+  // Changing a value or file that the service uses also counts as a change to the service.
   const objects = new Set<string | undefined>([
     service,
     ...(given?.values ?? []).map(([name]) => values.get(name)?.id),

@@ -1,24 +1,27 @@
-/** The state of one change in words, from that of each of its instances. Pure. */
+/** Derives the overall state and description of a rollout from the states of its slots. */
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { UpdateSettings } from '../../../crdt/objects.ts';
 import type { ChangeAnswer, ChangedSlot } from './change-answers.ts';
 
 interface Seen {
-  /** All instances go back to the version before. */
+  /** Whether the rollout is being rolled back. */
   readonly isBack: boolean;
-  /** The plan says that the change is complete. */
+  /** Whether the plan records the rollout as complete. */
   readonly isOver: boolean;
-  /** A host gives turns, and will write into the plan when the change is complete. Until then a failure still takes it back. */
+  /**
+   * Whether a coordinator is monitoring the rollout. Until it records completion, a failure can still trigger a
+   * rollback.
+   */
   readonly isWatched: boolean;
   readonly onFailure: UpdateSettings['onFailure'];
-  /** As the plan has it; null: it has none. */
+  /** The failure recorded in the plan, or null if there is none. */
   readonly refusal: { readonly host: string; readonly reason: string } | null;
-  /** Hosts on which the version before was tried on the way back, and did not serve either. */
+  /** Hosts on which the previous version also failed during the rollback. */
   readonly noWayBack: readonly string[];
-  /** Hosts whose instances were not replaced since the change was made. */
+  /** Hosts whose instances have not been replaced since the rollout began. */
   readonly untouched: readonly string[];
-  /** Why no instance is replaced now although some are to be; `isMeant`: operators want it so. */
+  /** Explains why the rollout is paused. `isMeant` is set if the pause is intentional. */
   whyNobody(): { readonly why: string; readonly isMeant?: true };
 }
 
@@ -86,7 +89,7 @@ function deedOf({ what, from, to }: Pick<ChangeAnswer, 'what' | 'from' | 'to'>):
   return what.startsWith('image ') ? `goes from ${from} to ${to}` : `changes (${what})`;
 }
 
-/** ':2 does not serve on h1 (404 for /)'. */
+/** Describes a failed version, for example ':2 did not become ready on h1 (404 for /)'. */
 function refusalWords(version: string, refused: readonly Refused[]): string {
   const [first] = refused;
   if (first === undefined) return `${version} did not serve`;

@@ -1,10 +1,10 @@
-/** Services that cannot start before others have: by `waitFor` of their files, which is `depends_on` in a Compose file. */
+/** Finds services that are waiting for their dependencies (`waitFor`, or `depends_on` in a Compose file). */
 import type { Service } from '../../../crdt/objects.ts';
 import type { WaitingService } from '../desired/apply-answers.ts';
 
 const namedMax = 5;
 
-/** All that waits while the named services do not run, directly or not; the nearest first. */
+/** Returns all services that depend on the `stuck` services, direct dependents first. */
 export function dependentsOf(
   services: Iterable<Service>,
   stuck: readonly string[],
@@ -27,7 +27,7 @@ export function dependentsOf(
   return waiting;
 }
 
-/** 'shop-job waits for shop-cache'. */
+/** Formats messages such as 'shop-job is waiting for shop-cache'. */
 export function waitingWords(waiting: readonly WaitingService[]): readonly string[] {
   const named = waiting.slice(0, namedMax);
   const more = waiting.length - named.length;

@@ -1,6 +1,6 @@
 /**
- * Services by the names that people know them by: their own, and for one of a Compose project also those that its file gives it,
- * where no other project has one that is called so.
+ * Looks up services by name. A Compose service can also be found by the short name from its file, if that is
+ * unambiguous.
  */
 import { clusterName, isOfCompose } from '../../../crdt/compose/project-name.ts';
 import type { Service } from '../../../crdt/objects.ts';
@@ -11,7 +11,7 @@ import type { NodeApi } from '../../node-api.ts';
 
 const namedMax = 5;
 
-/** Fails with NOT_FOUND, and with CONFLICT where several projects have one. */
+/** Returns the named service. Throws NOT_FOUND if there is none, and CONFLICT if several projects use the name. */
 export function findService(node: NodeApi, name: string): Service {
   const { services } = node.envView();
   const service = services.get(name);
@@ -27,7 +27,10 @@ export function findService(node: NodeApi, name: string): Service {
   });
 }
 
-/** For what may be gone and still have instances: a name that nobody has is left as it is. */
+/**
+ * Resolves a short service name. An unknown name is returned unchanged, because a deleted service may still have
+ * instances.
+ */
 export function serviceNamed(node: NodeApi, name: string): string {
   const { services } = node.envView();
   if (services.has(name)) return name;
@@ -37,7 +40,7 @@ export function serviceNamed(node: NodeApi, name: string): string {
 
 function isCalled(service: Service, name: string): boolean {
   if (!isOfCompose(service)) return false;
-  // One in the network of its host has names in no other.
+  // Check the project-prefixed name first, because a service with host networking has no network aliases.
   if (clusterName(service.source, name) === service.name) return true;
   return Object.values(service.networks ?? {}).some((names) => names.includes(name));
 }

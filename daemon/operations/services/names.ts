@@ -1,4 +1,6 @@
-/** `trellis names show`: the stable names and numbers of services, and where this host sends them. */
+/**
+ * `trellis names show`: lists the DNS names and port numbers of services, and where this host forwards their traffic.
+ */
 import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
 import type { Service, ServicePort } from '../../../crdt/objects.ts';
@@ -64,7 +66,10 @@ function nameRows(node: NodeApi): NameRow[] {
     });
 }
 
-/** As the facts say: own containers by their address, other hosts by their advertised one. */
+/**
+ * Returns the forwarding targets of a port: local containers by their own address, and remote ones by their host's
+ * address.
+ */
 function targetsOf(
   node: NodeApi,
   what: { service: Service; port: ServicePort; number: number | null },

@@ -1,6 +1,6 @@
 /**
- * Ports that every host answers for the cluster: where another program has one, the service runs and is reached at the other hosts, and
- * whoever asks that host gets the program. Its host alone knows, a moment after the service has begun.
+ * Warns about cluster-wide published ports that another program already uses on some host. Clients that connect to that
+ * host reach the other program, and only that host can detect it, shortly after the service starts.
  */
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../errors.ts';
@@ -10,11 +10,11 @@ import { nodeOf } from '../member-access.ts';
 import { until } from '../until.ts';
 import type { OperationContext } from '../operation.ts';
 
-/** A host that has said nothing by then is named, and waited for no longer. */
+/** How long to wait for a host to report its ports before warning about it. */
 const wordMsMax = 10_000;
 const warningsMax = 20;
 
-/** Resolves once all hosts have said how they do. `services`: null for all. */
+/** Waits for all hosts to report their published ports and returns the warnings. Pass null to check all services. */
 export async function portWarnings(
   context: OperationContext,
   services: readonly string[] | null,
@@ -39,9 +39,9 @@ export async function portWarnings(
 }
 
 interface SharedPort {
-  /** As in the fact of a host: 'tcp/8080'. */
+  /** The protocol and port number as hosts report them, such as 'tcp/8080'. */
   readonly key: string;
-  /** 'site/http'. */
+  /** The service and port name, such as 'site/http'. */
   readonly item: string;
 }
 
@@ -68,7 +68,7 @@ function wordsOfHosts(
   return { taken, awaited };
 }
 
-/** A service in the network of its host has its ports there by itself, and no other is led through them. */
+/** Returns the ports that services with host networking bind directly on this host. These ports are not forwarded. */
 function portsInNetworkOf(node: NodeApi, host: HostView): ReadonlySet<string> {
   const { services } = node.envView();
   return new Set(
@@ -79,7 +79,7 @@ function portsInNetworkOf(node: NodeApi, host: HostView): ReadonlySet<string> {
   );
 }
 
-/** Of services that run somewhere: to the others no port leads yet. */
+/** Returns the cluster-wide ports of running services. Ports of other services are not forwarded yet. */
 function sharedPorts(node: NodeApi, services: readonly string[] | null): readonly SharedPort[] {
   const running = new Set(
     node
@@ -99,7 +99,7 @@ function sharedPorts(node: NodeApi, services: readonly string[] | null): readonl
     );
 }
 
-/** `open`: null of a host of an earlier release, or one that may not lead ports anywhere. */
+/** Parses a host's port status. `open` is null if the host runs an older release or may not forward ports. */
 function readNames(value: unknown): {
   readonly faults: ReadonlyMap<string, string>;
   readonly open: ReadonlySet<unknown> | null;

@@ -1,4 +1,4 @@
-/** `trellis service progress [SERVICE]`: how far changes have come, instance by instance. */
+/** `trellis service progress [SERVICE]`: shows the progress of rollouts for each instance. */
 import { z } from 'zod';
 import { define, envParam, params } from '../define.ts';
 import { memberOf } from '../member-access.ts';
@@ -17,7 +17,10 @@ export const progressOperations: readonly Operation[] = [
     isMutation: false,
     params: params({
       ...envParam,
-      /** The service whose last change is shown, also when it is complete. Absent: all that are under way or went back. */
+      /**
+       * Show the latest rollout of this service, even if it is complete. By default, shows all rollouts that are in
+       * progress or were rolled back.
+       */
       service: z.string().min(1).max(63).optional(),
     }),
     run: (context, given): Promise<readonly ChangeAnswer[]> => {

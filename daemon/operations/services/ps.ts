@@ -1,4 +1,4 @@
-/** `trellis ps [SERVICE]`: instances as the engines of live hosts say. */
+/** `trellis ps [SERVICE]`: lists instances as reported by the container engines of live hosts. */
 import { z } from 'zod';
 import { define, envParam, params } from '../define.ts';
 import { findHost } from '../find-host.ts';
@@ -23,7 +23,7 @@ export const psOperations: readonly Operation[] = [
     params: params({
       ...envParam,
       service: z.string().max(63).optional(),
-      /** Name of a Compose project, or the path of another file: only what it has. */
+      /** List only the instances of this Compose project or configuration file. */
       project: z.string().min(1).max(200).optional(),
       host: z.string().max(64).optional(),
       all: z.boolean().default(false),
@@ -37,12 +37,12 @@ export const psOperations: readonly Operation[] = [
       const { all } = given;
       const service = given.service === undefined ? undefined : serviceNamed(node, given.service);
       const rows = instanceRows(node, { service, host, all, guarded, awaited });
-      // A service that was deleted may still have instances; without any it is a mistake to name it.
+      // A deleted service may still have instances, so an unknown name is an error only if none was found.
       if (service !== undefined && rows.length === 0) {
         const { name } = findService(node, service);
         const row = toldRows(world).find((one) => one.name === name);
         if (typeof row?.cause === 'string') context.progress(row.cause);
-        // On hosts that do not answer: all that is known of it.
+        // Include unreachable hosts, since the service has no instances anywhere else.
         return Promise.resolve(instanceRows(node, { service, host, all: true, guarded, awaited }));
       }
       if (given.project === undefined) return Promise.resolve(rows);

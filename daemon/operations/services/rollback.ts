@@ -1,6 +1,7 @@
 /**
- * `trellis service rollback [SERVICE]`: the description that a service had before its last change becomes the desired one again. The
- * plan in force keeps it, so nobody has to know a version. Count, places and how the service is updated stay as they are now.
+ * `trellis service rollback [SERVICE]`: restores the configuration that a service had before its last rollout. The
+ * active plan stores that configuration, so the user does not need to name a version. The instance count, placement and
+ * update settings stay as they are.
  */
 import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
@@ -31,7 +32,7 @@ export const rollbackOperations: readonly Operation[] = [
     command: 'rollback',
     summary: 'make a service what it was before its last change',
     params: params({
-      /** Absent: what changed last. */
+      /** The service to roll back. Defaults to the most recently changed services. */
       service: z.string().min(1).max(63).optional(),
       ...changeShape,
       now: nowParam,
@@ -58,17 +59,17 @@ export const rollbackOperations: readonly Operation[] = [
   }),
 ];
 
-/** The way back of one service. */
+/** The rollback target of one service. */
 interface Back {
   readonly service: Service;
-  /** Of the change that is taken back. */
+  /** The number of the rollout that is reverted. */
   readonly number: number;
   readonly former: Service;
-  /** Writes that let the name of its image lead to the former one. */
+  /** The edits that point the image name back to the previous image. */
   readonly images: readonly LeafPut[];
 }
 
-/** Null: there is nothing to go back to. */
+/** Returns the rollback target of a service, or null if it has no previous version. */
 function wayBack(node: NodeApi, service: Service): Back | null {
   const change = changesOf(node).find((one) => one.service === service.id);
   const held = node.envView().images.get(service.image);
@@ -86,7 +87,7 @@ function changesOf(node: NodeApi): readonly ServiceChange[] {
   return node.committedPlan()?.inputs.changes ?? [];
 }
 
-/** Fails with CONFLICT. */
+/** Returns the rollback target of a service, or throws CONFLICT if it has no previous version. */
 function backOf(node: NodeApi, service: Service): Back {
   const back = wayBack(node, service);
   if (back !== null) return back;
@@ -96,7 +97,7 @@ function backOf(node: NodeApi, service: Service): Back {
   });
 }
 
-/** All that changed with the newest change which can be taken back. Fails with CONFLICT. */
+/** Returns the rollback targets of all services in the most recent rollout. Throws CONFLICT if there is none. */
 function lastChanged(node: NodeApi): readonly Back[] {
   const services = new Map([...node.envView().services.values()].map((one) => [one.id, one]));
   const backs = changesOf(node).flatMap(({ service: id }) => {
@@ -114,7 +115,7 @@ function lastChanged(node: NodeApi): readonly Back[] {
   });
 }
 
-/** Fields that the two do not have in common, as the second one has them, and a note of them for the next apply. */
+/** Returns the edits that turn `now` into `wanted`, plus a list of the reverted fields for the next `apply`. */
 function differences(now: Service, wanted: Service): readonly Omit<LeafPut, 'object'>[] {
   const leavesOf = (service: Service) =>
     objectToLeaves('service', service as unknown as SaidOf<'service'>);

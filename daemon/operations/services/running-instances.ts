@@ -1,4 +1,4 @@
-/** Instances that run now, by the word of hosts that answer, and how long they took to come up. */
+/** Lists the running instances on reachable hosts, with how long each took to become healthy. */
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
@@ -8,7 +8,7 @@ import type { PlacedInstance } from '../../plan/fates.ts';
 import type { RunningInstance } from '../../plan/interruptions.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
 
-/** A longer time is taken for another change of the host. */
+/** A longer startup time is discarded, because the timestamp probably belongs to an unrelated change on the host. */
 const upAfterMsMax = 60_000;
 
 export function runningInstances(node: NodeApi): readonly RunningInstance[] {
@@ -22,7 +22,7 @@ export function runningInstances(node: NodeApi): readonly RunningInstance[] {
       const newestMs = Math.max(0, ...instances.flatMap(changedAt));
       return (
         instances
-          // Until its check has passed nobody is served by it.
+          // An instance serves no requests until its first health check has passed.
           .filter(({ state, health }) => state === 'running' && health !== 'starting')
           .map((fact) => {
             const { service, slot } = fact;
@@ -33,7 +33,10 @@ export function runningInstances(node: NodeApi): readonly RunningInstance[] {
     });
 }
 
-/** Hosts are looked up only when somebody asks: most plans change no service. */
+/**
+ * Returns a function that looks up the revision an instance is running. Hosts are indexed lazily, because most plans
+ * change no service.
+ */
 export function runningRevisions(node: NodeApi): (instance: PlacedInstance) => string | undefined {
   let hosts: ReadonlyMap<HostId, HostView> | null = null;
   return ({ service, slot, host: id }) => {
@@ -45,7 +48,9 @@ export function runningRevisions(node: NodeApi): (instance: PlacedInstance) => s
   };
 }
 
-/** Nothing is made anew where there is no container yet, as after an image that was not to be had: it starts. */
+/**
+ * Turns a recreate step into a start step if the instance has no container yet, for example after a failed image pull.
+ */
 export function withFirstStarts(node: NodeApi, steps: readonly PlanStep[]): readonly PlanStep[] {
   if (steps.every(({ effect }) => effect !== 'anew')) return steps;
   const hasContainer = new Map<string, boolean>();
@@ -65,8 +70,8 @@ function changedAt({ sinceMs, lastEnd }: InstanceFact): number[] {
 }
 
 /**
- * A host speaks when something changes, and says when that was. Where this instance was the last to start, and is well by its check, that
- * was the change. Null: something else has changed since, or it has no check.
+ * Estimates an instance's startup time from the host's last status report. This works only if the instance started last
+ * and is now healthy, so that its health check triggered the report. Returns null otherwise.
  */
 function upAfter(
   { health, sinceMs }: InstanceFact,

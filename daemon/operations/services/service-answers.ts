@@ -1,6 +1,6 @@
 /**
- * Shapes of the answers about services and their instances: types only, shared with the client's views.
- * A contract: add fields, never change or drop one.
+ * Response types for services and instances, shared with the CLI. These types are public API: add fields, but never
+ * change or remove one.
  */
 import type { InstanceEnd } from '../../../crdt/facts/instances-fact.ts';
 import type { JobRow } from '../jobs/job-answers.ts';
@@ -11,50 +11,55 @@ export interface InstanceRow {
   readonly host: string;
   readonly instance: string;
   /**
-   * As the engine says; 'missing': planned and not there; 'unknown': its host is dead; 'standby': made ready where its lease
-   * is not held.
+   * The container state from the engine, or one of 'missing' (planned but not created), 'unknown' (its host is dead)
+   * and 'standby' (prepared on a host that does not hold the lease).
    */
   readonly state: string;
   readonly health: string;
   readonly image: string;
-  /** Fencing epoch where its lease is held; null elsewhere, and for what needs no lease. */
+  /** The fencing epoch of the lease, or null if this host does not hold the lease or the service needs none. */
   readonly epoch: number | null;
   readonly ports: readonly {
     readonly name: string;
     readonly container: number;
     readonly host: number | null;
     readonly number: number | null;
-    /** Absent: tcp. */
+    /** The protocol. Omitted for TCP. */
     readonly protocol?: 'udp';
   }[];
-  /** Owner's wall clock, ISO 8601; null when it never ran. */
+  /** When the instance started (ISO 8601, by its host's clock), or null if it has never run. */
   readonly since: string | null;
   readonly restarts: number;
-  /** Why it does not run, or why that is not certain. */
+  /** Why the instance is not running, or why its state is uncertain. */
   readonly reason: string | null;
-  /** The engine's own words for `reason`, for whoever looks closer. Absent: there are no others. */
+  /** The container engine's original error message, if it differs from `reason`. */
   readonly engineSaid?: string;
-  /** Age of the report in milliseconds. */
+  /** The age of the host's report, in milliseconds. */
   readonly ageMs: number;
   readonly slot: string;
   readonly containerId: string;
-  /** How long the instance has run without an end and passed its check; 0 otherwise. */
+  /** How long the instance has been running and healthy without exiting, or 0 if it is not. */
   readonly steadyMs: number;
-  /** How its program ended last, also when it runs again since; null: it has not, or its host does not say. */
+  /**
+   * How the process last exited, even if it has restarted since. Null if it has not exited or the host does not report
+   * it.
+   */
   readonly lastEnd: InstanceEnd | null;
-  /** Last answer to its check, while that is not good: '404 for /missing'. */
+  /** The result of the last failed health check, such as '404 for /missing'. */
   readonly healthAnswer: string | null;
-  /** All that its check has written last, where that is more. Absent: it is not. */
+  /** The full output of the last health check, if it is longer than `healthAnswer`. */
   readonly healthOutput?: string;
-  /** The container is to be made anew and still runs as it was. */
+  /** Whether the container still runs the old configuration and needs to be recreated. */
   readonly isDue: boolean;
-  /** The instance gets no new traffic, and ends with its last connection. Absent: it stays. */
+  /** Set while the instance is draining: it receives no new traffic and stops when its last connection closes. */
   readonly isLeaving?: true;
-  /** Why clients do not reach it at one of its ports there; null: they do, as far as its host says. */
+  /** Why clients cannot reach one of the instance's ports on this host, or null if no problem was reported. */
   readonly closedPort: string | null;
-  /** 'nothing listens on port 8081': its program runs, and nobody reaches it. Absent: somebody may, as far as its host says. */
+  /**
+   * Set when the process is running but not listening on any of its ports, for example 'nothing listens on port 8081'.
+   */
   readonly idlePort?: string;
-  /** For people: what it is doing, and why it is not as desired, as `status`, `apply --wait` and alerts say it. */
+  /** The overall condition of the instance, as shown by `status`, `apply --wait` and alerts. */
   readonly condition: WorkState;
   readonly cause: string | null;
 }
@@ -67,9 +72,9 @@ export interface ServiceRow {
   readonly desired: number;
   readonly running: number;
   readonly healthy: number;
-  /** The worst of its instances speaks for it. */
+  /** The condition of the service, which is that of its worst instance. */
   readonly condition: WorkState;
-  /** Why it is not as desired, and what to do; null: nothing to say. */
+  /** Why the service is not in its desired state, or null if there is nothing to report. */
   readonly cause: string | null;
   readonly todo: string | null;
 }
@@ -77,7 +82,7 @@ export interface ServiceRow {
 export interface ServiceDetails extends ServiceRow {
   readonly id: string;
   readonly source: string;
-  /** '<service>.<env>.internal'. */
+  /** The DNS name of the service, in the form '<service>.<env>.internal'. */
   readonly address: string;
   readonly ports: readonly {
     readonly name: string;
@@ -87,40 +92,50 @@ export interface ServiceDetails extends ServiceRow {
     readonly protocol: string;
     readonly expose: string;
   }[];
-  /** As desired. */
+  /** The desired configuration of the service. */
   readonly spec: unknown;
-  /** When it runs and how it went, of a job. Absent: it is none, or a daemon of an earlier release answers. */
+  /** The schedule and last result, if the service is a job. Older releases omit it. */
   readonly job?: JobRow;
   readonly placements: readonly { readonly slot: string; readonly host: string }[];
   readonly instances: readonly InstanceRow[];
-  /** The last change of the service, and how far that has come. Absent: it has not changed since it was made, or a daemon of an earlier release answers. */
+  /** The latest rollout and its progress. Omitted if the service was never updated, and by older releases. */
   readonly change?: ChangeAnswer;
 }
 
 export interface NameRow {
   readonly service: string;
-  /** '<service>.<env>.internal', at `address`, where the port has `number`. */
+  /**
+   * The DNS name, in the form '<service>.<env>.internal'. It resolves to `address`, where the port is reached as
+   * `number`.
+   */
   readonly name: string;
   readonly address: string;
   /**
-   * At which the port has the number that it has inside: `container`. In containers the service's plain name leads there. Absent: not
-   * every host knows of such addresses.
+   * The service's own address, where the port keeps its container port number. Inside containers, the short service
+   * name resolves to it. Omitted if some hosts do not support such addresses.
    */
   readonly ownAddress?: string;
   readonly port: string;
   readonly protocol: string;
   readonly number: number | null;
   readonly container: number;
-  /** '<address>:<port>' that this host sends to. */
+  /** The '<address>:<port>' targets to which this host forwards the traffic. */
   readonly targets: readonly string[];
 }
 
 /**
- * `running`: as desired. `done`: a job that has ended well. `starting`: it is being made, or its check has not passed yet. `outdated`: it runs, but not as it is
- * wanted now. `unhealthy`: its check fails. `failing`: its program ends, or cannot be started. `down`: no host runs it.
- * `degraded`: some instances of a service are ready, and others are down.
- * `stopped`, `stopping`: an operator wants it so. `standby`: made ready where its lease is not held. `unknown`: whoever could
- * say does not answer.
+ * The condition of an instance or service.
+ * - `running`: it is in the desired state.
+ * - `done`: a job completed successfully.
+ * - `starting`: it is being created, or has not passed its health check yet.
+ * - `outdated`: it is running with an old configuration.
+ * - `unhealthy`: its health check fails.
+ * - `failing`: its process exits or cannot start.
+ * - `down`: no host runs it.
+ * - `degraded`: some instances are ready and others are down.
+ * - `stopped`, `stopping`: an operator stopped it.
+ * - `standby`: it is prepared on a host that does not hold its lease.
+ * - `unknown`: its host or container engine is unreachable.
  */
 export type WorkState =
   | 'running'

@@ -1,4 +1,4 @@
-/** One edit of one service, or of all that a file made, and the wait until it is done on all hosts. */
+/** Applies one edit to one or more services, and optionally waits until it has taken effect on all hosts. */
 import type { Service } from '../../../crdt/objects.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { readsTheSame } from '../../../crdt/kinds/object.ts';
@@ -14,12 +14,12 @@ import { changeIsMade } from '../wire.ts';
 
 export const changeShape = {
   noPlan: z.boolean().default(false),
-  /** `wait`: until it is done on all hosts. */
+  /** Includes `wait`, which blocks until the change has taken effect on all hosts. */
   ...editParams,
   watchMs: watchMsParam,
 };
 
-/** Every host replaces its instances at once, and not one after the other. */
+/** Replace all instances at once instead of one at a time. */
 export const nowParam = z.boolean().default(false);
 
 export const changeCommon = {
@@ -42,10 +42,10 @@ export interface Change {
 
 type Puts = (service: Service) => readonly Omit<LeafPut, 'object'>[];
 
-/** Changes that people make to work that is there, by the name of the command. */
+/** The edits made by the `start`, `stop` and `restart` commands. */
 export const workPuts = {
   start: () => [{ pointer: '/isEnabled', value: true }],
-  // A run that was asked for and has not begun would begin at the next start.
+  // Also cancel a pending manual job run, which would otherwise begin at the next start.
   stop: ({ runAsked }) => [
     { pointer: '/isEnabled', value: false },
     ...(runAsked === undefined ? [] : [{ pointer: '/runAsked', value: null }]),
@@ -63,7 +63,7 @@ export async function changeServices(
   }: {
     readonly services: readonly Service[];
     readonly message: string;
-    /** Further writes of the same edit. */
+    /** Additional writes to include in the same edit. */
     readonly also?: readonly LeafPut[];
   },
   putsOf: Puts,
@@ -72,7 +72,7 @@ export async function changeServices(
   const reader = node.reader(envDoc(node));
   const puts = services.flatMap((service) => {
     const wanted = putsOf(service).map((put): LeafPut => ({ object: service.id, ...put }));
-    // Fields that it has already are not written out: it would count as a change that no file knows of.
+    // Skip writes that change nothing, because they would look like manual changes at the next `apply`.
     const now = reader.leaves(service.id);
     const after = new Map(now);
     for (const { pointer, value } of wanted) after.set(pointer, value);
