@@ -51,11 +51,11 @@ function drainFinding({ host: { name }, isDone, left }: DrainedHost): Draft[] {
           held.map(({ instance }) => instanceName({ instance, host: name })),
         ),
       ],
-      text: line('its drain is held up', leftWords(held)),
+      text: line('its drain is blocked', leftWords(held)),
       todo:
         todos.length > 0
           ? todos.join('; ')
-          : `wait for the window, or \`trellis host drain ${name} --now\``,
+          : `wait for the maintenance window, or run \`trellis host drain ${name} --now\``,
     },
   ];
 }
@@ -68,6 +68,6 @@ function moveFinding(move: WaitingMove): Draft {
     subject: move.service,
     objects: things('instance', [instanceName(move)]),
     text: move.text,
-    todo: move.todo ?? 'wait for the window, or give the service another one',
+    todo: move.todo ?? "wait for the maintenance window, or change the service's window",
   };
 }

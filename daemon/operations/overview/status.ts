@@ -22,7 +22,7 @@ export const statusOperations: readonly Operation[] = [
   define({
     group: 'cluster',
     command: 'status',
-    summary: 'the cluster against its desired state',
+    summary: 'Show the status of the cluster compared with its desired state',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -108,7 +108,7 @@ function instanceDifferences({ extra, moves }: Situation): readonly Difference[]
   const texts = new Map(
     extra.map(({ instance, host }) => {
       const place = `${instance} on ${host}`;
-      return [place, `${place} runs, and nothing wants it there`];
+      return [place, `${place} is running but is not part of the plan`];
     }),
   );
   for (const { instance, host, text, todo } of moves) {
@@ -151,7 +151,11 @@ export function differencesIn(seen: Situation): readonly Difference[] {
     ...seen.hosts.flatMap((host) => hostDifference(host, seen.silentSince.get(host.name))),
     ...seen.roles.flatMap(roleDifference),
     ...seen.unplaceable.map(({ service, slot }) =>
-      about('service', service, `${service}-${slot} fits on no host: see \`trellis plan\``),
+      about(
+        'service',
+        service,
+        `${service}-${slot} cannot be placed on any host: see \`trellis plan\``,
+      ),
     ),
     ...conflictDifferences(seen),
     ...seen.problems.map((problem) => about('problem', problem, `problem: ${problem}`)),
@@ -170,7 +174,13 @@ export function differencesIn(seen: Situation): readonly Difference[] {
       .filter((alert) => alert.acknowledged === null && alert.kind !== serviceAlertKind)
       .map(alertDifference),
     ...(seen.planIsStale
-      ? [about('plan', env, 'the plan is older than what it was made from: see `trellis plan`')]
+      ? [
+          about(
+            'plan',
+            env,
+            'the configuration has changed since the last plan: see `trellis plan`',
+          ),
+        ]
       : []),
   ];
 }
@@ -185,18 +195,18 @@ function serviceDifference(row: ServiceRow): string {
   if (row.condition === 'stopping') return `service ${row.name}: ${cause ?? runText(row)}`;
   const counts =
     running !== desired
-      ? `${running} of ${desired} instances ${row.condition === 'unknown' ? 'are known to run' : 'run'}`
+      ? `${running} of ${desired} instances ${row.condition === 'unknown' ? 'known to be running' : 'running'}`
       : healthy !== running
-        ? `${healthy} of ${running} instances are healthy`
+        ? `${healthy} of ${running} instances healthy`
         : row.condition === 'failing'
-          ? 'runs now, and has kept ending'
+          ? 'running, but has exited repeatedly'
           : row.condition;
   return `service ${row.name}: ${counts}${cause === null ? '' : ` (${cause})`}`;
 }
 
 function hostDifference({ name, state }: HostRow, silentSince: string | undefined): Difference[] {
   if (state === 'ready' || state === 'drained') return [];
-  const since = silentSince === undefined ? '' : `: not heard since ${secondOf(silentSince)}`;
+  const since = silentSince === undefined ? '' : `: last seen ${secondOf(silentSince)}`;
   return [about('host', name, `host ${name} is ${state}${since}`)];
 }
 
@@ -206,7 +216,9 @@ function secondOf(iso: string): string {
 
 function roleDifference({ name, live, minHosts }: RoleRow): Difference[] {
   if (live >= minHosts) return [];
-  return [about('role', name, `role ${name} has ${live} live hosts of at least ${minHosts}`)];
+  return [
+    about('role', name, `role ${name} has ${live} hosts online but needs at least ${minHosts}`),
+  ];
 }
 
 function conflictDifferences({ conflicts }: Situation): Difference[] {

@@ -57,7 +57,7 @@ export function boundWorkOn(node: NodeApi, host: HostId): readonly BoundWork[] {
 }
 
 export function volumeWords(path: string): string {
-  return `${path}, a volume of its image`;
+  return `the anonymous volume ${path}`;
 }
 
 /** Returns the container path of the anonymous volume in which each service has written data on this host. */
@@ -92,9 +92,9 @@ export function storageOfLease(
 /** Explains how to make the data available on other hosts. `storage` is null for an anonymous volume. */
 export function waysToMove(storage: Pick<Storage, 'name'> | null): string {
   if (storage === null)
-    return 'in the file, `follows` and `mounts` put them into a storage, which can be copied to other hosts';
+    return 'to make the data movable, put it in replicated storage with `follows` and `mounts`';
   const { name } = storage;
-  return `in the file, \`driver: sync\` with \`exclusive: true\` keeps copies of ${name} on the other hosts, and \`shared: true\` says that all hosts see the same directory`;
+  return `to make the data movable, replicate ${name} with \`driver: sync\` and \`exclusive: true\`, or set \`shared: true\` if all hosts mount the same directory`;
 }
 
 /** Throws CONFLICT if a service cannot leave the host. `partly` is the flag that moves only the other services. */
@@ -110,8 +110,8 @@ export function assertNothingBound(
   const services = work.flatMap((one) => one.services);
   const stop = services.map((name) => `\`trellis service stop ${name}\``).join(', ');
   throw new ClusterError('CONFLICT', {
-    reason: `the files of ${stays.join(' and of ')} are on ${host.name} alone`,
-    todo: `stop it while ${host.name} is away (${stop}), or leave it there with ${partly}; ${waysToMove(first.storage)}`,
+    reason: `the data of ${stays.join(' and of ')} exists only on ${host.name}`,
+    todo: `stop it while ${host.name} is offline (${stop}), or leave it there with ${partly}; ${waysToMove(first.storage)}`,
     services,
   });
 }

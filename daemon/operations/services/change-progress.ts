@@ -267,21 +267,24 @@ function whyNobody(
   const { service } = goal.wanted;
   const view = node.envView();
   if (view.isFrozen)
-    return { why: 'the environment is frozen, until `trellis env set frozen off`', isMeant: true };
+    return {
+      why: 'the environment is frozen; unfreeze it with `trellis env set frozen off`',
+      isMeant: true,
+    };
   if (giver === null) {
     const former = deadHost(node, ({ gives }) => gives !== undefined);
     return {
       why:
         former === undefined
-          ? 'no host gives turns, which takes most of the voters'
-          : `${former.name} gave the turns and does not answer; another host takes over by itself if most of the voters are there`,
+          ? 'no quorum, so no host can coordinate it'
+          : `its coordinator ${former.name} is unreachable; another host takes over automatically if there is a quorum`,
     };
   }
   const { window = view.window } = service;
   if (window !== undefined && orderOf(service, inputs).order === 'stop-first') {
     const now = `\`trellis service update ${service.name} --now\``;
     return {
-      why: `it costs an outage, and may happen in ${window}; ${now} is at once`,
+      why: `it causes downtime, so it waits for the maintenance window ${window}; run ${now} to start now`,
       isMeant: true,
     };
   }
@@ -289,24 +292,24 @@ function whyNobody(
   if (first !== null)
     return {
       why: first.isBack
-        ? `${first.name}, which it needs, went back; correct that, or take both back with \`trellis service rollback\``
-        : `${first.name} comes first`,
+        ? `its dependency ${first.name} was rolled back; fix that service, or roll back both with \`trellis service rollback\``
+        : `${first.name} is updated first`,
     };
   const missing = slots.find(({ state }) => state === 'missing');
   const silent = missing === undefined ? silentReplacer(service.id, node) : undefined;
   if (silent !== undefined)
     return {
-      why: `${silent.name} stopped answering while it replaced an instance, and is waited for up to five minutes; \`trellis service update ${service.name} --now\` goes on without it`,
+      why: `${silent.name} became unreachable while replacing an instance, and has up to five minutes to return; run \`trellis service update ${service.name} --now\` to continue without it`,
     };
   const isDead = [...hosts.values()].some(
     ({ name, liveness }) => name === missing?.host && liveness === 'dead',
   );
-  const waysOut = `, and its host does not answer; \`trellis service update ${service.name} --now\` goes on without it`;
+  const waysOut = `, and its host is unreachable; run \`trellis service update ${service.name} --now\` to continue without it`;
   return {
     why:
       missing === undefined
-        ? 'the next turn has yet to come'
-        : `${missing.instance} on ${missing.host} does not serve${isDead ? waysOut : ''}`,
+        ? 'the next step has not started yet'
+        : `${missing.instance} on ${missing.host} is not ready${isDead ? waysOut : ''}`,
   };
 }
 

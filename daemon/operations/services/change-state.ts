@@ -42,59 +42,58 @@ export function changeWords(
     seen.refusal === null
       ? slots.filter(({ why, state }) => state === 'refused' || (seen.isBack && why !== null))
       : [{ host: seen.refusal.host, why: seen.refusal.reason }];
-  const again = `correct it and apply it again, or try the same once more with \`trellis service restart ${service}\``;
+  const again = `fix the problem and apply again, or retry the same version with \`trellis service restart ${service}\``;
   const rollback = `\`trellis service rollback ${service}\``;
   if (seen.isBack && seen.noWayBack.length > 0)
     return {
       state: 'halted',
-      cause: `${service} stands still: ${refusalWords(to, refused)}, and neither did ${from} on ${listed(seen.noWayBack)}`,
-      todo: `apply a version that serves; \`trellis logs ${service}\` shows what it has said`,
+      cause: `rollout of ${service} stopped: ${refusalWords(to, refused)}, and neither did ${from} on ${listed(seen.noWayBack)}`,
+      todo: `check \`trellis logs ${service}\`, then apply a working version`,
     };
   if (seen.isBack || (refused.length > 0 && onFailure === 'rollback')) {
     const isThere = seen.isBack && (seen.isOver || slots.every(({ state }) => state === 'there'));
     const others = seen.untouched.filter((host) => refused.every((one) => one.host !== host));
-    const never = others.length === 0 ? '' : `; ${listed(others)} never had it`;
+    const never = others.length === 0 ? '' : `; the new version never ran on ${listed(others)}`;
     return {
       state: 'back',
-      cause: `${service} ${isThere ? 'is back on' : 'goes back to'} ${from}: ${refusalWords(to, refused)}${never}`,
-      todo: `${again}; ${rollback} makes ${from} the desired state, too`,
+      cause: `${service} ${isThere ? 'was rolled back to' : 'is rolling back to'} ${from}: ${refusalWords(to, refused)}${never}`,
+      todo: `${again}; run ${rollback} to also revert the configuration to ${from}`,
     };
   }
   if (refused.length > 0)
     return {
       state: 'halted',
-      cause: `${service} stands still between ${from} and ${to}: ${refusalWords(to, refused)}`,
-      todo: `${again}; ${rollback} goes back`,
+      cause: `rollout of ${service} from ${from} to ${to} stopped: ${refusalWords(to, refused)}`,
+      todo: `${again}; to roll back, run ${rollback}`,
     };
   const there = slots.filter(({ state }) => state === 'there').length;
   const isAllThere = there === slots.length;
   if (seen.isOver || (isAllThere && !seen.isWatched))
     return { state: 'done', cause: null, todo: null };
   const next = slots.filter(({ state }) => state === 'replacing').map(placeOf);
-  const far = `${service} ${deedOf({ what, from, to })}: ${there} of ${slots.length} ${there === 1 ? 'is' : 'are'} done`;
-  if (isAllThere)
-    return { state: 'going', cause: `${far}, and watched a moment longer`, todo: null };
+  const far = `${service} ${deedOf({ what, from, to })}: ${there} of ${slots.length} done`;
+  if (isAllThere) return { state: 'going', cause: `${far}, monitoring for failures`, todo: null };
   if (next.length > 0) {
-    const cause = `${far}, ${listed(next)} ${next.length === 1 ? 'is' : 'are'} next`;
+    const cause = `${far}, replacing ${listed(next)}`;
     return { state: 'going', cause, todo: null };
   }
   const { why, isMeant } = seen.whyNobody();
-  const cause = `${far}, and it waits: ${why}`;
+  const cause = `${far}, paused: ${why}`;
   return { state: 'waiting', cause, todo: null, ...(isMeant === true ? { isHeld: true } : {}) };
 }
 
 function deedOf({ what, from, to }: Pick<ChangeAnswer, 'what' | 'from' | 'to'>): string {
-  if (what === '') return 'becomes as it is wanted';
+  if (what === '') return 'is updating';
   if (what === 'restart') return 'restarts';
-  return what.startsWith('image ') ? `goes from ${from} to ${to}` : `changes (${what})`;
+  return what.startsWith('image ') ? `is updating from ${from} to ${to}` : `is updating (${what})`;
 }
 
 /** Describes a failed version, for example ':2 did not become ready on h1 (404 for /)'. */
 function refusalWords(version: string, refused: readonly Refused[]): string {
   const [first] = refused;
-  if (first === undefined) return `${version} did not serve`;
+  if (first === undefined) return `${version} did not become ready`;
   const hosts = [...new Set(refused.map(({ host }) => host))];
-  return `${version} did not serve on ${listed(hosts)}${first.why === null ? '' : ` (${first.why})`}`;
+  return `${version} did not become ready on ${listed(hosts)}${first.why === null ? '' : ` (${first.why})`}`;
 }
 
 function placeOf({ instance, host }: ChangedSlot): string {

@@ -32,7 +32,7 @@ export function waitingWords(waiting: readonly WaitingService[]): readonly strin
   const named = waiting.slice(0, namedMax);
   const more = waiting.length - named.length;
   return [
-    ...named.map(({ service, waitsFor }) => `${service} waits for ${waitsFor}`),
-    ...(more > 0 ? [`${more} more services wait`] : []),
+    ...named.map(({ service, waitsFor }) => `${service} is waiting for ${waitsFor}`),
+    ...(more > 0 ? [`${more} more services are waiting`] : []),
   ];
 }

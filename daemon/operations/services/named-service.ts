@@ -22,8 +22,8 @@ export function findService(node: NodeApi, name: string): Service {
   if (others.length === 0) return only;
   const names = [only, ...others].map((one) => one.name);
   throw new ClusterError('CONFLICT', {
-    reason: `several projects have a service ${name}: ${firstOf(names, namedMax)}`,
-    todo: 'say which by that name',
+    reason: `several projects have a service named ${name}: ${firstOf(names, namedMax)}`,
+    todo: 'use one of these full names',
   });
 }
 
@@ -56,7 +56,7 @@ function notFound(name: string, all: readonly Service[]): ClusterError {
   const near = nearest(name, called);
   const [, next = ''] = error.message.split('; ');
   if (own.length > 0)
-    error.message = `${name} is a project, and its services are ${firstOf(own, namedMax)}; name one of them, or all of them with \`trellis project\``;
+    error.message = `${name} is a project with the services ${firstOf(own, namedMax)}; specify one of them, or use \`trellis project\` for all of them`;
   else if (near !== null)
     error.message = `no service named ${name}, did you mean ${near}?; ${next}`;
   return error;

@@ -20,7 +20,7 @@ export const namesOperations: readonly Operation[] = [
   define({
     group: 'names',
     command: 'show',
-    summary: 'names and numbers of services',
+    summary: 'List the DNS names and port numbers of services',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,

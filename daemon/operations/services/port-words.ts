@@ -30,9 +30,9 @@ export async function portWarnings(
     },
     timedOut: () =>
       new ClusterError('TIMED_OUT', {
-        what: 'waiting for what hosts say of ports',
+        what: 'waiting for hosts to report their ports',
         seconds: (2 * wordMsMax) / 1_000,
-        todo: 'the change is made; look with `trellis status`',
+        todo: 'the change was saved; check it with `trellis status`',
       }),
   });
   return found.slice(0, warningsMax);
@@ -61,7 +61,7 @@ function wordsOfHosts(
       if (fault !== undefined) taken.push(`${host.name}: ${fault}`);
       else if (said.open?.has(key) === false && !own.has(key))
         awaited.push(
-          `${host.name} has not said whether it answers port ${key} for ${item}: look at \`trellis doctor --host ${host.name}\``,
+          `${host.name} has not confirmed that it forwards port ${key} to ${item}: run \`trellis doctor --host ${host.name}\``,
         );
     }
   }

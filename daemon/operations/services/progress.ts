@@ -11,7 +11,7 @@ export const progressOperations: readonly Operation[] = [
   define({
     group: 'service',
     command: 'progress',
-    summary: 'how far changes of services have come, instance by instance',
+    summary: 'Show the progress of rollouts for each instance',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,

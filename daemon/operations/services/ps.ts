@@ -16,7 +16,7 @@ export const psOperations: readonly Operation[] = [
   define({
     group: 'service',
     command: 'ps',
-    summary: 'instances as they are',
+    summary: 'List instances and their status',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,

@@ -30,7 +30,7 @@ export const rollbackOperations: readonly Operation[] = [
     group: 'service',
     ...changeCommon,
     command: 'rollback',
-    summary: 'make a service what it was before its last change',
+    summary: 'Roll back a service to its previous version',
     params: params({
       /** The service to roll back. Defaults to the most recently changed services. */
       service: z.string().min(1).max(63).optional(),
@@ -92,8 +92,8 @@ function backOf(node: NodeApi, service: Service): Back {
   const back = wayBack(node, service);
   if (back !== null) return back;
   throw new ClusterError('CONFLICT', {
-    reason: `there is no former version of ${service.name}`,
-    todo: `look at what was changed with \`trellis history service ${service.name}\`, and take an edit back with \`trellis history undo\``,
+    reason: `${service.name} has no previous version to roll back to`,
+    todo: `list its changes with \`trellis history service ${service.name}\`, and revert one with \`trellis history undo\``,
   });
 }
 
@@ -110,8 +110,8 @@ function lastChanged(node: NodeApi): readonly Back[] {
       .filter(({ number }) => number === newest)
       .toSorted((a, b) => compareText(a.service.name, b.service.name));
   throw new ClusterError('CONFLICT', {
-    reason: 'no service has a former version',
-    todo: 'look at what was changed with `trellis history`',
+    reason: 'no service has a previous version to roll back to',
+    todo: 'list past changes with `trellis history`',
   });
 }
 
