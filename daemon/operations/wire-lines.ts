@@ -1,6 +1,6 @@
-/** Lines on the wire between daemon and clients. Imports nothing, because the command line has to start at once. */
+/** Splits the stream between daemon and client into lines. It has no imports, to keep the CLI's startup fast. */
 
-/** Splits bytes into lines that are not blank. `tooLong` makes the error for a line that outgrows `bytesMax` before it ends. */
+/** Yields the non-blank lines of a byte stream. Throws the error from `tooLong` if a line exceeds `bytesMax`. */
 export async function* splitLines(
   source: AsyncIterable<unknown>,
   { bytesMax, tooLong }: { readonly bytesMax: number; readonly tooLong: () => Error },

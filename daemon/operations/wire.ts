@@ -1,18 +1,18 @@
 /**
- * Messages between the CLI and the API, beyond plain JSON. Light, so that the thin client may import it.
+ * The streaming protocol between API clients and the daemon. Keep it free of heavy imports, because the CLI loads it.
  *
- * `POST /api/v1/<group>/<command>` with a JSON body. Without `Accept: application/x-ndjson` the answer is the operation's
- * data as one JSON value, or `{"error": {...}}` with the status of the error table. With it, the answer is one
- * `ServerLine` per line, status 200, and the last line is a `result` or an `error`. What fails before the first line is answered as
- * without it.
+ * A call is `POST /api/v1/<group>/<command>` with a JSON body. By default the response is one JSON value, or `{"error":
+ * {...}}` with the HTTP status of the error. With `Accept: application/x-ndjson` the response has status 200 and one
+ * `ServerLine` per line, ending with a `result` or an `error`. A failure before the first line is an ordinary error
+ * response.
  *
- * Two-way calls (exec) add `Connection: Upgrade` and `Upgrade: trellis-stream`; the parameters are in the header
- * `trellis-params` (base64url of the JSON), because a body and an upgrade do not go together. After `101 Switching Protocols`
- * both sides send one JSON value per line: the client `ClientLine`s, handed to `StreamIo.input` as they are, the server
- * `ServerLine`s. A refusal before the upgrade is an ordinary error answer. A line is at most `wireLineBytesMax` long.
+ * Two-way calls (exec) send `Connection: Upgrade` and `Upgrade: trellis-stream`. An upgrade request cannot have a body,
+ * so the parameters go in the `trellis-params` header as base64url JSON. After `101 Switching Protocols`, the client
+ * sends `ClientLine`s and the server sends `ServerLine`s, each at most `wireLineBytesMax` long.
  *
- * Browsers cannot upgrade. They `POST /api/v1/calls` with `{"group", "command", "params"}`; the first line of the answer is a
- * `CallLine`. `ClientLine`s go to `/api/v1/calls/NUMBER/input` as a `CallInputBody`. Empty lines in such an answer say nothing.
+ * Browsers cannot upgrade, so they `POST /api/v1/calls` with `{"group", "command", "params"}`. The first response line
+ * is a `CallLine`, and input goes to `/api/v1/calls/NUMBER/input` as a `CallInputBody`. Clients must ignore empty lines
+ * in the response.
  */
 export const wireLineBytesMax = 8 << 20;
 
@@ -31,7 +31,7 @@ export interface WireError {
   readonly details: Readonly<Record<string, unknown>>;
 }
 
-/** One row for each service that a plan changes. */
+/** A summary of a plan, with one row for each service that it changes. */
 export type PlanRows = readonly {
   readonly name: string;
   readonly what: string;
@@ -39,9 +39,9 @@ export type PlanRows = readonly {
 }[];
 
 export type ServerLine =
-  /** `plan` is sent once, when the plan is committed and the waiting begins. */
+  /** A progress message. `plan` is sent once, when the plan is committed and waiting begins. */
   | { readonly type: 'progress'; readonly text: string; readonly plan?: PlanRows }
-  /** A message that the operation gave to `StreamIo.send`. */
+  /** A data message from a streaming operation. */
   | { readonly type: 'data'; readonly data: unknown }
   | { readonly type: 'result'; readonly data: unknown }
   | { readonly type: 'error'; readonly error: WireError };
@@ -50,68 +50,74 @@ export type ClientLine =
   | {
       readonly type: 'input';
       /**
-       * Base64, for the command's standard input.
+       * Data for the command's standard input, in base64.
        * @contentEncoding base64
        */
       readonly bytes: string;
     }
-  /** Half-close of the command's standard input. */
+  /** Closes the command's standard input. */
   | { readonly type: 'end' }
   | { readonly type: 'resize'; readonly columns: number; readonly rows: number };
 
-/** First line of a two-way call that takes its input by further requests. */
+/** The first response line of a two-way call whose input arrives in separate requests. */
 export interface CallLine {
   readonly type: 'call';
-  /** Goes into their path. */
+  /** The call ID, used in the path of the input requests. */
   readonly call: string;
 }
 
-/** Answered with `{"next": seq + 1}` once it is taken. The same `seq` again changes nothing. */
+/**
+ * Input for a two-way call. The response is `{"next": seq + 1}`. Repeating a `seq` has no effect, so requests can be
+ * retried.
+ */
 export interface CallInputBody {
-  /** 0, 1, 2 and so on. */
+  /** The sequence number of this request, starting at 0. */
   readonly seq: number;
   readonly lines: readonly ClientLine[];
 }
 
-/** `data` of `service/logs` and of `service/exec`. */
+/** A chunk of output from `service/logs` or `service/exec`. */
 export interface OutputChunk {
   readonly host: string;
   readonly instance: string;
   readonly stream: 'stdout' | 'stderr';
   /**
-   * Base64 of what the program wrote; it may end in the middle of a line or a letter.
+   * The output in base64. A chunk may end in the middle of a line or character.
    * @contentEncoding base64
    */
   readonly bytes: string;
 }
 
-/** Instead of it where `text` was asked for: one line. */
+/** One log line, sent instead of raw chunks when the `text` parameter is set. */
 export interface OutputText {
   readonly host: string;
   readonly instance: string;
   readonly stream: 'stdout' | 'stderr';
-  /** By the clock of its host, ISO 8601 with nine digits after the second; `before` takes it as it is. */
+  /** The timestamp from the instance's host, in ISO 8601 with nanoseconds. It can be passed unchanged as `before`. */
   readonly at: string;
-  /** Terminal escapes are as they came; what is no UTF-8 is replaced. */
+  /** The line, with terminal escape sequences preserved and invalid UTF-8 replaced. */
   readonly text: string;
-  /** The line was too long: the text ends with '…', and so much of it is missing. */
+  /** The number of bytes cut from a line that was too long. The text then ends with '…'. */
   readonly leftOutBytes?: number;
 }
 
-/** Where `ends` was asked for, between the output of two tries. */
+/** Marks a container exit between the logs of two runs. Sent only when the `ends` parameter is set. */
 export interface OutputEnd {
   readonly host: string;
   readonly instance: string;
   readonly at: string;
-  /** For people: 'exit code 1', 'stopped by Trellis'. */
+  /** A description of the exit, such as 'exit code 1' or 'stopped by Trellis'. */
   readonly ended: string;
-  /** Null: nobody knows. */
+  /** The exit code, or null if it is unknown. */
   readonly exitCode: number | null;
-  /** Trellis has ended it: that is no failure. */
+  /** Set when Trellis stopped the container, so the exit is not a failure. */
   readonly isOwn?: true;
 }
 
-/** Where one goes on after a break (`after` with `follow`), and more was said meanwhile than `tail`: before `at` there is more. */
+/**
+ * Marks skipped log lines before `at`. Sent when a followed log is resumed with `after` and more than `tail` lines were
+ * written in between.
+ */
 export interface OutputGap {
   readonly host: string;
   readonly instance: string;
@@ -119,19 +125,22 @@ export interface OutputGap {
   readonly isGap: true;
 }
 
-/** First `data` of `service/logs`: whose output follows. */
+/** The first message of `service/logs`, which lists the instances whose logs follow. */
 export interface OutputOf {
   readonly instances: readonly string[];
 }
 
-/** Of a caller inside the cluster that took no stream: the newest messages, and how many went before. Over HTTP both are absent. */
+/**
+ * The most recent messages of a stream and the number dropped, for internal callers that do not stream. Never sent over
+ * HTTP.
+ */
 export interface Collected {
   readonly messages?: readonly unknown[];
   readonly dropped?: number;
 }
 
 export interface LogsAnswer extends Collected {
-  /** Instances whose output is missing or not whole. */
+  /** The instances whose logs are missing or incomplete. */
   readonly failed: readonly FailedLog[];
 }
 
@@ -139,7 +148,10 @@ export interface FailedLog {
   readonly instance: string;
   readonly host: string;
   readonly reason: string;
-  /** The output of a job's run cannot be had any more, and `reason` is a whole sentence. Absent: the host gave no answer. */
+  /**
+   * Set when the logs of a job run no longer exist; `reason` is then a complete sentence. Otherwise the host did not
+   * respond.
+   */
   readonly isGone?: true;
 }
 

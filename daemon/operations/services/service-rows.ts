@@ -1,4 +1,4 @@
-/** Services against their instances: the counts that `status`, `service ls` and waiting share. */
+/** Compares services with their instances and computes the counts used by `status`, `service ls` and `--wait`. */
 import { compareText } from '../../../crdt/codec.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { Placement } from '../../../crdt/plan.ts';
@@ -20,7 +20,10 @@ import { isAllUp, isServiceRight, isUpNow, judgeService } from './work-state.ts'
 import type { ServiceStanding } from './service-standing.ts';
 import type { Judgement, SeenSlot } from './work-state.ts';
 
-/** `rows`: of all services, when the caller has them. With a memory `steadyMs` is that of when something else changed last. */
+/**
+ * Returns the status of every service. Callers that already have the instance rows can pass them. With `memory`,
+ * `steadyMs` may be stale.
+ */
 export function serviceStandings(
   node: NodeApi,
   guarded: GuardedServices = new Map(),
@@ -37,7 +40,7 @@ export function serviceStandings(
   const names = hostNames(node);
   const runs = knownRuns(node);
   const restored = restoredImages(node);
-  // In the smaller part nobody knows what the larger one runs under its leases.
+  // In a minority partition, this host cannot know which exclusive services the majority is running.
   const isLargerPart = hearsMost(node);
   const standings = [...node.envView().services.values()]
     .map((service) => {
@@ -52,7 +55,7 @@ export function serviceStandings(
       const held = exclusive.get(service.name);
       const image = restored.get(service.id) ?? service.image;
       const make = (): ServiceStanding => {
-        // An instance that runs where the lease is not held does not count.
+        // For an exclusive service, count only the instance on the lease holder.
         const own = held === undefined ? all : all.filter(({ epoch }) => epoch !== null);
         const isUnheld = held !== undefined && held.holder === null;
         const slots = slotsOf(service, {
@@ -90,7 +93,10 @@ export function serviceStandings(
   return withChanges(withAwaited(together, node.envView().services), changesIn(node));
 }
 
-/** By service: the image that an automatic rollback has restored, while the desired state still names the one that failed. */
+/**
+ * Returns the image that an automatic rollback restored for each service, while the configuration still names the
+ * failed one.
+ */
 function restoredImages(node: NodeApi): ReadonlyMap<string, string> {
   return new Map(
     (node.committedPlan()?.inputs.changes ?? []).flatMap(({ service, isBack, former }) =>
@@ -99,7 +105,7 @@ function restoredImages(node: NodeApi): ReadonlyMap<string, string> {
   );
 }
 
-/** How far a change has come, and why it went no further, is said of services that are well otherwise. */
+/** Adds the rollout progress to the status of services that have no other problem. */
 function withChanges(
   standings: readonly ServiceStanding[],
   changes: ReadonlyMap<string, ChangeAnswer>,
@@ -121,7 +127,7 @@ function withChanges(
   });
 }
 
-/** A service that begins after others does not run for want of them, where nothing else is known. */
+/** Explains that a service is waiting for a dependency, if no other cause is known. */
 function withAwaited(
   standings: readonly ServiceStanding[],
   services: ReadonlyMap<string, Service>,
@@ -145,12 +151,15 @@ function hearsMost(node: NodeApi): boolean {
   return own.filter(({ liveness }) => liveness === 'dead').length * 2 < own.length;
 }
 
-/** Why something does not run may lie anywhere. */
+/**
+ * Whether the status can be cached. That requires all slots to be running, because the cause of a failure can depend on
+ * any other state.
+ */
 function isSettled({ slots }: ServiceStanding): boolean {
   return slots.every(({ instances }) => instances.some(({ state }) => state === 'running'));
 }
 
-/** Services that share a lease start together: one that cannot start holds up the others, and their rows say so. */
+/** Explains that a service is blocked by a failing service with the same lease, since they start together. */
 function withCompany(
   standings: readonly ServiceStanding[],
   unheldLeaseOf: (service: string) => string | null,
@@ -188,7 +197,7 @@ function standingOf(
   return { row, judged, steadyMs: isRight && counts.enabled ? Math.min(...steady) : 0, slots };
 }
 
-/** A job that is done can no longer fail. */
+/** Returns how long an instance has been stable. A completed job counts as stable forever. */
 function steadyMsOf({ state, steadyMs }: SeenSlot['instances'][number]): number {
   return state === 'done' ? Number.POSITIVE_INFINITY : steadyMs;
 }
@@ -196,12 +205,11 @@ function steadyMsOf({ state, steadyMs }: SeenSlot['instances'][number]): number 
 type Said = Pick<ServiceRow, 'condition' | 'cause' | 'todo'>;
 
 /**
- * Counts are of slots, not of containers: a slot whose host died and whose successor runs it counts once, and so does
- * one that two hosts run while it is handed back.
+ * Computes a service's counts by slot rather than by container, so a slot that briefly runs on two hosts counts once.
  *
- * `desired` is what the committed plan placed and what it found no place for; a service that no plan has seen yet counts
- * what it asks for at least. A slot runs when an instance of it runs on any live host, and is healthy when one of those
- * passes its check or has none.
+ * `desired` is the number of slots in the committed plan, including those that could not be placed, or the minimum
+ * count if the service is not planned yet. A slot is running if an instance runs on any live host, and healthy if one
+ * passes its health check or has none.
  */
 function serviceRow(
   service: Service,
@@ -210,7 +218,7 @@ function serviceRow(
   instances: readonly InstanceRow[],
 ): Omit<ServiceRow, keyof Said> {
   const slots = new Set(placed.map(({ slot }) => slot));
-  // A job that is done is all that was wanted of it.
+  // A completed job counts as running.
   const running = instances.filter(
     (one) => (one.state === 'done' || isUpNow(one)) && slots.has(one.slot),
   );
@@ -226,7 +234,7 @@ function serviceRow(
   };
 }
 
-/** Instances that a service is to have at least, known before any plan has placed it. */
+/** Returns the minimum instance count of a service that has not been planned yet. */
 function minimumOf(node: NodeApi, service: Service): number {
   if (isExclusive(node, service)) return 1;
   const { perRole, perHost } = service.count;
@@ -235,14 +243,17 @@ function minimumOf(node: NodeApi, service: Service): number {
   return hosts.length * (perHost?.min ?? 1);
 }
 
-/** By the document as it is now. */
+/** Whether the service needs a lease according to the current configuration. */
 export function isExclusive(node: NodeApi, service: Service): boolean {
   const { storage } = node.envView();
   const followed = service.follows === undefined ? undefined : storage.get(service.follows);
   return leaseOf(service, followed) !== null;
 }
 
-/** Exclusive storage, by name, that nobody holds and no service follows: those that follow are told of themselves. */
+/**
+ * Returns the names of exclusive storage that has no lease holder. Storage that a service uses is reported with that
+ * service instead.
+ */
 export function unheldStorage(node: NodeApi): string[] {
   const inputs = node.committedPlan()?.inputs;
   if (inputs === undefined) return [];
@@ -253,7 +264,8 @@ export function unheldStorage(node: NodeApi): string[] {
 }
 
 /**
- * Instances that run although nothing wants them there: their slot is gone, or its own host runs it too. `rows`: of hosts that are there.
+ * Returns running instances that should not exist, because their slot was removed or its planned host already runs it.
+ * `rows` are the instances on live hosts.
  */
 export function extraInstances(
   node: NodeApi,
@@ -271,7 +283,7 @@ export function extraInstances(
   return running.filter((row) => {
     const home = planned.get(row.instance);
     if (home === undefined) return true;
-    // One nobody holds is told of as such: it may be that its holder has just not been heard of.
+    // If no holder is known, the instance may be on a holder that has not reported yet, so it is not counted as extra.
     const held = exclusive.get(row.service);
     if (held !== undefined) return held.holder !== null && row.epoch === null;
     return home !== row.host && isThere(row.instance, home);

@@ -1,4 +1,4 @@
-/** The places that the plan gives to a service, with what is seen there: what `work-state.ts` judges. */
+/** Pairs each planned slot of a service with its observed instances, as input for `work-state.ts`. */
 import { isOfCompose } from '../../../crdt/compose/project-name.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
@@ -16,12 +16,12 @@ export function slotsOf(
     readonly placed: readonly Placement[];
     readonly nowhere: readonly Unplaceable[];
     readonly hosts: ReadonlyMap<string, HostView>;
-    /** By id, also of hosts that were removed. */
+    /** Host names by ID, including removed hosts. */
     readonly names: ReadonlyMap<string, string>;
     readonly rows: readonly InstanceRow[];
-    /** On hosts that are not heard it has stopped: its lease has run out there. */
+    /** Whether instances on unreachable hosts have certainly stopped, because their lease has expired. */
     readonly isFenced: boolean;
-    /** By where the plan has an instance; null: nowhere. */
+    /** Returns the data that an instance is waiting for, given its planned host or null if it is unplaced. */
     filesAwaited(home: HostView | null): AwaitedFiles | null;
   },
 ): SeenSlot[] {
@@ -54,8 +54,8 @@ export function slotsOf(
 }
 
 /**
- * Exclusive work that nobody holds: where it was tried and has ended tells why, or else why no host can make it. As long as one still
- * may, that one is waited for.
+ * Selects the instances that explain why an exclusive service has no holder: those that exited, or all of them if no
+ * host can create the container. Returns none while some host may still succeed.
  */
 export function tried(rows: readonly InstanceRow[]): readonly InstanceRow[] {
   const ended = rows

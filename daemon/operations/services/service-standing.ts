@@ -1,4 +1,4 @@
-/** A service against what was seen of it: the one shape that rows, alerts and waiting commands share. */
+/** The status of a service, as shared by API responses, alerts and `--wait`. */
 import type { ChangeAnswer } from './change-answers.ts';
 import type { ServiceRow } from './service-answers.ts';
 import type { Judgement, SeenSlot } from './work-state.ts';
@@ -6,15 +6,15 @@ import type { Judgement, SeenSlot } from './work-state.ts';
 export interface ServiceStanding {
   readonly row: ServiceRow;
   readonly judged: Judgement;
-  /** All of it runs as wanted for so long, also what has kept ending; 0 while something does not. */
+  /** How long all instances have been running and healthy, or 0 if any is not. */
   readonly steadyMs: number;
-  /** Places of the service in the plan, with what is seen there. */
+  /** The planned slots of the service, with their observed instances. */
   readonly slots: readonly SeenSlot[];
-  /** The last change of the service, while it is under way or went back. Absent: there is none. */
+  /** The service's latest rollout, if it is in progress or was rolled back. */
   readonly change?: ChangeAnswer;
 }
 
-/** The service runs well as it was, because operators want its change to wait. */
+/** Whether the service is healthy on its old version while its rollout is paused on purpose. */
 export function isWaitingAsMeant({
   row,
   change,

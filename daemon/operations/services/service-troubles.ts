@@ -1,4 +1,4 @@
-/** Services that do not run as they are wanted, as alerts tell of them: the words are those of `status` and `apply --wait`. */
+/** Describes unhealthy services for alerts, in the same words as `status` and `apply --wait`. */
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { guardedServices, worldOf } from '../leases/lease-world.ts';
@@ -11,11 +11,14 @@ export interface ServiceTrouble {
   readonly service: string;
   readonly text: string;
   readonly todo: string;
-  /** The trouble does not go away by itself: worth telling at once. */
+  /** Whether the problem will not resolve without help, so that the alert is raised immediately. */
   readonly isLasting: boolean;
-  /** The service starts, and nothing is known against this try: no trouble, unless an alert tells of the try before. Absent: it is one. */
+  /**
+   * Set while the service is starting and this attempt has not failed. It raises no alert, but keeps an existing one
+   * active.
+   */
   readonly isTrying?: true;
-  /** A change has to go on, and nobody wants it to wait: what it waits for. Absent: none does. */
+  /** The instance or service that a running rollout is waiting for, used to detect slow rollouts. */
   readonly awaits?: string;
 }
 
@@ -25,7 +28,7 @@ export function serviceTroubles(node: NodeApi, leases: LeaseApi | null): Service
   return watchedServices(node, leases).filter(({ isTrying }) => isTrying !== true);
 }
 
-/** Also those that start: an alert about one of them may not be over yet. */
+/** Returns the problems of all services, including services that are starting, whose earlier alert may still apply. */
 export function watchedServices(node: NodeApi, leases: LeaseApi | null): ServiceTrouble[] {
   return troublesIn(serviceStandings(node, guardedServices(worldOf(node, leases))));
 }
@@ -44,7 +47,10 @@ export function troublesIn(standings: readonly ServiceStanding[]): ServiceTroubl
   });
 }
 
-/** The instance that is replaced now, or the service where none is: each may last for a while, and none for ever. */
+/**
+ * Names the instance being replaced, or the service if there is none, so that the slow-rollout alert times each step
+ * separately.
+ */
 function awaitedBy(change: ChangeAnswer | undefined): { readonly awaits?: string } {
   if (change === undefined || change.isHeld === true) return {};
   const next = change.slots.find(({ state }) => state === 'replacing');

@@ -1,4 +1,4 @@
-/** `trellis service …`: services as desired, and the commands that change one field of one. */
+/** The operations behind the `trellis service` commands that list, scale, start, stop and restart services. */
 import { hideInObject } from '../../../crdt/file/hidden-text.ts';
 import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
@@ -117,7 +117,7 @@ function change(
   return changeServices(context, given, { services: [service], message }, putsOf);
 }
 
-/** Fails with CONFLICT. */
+/** Throws CONFLICT if an exclusive service would be scaled to anything but one instance. */
 function refuseMany(node: NodeApi, service: Service, range: Range): void {
   if (!isExclusive(node, service) || (range.min === 1 && range.max === 1)) return;
   if (isOfCompose(service))
@@ -131,7 +131,7 @@ function refuseMany(node: NodeApi, service: Service, range: Range): void {
   });
 }
 
-/** A count for all hosts together would come beside the one that each host has. Fails with CONFLICT. */
+/** Throws CONFLICT if a total count is set for a service that is scaled per host. */
 function refuseOnEachHost({ name, role, count }: Service, { min }: Range): void {
   if (count.perHost === undefined || count.perRole !== undefined) return;
   const { min: fewest, max: most } = count.perHost;

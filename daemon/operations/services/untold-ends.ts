@@ -1,6 +1,6 @@
 /**
- * Ends of programs that facts do not tell yet. A busy host speaks seconds late, and a program that seems to run on has ended meanwhile:
- * before that is called success, its host is asked for the ends that it has seen.
+ * Detects container exits that have not appeared in a host's status yet. A busy host can report several seconds late,
+ * so `--wait` asks the hosts directly before it reports success.
  */
 import type { InstanceRow } from './service-answers.ts';
 import type { MomentRow } from '../overview/overview-answers.ts';
@@ -9,13 +9,15 @@ import { nodeOf } from '../member-access.ts';
 import { instanceRows } from '../hosts/host-rows.ts';
 import type { OperationContext } from '../operation.ts';
 
-/** The host may be busy, and its answer is worth the wait. One that gives none, or is of an earlier release, is judged by its facts. */
+/**
+ * How long to wait for a busy host. If it does not respond or runs an older release, its last published status is used.
+ */
 const waitMsMax = 10_000;
 
 interface KnownEnd {
-  /** By the clock of its host. */
+  /** The time of the exit, by the clock of the instance's host. */
   readonly atWallMs: number;
-  /** By the clock of this host, monotonic. */
+  /** The local monotonic time at which the exit was discovered. */
   readonly heardMs: number;
 }
 
@@ -24,7 +26,7 @@ type Running = Pick<InstanceRow, 'host' | 'instance' | 'since'>;
 export class UntoldEnds {
   readonly #context: OperationContext;
   readonly #watchMs: number;
-  /** As many as instances are waited for. */
+  /** The latest discovered exit of each instance being waited for. */
   readonly #ends = new Map<string, KnownEnd>();
 
   constructor(context: OperationContext, watchMs: number) {
@@ -32,7 +34,9 @@ export class UntoldEnds {
     this.#watchMs = watchMs;
   }
 
-  /** True once every program whose end was found runs again by the word of its host, or has been ended for as long as services are watched. */
+  /**
+   * Whether every discovered exit is settled: either the instance has restarted, or the monitoring period has passed.
+   */
   areOver(services: ReadonlySet<string>): boolean {
     if (this.#ends.size === 0) return true;
     const nowMs = this.#context.clock.monotonicMs();
@@ -43,7 +47,10 @@ export class UntoldEnds {
     });
   }
 
-  /** Asks the hosts of these services. True: a program has ended since its host said that it runs. Never rejects. */
+  /**
+   * Asks the hosts of these services for exits, and returns true if an instance reported as running has exited. Never
+   * rejects.
+   */
   async haveCome(services: ReadonlySet<string>): Promise<boolean> {
     const running = this.#running(services);
     if (running.length === 0) return false;
@@ -90,7 +97,7 @@ function startOf({ since }: Running): number {
   return Date.parse(since ?? '');
 }
 
-/** The word of another host, perhaps of another release. */
+/** Validates a response from another host, which may run a different release. */
 function rowsIn(answer: unknown): readonly MomentRow[] {
   return Array.isArray(answer) ? (answer as readonly MomentRow[]) : [];
 }

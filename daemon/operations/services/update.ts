@@ -1,6 +1,6 @@
 /**
- * `trellis service update SERVICE`: another image or other variables, without a file. It is the same as to change the exported text of
- * the service by hand and to apply it, so that images of this host are brought along, and all else is left as it is.
+ * `trellis service update SERVICE`: changes the image or environment variables without a file. It works like editing
+ * the exported service and applying it, so local images are uploaded and other fields stay unchanged.
  */
 import { z } from 'zod';
 import { objectInFile } from '../../../crdt/kinds/object.ts';
@@ -34,7 +34,7 @@ export const updateOperations: readonly Operation[] = [
       ...envParam,
       service: z.string().min(1).max(63),
       image: z.string().min(1).max(300).optional(),
-      /** Null takes a variable away. */
+      /** The environment variables to set. A null value removes the variable. */
       variables: z
         .record(z.string().min(1).max(200), z.string().max(variableCharsMax).nullable())
         .default({}),
@@ -71,7 +71,7 @@ export const updateOperations: readonly Operation[] = [
   }),
 ];
 
-/** JSON is YAML, too. */
+/** Serializes a service as a Trellis file in JSON, which is valid YAML. */
 function textOf(service: Service): string {
   return JSON.stringify({
     apiVersion: 'trellis/v1',

@@ -1,6 +1,6 @@
 /**
- * Waiting until what is desired runs, and has gone on running for a while. It ends as soon as it is certain that it will not,
- * with the reason and the last lines that the program has written.
+ * Implements `--wait`: waits until services are running and have stayed up for a while. It fails as soon as a failure
+ * is certain, with the reason and the last log lines.
  */
 import { storageProgress } from '../../alerts/storage.ts';
 import { withMore } from '../../../crdt/listed.ts';
@@ -24,33 +24,41 @@ import type { ServiceStanding } from './service-standing.ts';
 import { UntoldEnds } from './untold-ends.ts';
 import { isRemarkable, isServiceRight } from './work-state.ts';
 
-/** Facts of a host and of its instances come one after the other: what is told for less may be of before the change. */
+/**
+ * How long a failure must be reported before it counts. Host and instance status arrive separately, so a briefer one
+ * may predate the change.
+ */
 const certainAfterMs = 500;
-/** A busy host tells later how its instances do; one that says nothing new for so long has nothing to add. */
+/**
+ * How long to wait for a host's instance status after it receives the plan. If none arrives, nothing has changed there.
+ */
 const factAfterMs = 3_000;
-/** Hosts look every second for what needs a person, and clear what is over. */
+/** The time that hosts need to clear alerts from before the change. */
 const alertAfterMs = 3_000;
-/** A start that another try may mend has been tried again by then. */
+/** How long to tolerate a failure that a retry may fix. */
 const hopelessAfterMs = 8_000;
-/** Many programs end until their database answers. */
+/**
+ * How long to tolerate crashes of a service with dependencies, because many programs exit until their database is
+ * ready.
+ */
 const dependentAfterMs = 30_000;
-/** Further failures show soon after the first: all of them are told at once. */
+/** How long to wait for further failures after the first, so that they are reported together. */
 const othersAfterMs = 3_000;
 const failuresNamedMax = 3;
-/** Told to one caller. */
+/** The maximum number of progress lines sent to one caller. */
 const linesMax = 100;
 
 export interface Wait {
-  /** Null: all. */
+  /** The services to wait for, or null for all. */
   readonly services: readonly string[] | null;
   readonly timeoutMs: number;
-  /** All of it must have run, without an end and healthily, for so long. */
+  /** How long all instances must stay running and healthy. */
   readonly watchMs: number;
 }
 
 /**
- * Every host that is not dead has taken up the committed plan, and the named services have run for `watchMs`. Throws
- * SERVICE_FAILED as soon as one will not run, and TIMED_OUT with what is missing.
+ * Waits until every live host has applied the committed plan and the services have run for `watchMs`. Throws
+ * SERVICE_FAILED as soon as a service has certainly failed, and TIMED_OUT with what is still pending.
  */
 export async function waitForServices(context: OperationContext, wanted: Wait): Promise<void> {
   const node = nodeOf(context);
@@ -79,18 +87,18 @@ export async function waitForServices(context: OperationContext, wanted: Wait): 
   }
 }
 
-/** One caller's wait: remembers from look to look what was told and which services had failed. */
+/** The state of one `--wait` call between polls: the progress already printed and the failures seen. */
 class Waiting {
   readonly #context: OperationContext;
   readonly #node: NodeApi;
   readonly #wanted: Wait;
   readonly #failures: Failures;
-  /** When each host was first seen to have the plan. */
+  /** When each host was first seen with the new plan. */
   readonly #planSeenMs = new Map<string, number>();
-  /** Lines that the caller has read: what comes and goes is told once. */
+  /** The progress lines already sent, so that none is repeated. */
   readonly #said = new Set<string>();
   #missing: readonly string[] = [];
-  /** Reasons of new instances that do not serve yet. */
+  /** Why each new instance is not ready yet. */
   #tried: readonly string[] = [];
   readonly #beganMs: number;
 
@@ -106,20 +114,22 @@ class Waiting {
     });
   }
 
-  /** All that has failed, none where all of it runs; null: neither is certain yet. */
+  /**
+   * Polls once. Returns the failed services, an empty list if all are running, or null if the outcome is still open.
+   */
   look(): readonly ServiceStanding[] | null {
     const seen = look(this.#node, this.#wanted);
-    // The plan says so: all instances may run well, as the version before.
+    // A failed rollout is a failure even if all instances are healthy on the previous version.
     const backOnes = seen.own.filter(({ change }) => change !== undefined && hasGoneWrong(change));
     if (backOnes.length > 0) return backOnes;
     this.#tried = seen.own.flatMap(({ change }) => triedIn(change));
     this.#missing = seen.missing;
-    // Hosts are busy and done by turns, which is news only while nothing else is waited for.
+    // Hosts often switch between busy and idle, so mention them only when no service is pending.
     const work = seen.missing.filter((one) => !one.startsWith('host '));
     const named = work.length > 0 ? work : seen.missing.toSorted();
     if (named.length > 0) this.#tell(`waiting for ${named.join(', ')}`);
     const nowMs = this.#context.clock.monotonicMs();
-    // Alerts that were there before may be about what was wanted before.
+    // Ignore alerts at first, because they may be about the previous configuration.
     const isNews = nowMs - this.#beganMs >= alertAfterMs;
     const hindrance = isNews ? whatHinders(this.#node, seen.missing, this.#wanted.services) : null;
     if (hindrance !== null) this.#tell(`it ${hindrance}`);
@@ -136,7 +146,7 @@ class Waiting {
     return found.length > 0 || (seen.missing.length === 0 && seen.isSteady) ? found : null;
   }
 
-  /** Long copies of the storage that the awaited services use. */
+  /** Returns progress lines for long copies of the storage that the services use. */
   #copies(): readonly string[] {
     const { services } = this.#node.envView();
     const used = (this.#wanted.services ?? [...services.keys()]).map(
@@ -153,7 +163,10 @@ class Waiting {
     this.#context.progress(line);
   }
 
-  /** True when the host has reported its instances since it got the plan: an older report is about other work. */
+  /**
+   * Whether the host has reported its instances since it received the plan. An older report describes the previous
+   * configuration.
+   */
   #isOfNow(host: HostView, nowMs: number): boolean {
     const forMs = nowMs - (this.#planSeenMs.get(host.name) ?? nowMs);
     return instancesOf(this.#node, host).ageMs <= forMs || forMs >= factAfterMs;
@@ -176,8 +189,8 @@ class Waiting {
 }
 
 /**
- * A fault of work that is waited for, or one with which its host is not done, and which somebody has to mend; null: none is known. What
- * another service lacks is none, nor is what its host only tells of.
+ * Describes an alert that blocks the awaited services or their hosts, or returns null. Alerts about other services are
+ * ignored.
  */
 function whatHinders(
   node: NodeApi,
@@ -210,7 +223,9 @@ function whatHinders(
   return `waits for this: ${text}; ${alert.todo}`;
 }
 
-/** About an instance that is only made ready there: its lease is held by another host, or may yet be. Nobody waits for that. */
+/**
+ * Whether the alert is about a standby instance on a host that does not hold the lease, which does not block the wait.
+ */
 function isElsewhere(node: NodeApi, host: HostView, subject: string): boolean {
   const lease = reportedInstances(node.fact('docker', host.node)?.value).find(
     ({ instance }) => subject === `${instance} on ${host.name}`,
@@ -218,7 +233,7 @@ function isElsewhere(node: NodeApi, host: HostView, subject: string): boolean {
   return lease != null && node.leaseHolders().get(lease)?.host !== host.id;
 }
 
-/** Titles of the leases under which what is missing would run. */
+/** Returns the display names of the leases that the pending services need. */
 function untakenWork(node: NodeApi, missing: readonly string[]): ReadonlySet<string> {
   const services = [...node.envView().services.values()].filter(({ name }) =>
     missing.some((one) => one.startsWith(`${name} (`)),
@@ -234,9 +249,9 @@ interface Look {
   readonly missing: string[];
   readonly isSteady: boolean;
   readonly own: readonly ServiceStanding[];
-  /** Hosts that have taken up the plan: what they say from then on is of now. */
+  /** The hosts that have received the committed plan, so that their reports are current. */
   readonly onPlan: readonly HostView[];
-  /** Reasons why changes of the services wait, in sentences. */
+  /** Messages that explain why rollouts of the services are paused. */
   readonly waits: readonly string[];
 }
 
@@ -248,12 +263,12 @@ function look(node: NodeApi, { services, watchMs }: Wait): Look {
     .filter(({ liveness }) => liveness === 'alive' || liveness === 'suspect');
   const onPlan = alive.filter((host) => hasPlan(node, host));
   const behind = alive.filter((host) => !onPlan.includes(host)).map(({ name }) => name);
-  // A host that goes on trying to start something else is done with this.
+  // A host that is busy only because it keeps retrying another service does not block this wait.
   const others = all.filter((one) => !own.includes(one) && !isServiceRight(one.row));
   const troubled = new Set(others.map(({ judged }) => judged.host));
   const strange = new Set(all.filter((one) => !own.includes(one)).map(({ row }) => row.name));
   const right = new Set(own.filter(({ row }) => isServiceRight(row)).map(({ row }) => row.name));
-  // Without a time to watch for, only hosts that run the services count, not those that get ready to take over.
+  // Without a monitoring period, wait only for the hosts that run the services, not for standby hosts.
   const holders = new Set(own.map(({ judged }) => judged.host));
   const busy = alive
     .filter((host) => hostFactOf(node, host)?.isBusy === true && !troubled.has(host.name))
@@ -261,12 +276,12 @@ function look(node: NodeApi, { services, watchMs }: Wait): Look {
     .filter((host) => !isTrying(node, host, strange, right))
     .map(({ name }) => name);
   const late = [...new Set([...behind, ...busy])].map((name) => `host ${name}`);
-  // A program that has kept ending and runs now need not outlive all that it did before.
+  // A service that crashed earlier and is running now does not have to outlast its previous runs.
   const lacking = own
     .filter((one) => (!isServiceRight(one.row) && one.steadyMs === 0) || isChanging(one))
     .filter((one) => !isHeld(one))
     .map(whatLacks);
-  // An instance that was scaled down or taken out of the file has not gone as long as it runs.
+  // Also wait for instances that were scaled down or removed from the file to stop.
   const known = new Set(all.map(({ row }) => row.name));
   const extra = extraInstances(node)
     .filter(({ service }) => own.some(({ row }) => row.name === service) || !known.has(service))
@@ -281,8 +296,8 @@ function look(node: NodeApi, { services, watchMs }: Wait): Look {
 }
 
 /**
- * Every host that may take a lease makes the containers of it ready, and tries for as long as one cannot be made. `strange`: services
- * that nobody waits for; `right`: those that run as wanted, wherever else they cannot.
+ * Whether a host is busy only with retries that do not matter to this wait. `strange` are services that are not being
+ * waited for; `right` are services that already run as desired.
  */
 function isTrying(
   node: NodeApi,
@@ -297,7 +312,7 @@ function isTrying(
   );
 }
 
-/** A host that has another plan than the committed one would report the instances of yesterday. */
+/** Whether the host has the committed plan. Otherwise its instance status is out of date. */
 function hasPlan(node: NodeApi, host: HostView): boolean {
   const committed = node.committedPlan();
   const fact = hostFactOf(node, host);
@@ -308,7 +323,10 @@ function hasGoneWrong({ state }: Pick<ChangeAnswer, 'state'>): boolean {
   return state === 'back' || state === 'halted';
 }
 
-/** The host that tries a new version says within its time whether that serves, and the plan then says what follows. */
+/**
+ * Whether a failing instance is still being evaluated by the rollout, which decides within its own timeout what happens
+ * next.
+ */
 function isOnTrial({ judged, change }: ServiceStanding): boolean {
   const isTried = change?.slots.some(
     ({ state, host }) => state === 'replacing' && host === judged.host,
@@ -316,14 +334,14 @@ function isOnTrial({ judged, change }: ServiceStanding): boolean {
   return isTried === true && (judged.state === 'unhealthy' || judged.isTrying === true);
 }
 
-/** The failure is that of the version before, which the change is about to replace. */
+/** Whether the failing instances run the previous version, which the rollout is about to replace. */
 function isBeingCorrected(node: NodeApi, standing: ServiceStanding): boolean {
   const { row, judged } = standing;
   if (judged.host === null || !isChanging(standing) || isHeld(standing)) return false;
   return failsAsBefore(node, row.name, judged.host);
 }
 
-/** The change says why it failed and what follows; an instance on its way back says only how it has ended. */
+/** Uses the rollout's explanation for a failed rollout, which is more useful than the exit status of one instance. */
 function withCauseOfChange(standing: ServiceStanding): ServiceStanding {
   const { row, change } = standing;
   if (change === undefined || !hasGoneWrong(change)) return standing;
@@ -336,12 +354,12 @@ function triedIn(change: ChangeAnswer | undefined): readonly string[] {
   );
 }
 
-/** The change waits because operators want it so: for longer than anybody waits for a command. */
+/** Whether the rollout is paused on purpose, which may take longer than a command should wait. */
 function isHeld({ change }: ServiceStanding): boolean {
   return change?.isHeld === true;
 }
 
-/** However well its instances run, the change may still go back. */
+/** Whether the rollout is unfinished and could still be rolled back. */
 function isChanging({ change }: ServiceStanding): boolean {
   return change?.state === 'going' || change?.state === 'waiting';
 }
@@ -358,10 +376,10 @@ function whatLacks(standing: ServiceStanding): string {
   return running >= desired && row.condition === 'failing' ? `${name} to stay up` : counts;
 }
 
-/** Since when each service is known to fail, and whether that is final. */
+/** Tracks how long each service has been failing, and decides when a failure is final. */
 class Failures {
   readonly #sinceMs = new Map<string, number>();
-  /** When the first one was certain; null: none has been. */
+  /** When the first failure became final, or null if none has. */
   #certainMs: number | null = null;
   readonly #needsOthers: (service: string) => boolean;
 
@@ -369,7 +387,10 @@ class Failures {
     this.#needsOthers = needsOthers;
   }
 
-  /** Nothing, until one is certain and the others had their time; then all that fail, the certain ones first. */
+  /**
+   * Returns all failing services, final failures first. Returns none until one failure is final and the other services
+   * have had time to fail too.
+   */
   look(standings: readonly ServiceStanding[], nowMs: number): readonly ServiceStanding[] {
     const failing = standings.filter((standing) => this.#isFailing(standing, nowMs));
     const certain = failing.filter((standing) => this.#isCertain(standing, nowMs));
@@ -381,7 +402,7 @@ class Failures {
   }
 
   #isFailing({ row, judged }: ServiceStanding, nowMs: number): boolean {
-    // Between two tries it looks as if it was only about to start.
+    // A service looks as if it is starting between two attempts, so do not reset its timer.
     if (judged.state === 'starting' || judged.isUp === true) return false;
     if (judged.isLasting === false) {
       this.#sinceMs.delete(row.name);
@@ -422,7 +443,8 @@ async function failureOf(
     todo: (isAlone ? first?.row.todo : null) ?? 'look at `trellis status`',
     waiting,
     failures: failed.map(({ row: { name, cause, todo } }) => ({ service: name, cause, todo })),
-    // A container that is due to be replaced is left out: its output says nothing about why the new one cannot start.
+    // Omit the logs of a container that is about to be replaced, because they do not explain why the new one cannot
+    // start.
     output: instance === undefined || instance.isDue ? [] : await lastLines(context, instance),
   });
 }

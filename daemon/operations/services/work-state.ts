@@ -1,6 +1,6 @@
 /**
- * Judges instances and services: their state, and why they are not as desired. One judge for everybody who tells people of it:
- * `apply --wait`, `status`, `ps`, alerts and `doctor` say the same in the same words. Pure.
+ * Evaluates the condition of instances and services, and explains why they are not in their desired state. `apply
+ * --wait`, `status`, `ps`, alerts and `doctor` all use it, so they report the same thing in the same words.
  */
 import { logPlace } from '../../alerts/log-place.ts';
 import type { InstanceRow, ServiceRow, WorkState } from './service-answers.ts';
@@ -8,27 +8,29 @@ import type { AwaitedFiles } from './awaited-files.ts';
 
 export interface Judgement {
   readonly state: WorkState;
-  /** A whole sentence without its end; null: there is nothing to explain. */
+  /** A sentence that explains the condition, without a final period, or null if there is nothing to explain. */
   readonly cause: string | null;
-  /** Next step for people; null: the work goes on by itself. */
+  /** The recommended next step, or null if no action is needed. */
   readonly todo: string | null;
-  /** Where; null: on no host. */
+  /** The host that the condition refers to, or null if there is none. */
   readonly host: string | null;
-  /** Whether it stays so until somebody changes something: `perhaps` becomes true when it is still so after another try. */
+  /**
+   * Whether the condition persists until an operator acts. `perhaps` means that it does if the next retry also fails.
+   */
   readonly isLasting: boolean | 'perhaps';
-  /** The program has ended and is started again, and may come up once others do. Absent: it is not started again. */
+  /** Whether the process exited and is being restarted, so that it may recover once its dependencies are up. */
   readonly isTrying?: boolean;
-  /** The program runs now, and has for a moment, but has ended before after runs as long. Absent: it has not. */
+  /** Set when the process is running now but has previously exited after a similar uptime. */
   readonly isUp?: true;
-  /** The part of `cause` that may be the same on other hosts. Absent: each has its own. */
+  /** The part of `cause` that does not depend on the host, used to merge identical failures on several hosts. */
   readonly why?: string;
-  /** A run of a job has failed, and the next one may go well: a change is not held up by it. Absent: it is no such thing. */
+  /** Set when the failure is a past run of a scheduled job, which should not fail a new deployment. */
   readonly isOfPast?: true;
-  /** Name of the host that does not answer, which is all that is wrong. Absent: there is none. */
+  /** The name of an unreachable host, if that is the only problem. */
   readonly awaits?: string;
 }
 
-/** An instance as its host says. */
+/** An instance as reported by its host, with the service settings needed to evaluate it. */
 export interface SeenInstance extends Pick<
   InstanceRow,
   | 'service'
@@ -45,21 +47,21 @@ export interface SeenInstance extends Pick<
   | 'closedPort'
   | 'idlePort'
 > {
-  /** The one that is wanted, which may be another than it runs with. */
+  /** The desired image, which may differ from the one that is running. */
   readonly image: string;
-  /** An operator stopped its service. */
+  /** Whether an operator stopped the service. */
   readonly isStopped: boolean;
-  /** The program is not started again, however it has ended. Absent: it is. */
+  /** Whether the process is never restarted after it exits. */
   readonly isOnce?: boolean;
-  /** A job: that it ends well is what is wanted. Absent: its program is to run on. */
+  /** Whether the service is a job, for which a successful exit is the expected result. */
   readonly isJob?: boolean;
-  /** The instance runs as before until its turn comes, because others of its service are replaced first. Absent: it does not wait. */
+  /** Whether the instance runs the old version while a rollout replaces other instances first. */
   readonly isWaiting?: boolean;
-  /** The service comes from a Compose file, whose words for fields are used. Absent: from a file of Trellis. */
+  /** Whether the service comes from a Compose file, so that messages use Compose field names. */
   readonly isOfCompose?: boolean;
 }
 
-/** Fields of a service as its file calls them. */
+/** Field names to use in messages, for Trellis files and for Compose files. */
 const ownWords = { health: 'health', memory: 'resources.memory', mayEnd: 'restart: on-error' };
 const composeWords = { health: 'healthcheck', memory: 'mem_limit', mayEnd: 'restart: on-failure' };
 
@@ -67,15 +69,15 @@ function wordsFor({ isOfCompose }: SeenInstance): typeof ownWords {
   return isOfCompose === true ? composeWords : ownWords;
 }
 
-/** A program that ended before and has run for less may end again. */
+/** The minimum uptime before a process that has exited counts as stable again. */
 const steadyMsMin = 5_000;
-/** A program that has run for so long has come to rest, at whatever rhythm it ended before. */
+/** The uptime after which a process counts as stable, however often it exited before. */
 const steadyMsMax = 3_600_000;
-/** The same by the word of a daemon that does not tell how long it ran: the more often it has ended, the longer. */
+/** The maximum required uptime if the host does not report how long earlier runs lasted. */
 const steadyMsUnknownMax = 60_000;
-/** One that keeps ending has come to rest once it has outlived its last runs so many times. */
+/** A crashing process counts as stable once its uptime is this multiple of its longest recent run. */
 const runsOutlived = 3;
-/** After so many ends it is no accident. */
+/** The number of exits that counts as a crash loop. */
 const endsOnceMore = 2;
 
 const running: Judgement = {
@@ -119,9 +121,9 @@ function judge(seen: SeenInstance): Verdict {
     const shared = seen.reason?.startsWith('IMAGE_UNAVAILABLE') === true ? { why: words } : {};
     return { state: 'failing', cause, todo, isLasting, isTrying: isTrying(seen), ...shared };
   }
-  // How the container ended that is to go says nothing of the one that takes its place.
+  // Ignore the exit status of a container that is about to be replaced.
   if (seen.isDue) return judgeDue(seen, name);
-  // Where nothing is said of an end, Trellis has caused it: to start it anew, or to have it elsewhere.
+  // An exit without a reason means that Trellis stopped the container, to recreate or move it.
   const hasFailed = seen.state === 'failed' || (seen.state === 'exited' && seen.reason !== null);
   if (seen.lastEnd !== null || hasFailed) return judgeEnded(seen, name);
   const waits = seen.reason === null ? null : `${name} ${plain(seen.reason)}`;
@@ -131,7 +133,7 @@ function judge(seen: SeenInstance): Verdict {
 
 function judgeRunning(seen: SeenInstance, name: string): Verdict {
   if (seen.isDue) return judgeDue(seen, name);
-  // The end of a job is told a moment before it is seen not to run.
+  // A job's exit is reported slightly before its state changes from running.
   const isDone = seen.isJob === true && seen.lastEnd?.exitCode === 0;
   if (seen.steadyMs < restsAfterMs(seen) && !isDone)
     return { ...judgeEnded(seen, name), ...(seen.steadyMs < steadyMsMin ? {} : { isUp: true }) };
@@ -154,20 +156,26 @@ function judgeRunning(seen: SeenInstance, name: string): Verdict {
   return { state: 'starting', cause, todo: null, isLasting: false };
 }
 
-/** Worth a word, and no more: the program runs as it was made to, and may yet begin to listen. */
+/**
+ * Adds a remark for an instance that is not listening on its ports. It still counts as running, because it may start
+ * listening later.
+ */
 function judgeIdle({ idlePort }: SeenInstance, name: string): Verdict {
   const todo = 'correct the port in `ports` of its file, or in the settings of the program';
   return { ...running, cause: `${name} runs, but ${idlePort}`, todo };
 }
 
-/** By what its host says alone, so that every host judges the same. A container that was made anew has not ended yet. */
+/**
+ * Returns the uptime after which the instance counts as stable. It uses only reported data, so that all hosts reach the
+ * same result.
+ */
 function restsAfterMs({ lastEnd, restarts }: SeenInstance): number {
   if (lastEnd === null) return 0;
   if (restarts < endsOnceMore) return steadyMsMin;
   const { runsMs = [] } = lastEnd;
   const lastMs = runsMs.at(-1);
   if (lastMs === undefined) return Math.min(steadyMsUnknownMax, restarts * steadyMsMin);
-  // After a run as long as that an end is an accident again.
+  // An exit after such a long run is an isolated failure, not a crash loop.
   if (lastMs >= steadyMsMax) return steadyMsMin;
   const longestMs = Math.max(...runsMs.filter((ms) => ms < steadyMsMax));
   return Math.min(steadyMsMax, Math.max(steadyMsMin, runsOutlived * longestMs));
@@ -202,7 +210,7 @@ function judgeEnded(seen: SeenInstance, name: string): Verdict {
   };
 }
 
-/** 'after 20 s, '; '' where nobody has said how long it ran. */
+/** Formats the duration of the last run, such as 'after 20 s, '. Empty if it is unknown. */
 function afterRun(runsMs: readonly number[] = []): string {
   const lastMs = runsMs.at(-1);
   if (lastMs === undefined) return '';
@@ -230,7 +238,7 @@ function afterEnd(seen: SeenInstance): string {
     : `look at \`trellis service show ${service}\``;
 }
 
-/** A program that never began has written nothing; its engine tells why. */
+/** Whether the process ever started. If not, it has no logs, and the engine's error explains the failure. */
 function hasRun({ lastEnd, state, reason }: SeenInstance): boolean {
   if (lastEnd !== null) return lastEnd.exitCode !== null;
   return state === 'exited' || / it ended /.test(reason ?? '');
@@ -242,17 +250,17 @@ interface Refusal {
   todo(seen: SeenInstance): string;
 }
 
-/** Why its host could not make or start it, by the code that the reason begins with; null: that is not what happened. */
+/** Classifies a start failure by the error code at the beginning of the reason. Returns null for other reasons. */
 function refusalOf(reason: string | null): Refusal | null {
   const [, code = ''] = /^([A-Z][A-Z_]+): /.exec(reason ?? '') ?? [];
-  // Another host may have the port free, and is tried next.
+  // A port conflict is not final, because the port may be free on the next host.
   const isPort = code === 'START_FAILED' && /: port \S+ is in use by /.test(reason ?? '');
   const isPart = lackedPart(reason) !== null;
   const known = refusals[isPort ? 'PORT_TAKEN' : isPart ? 'PART_MISSING' : code];
   return known === undefined ? null : { words: plain(reason ?? ''), ...known };
 }
 
-/** A directory or device of its host without which a container cannot be made there; null: that is not what keeps it from starting. */
+/** Extracts the missing host directory or device from a start failure, or returns null if that is not the cause. */
 export function lackedPart(reason: string | null): string | null {
   const [, path, graphics] =
     /^CONFLICT: \S+ (?:has no (\/.*)|offers no (graphics processor) to containers)$/.exec(
@@ -261,7 +269,7 @@ export function lackedPart(reason: string | null): string | null {
   return path ?? graphics ?? null;
 }
 
-/** True when a start was tried and refused for a reason that the host can tell. */
+/** Whether the host reported a known reason why the container could not start. */
 export function isRefused({ reason }: Pick<SeenInstance, 'reason'>): boolean {
   return refusalOf(reason) !== null;
 }
@@ -276,14 +284,14 @@ const refusals: Readonly<Record<string, Omit<Refusal, 'words'>>> = {
         return `make room where the engine of ${host} keeps its images; it is tried again by itself`;
       const isUnreached = reason?.endsWith(' cannot be reached') === true;
       const mend = isUnreached ? 'see to the way to that registry' : 'correct its name or tag';
-      // No build has a digest that somebody wrote down before.
+      // Do not suggest a local build, because it cannot match a pinned digest.
       if (image.includes('@sha256:')) return isUnreached ? mend : 'correct its name or digest';
       return `${mend}, or build it on one host and run \`trellis image push ${image}\` there`;
     },
   },
-  // The host looks again within a second: an operator who has just freed the port is not told of before.
+  // The host rechecks the port every second, so wait for that in case the operator has just freed it.
   PORT_TAKEN: { isLasting: 'perhaps', todo: () => portTodo },
-  // A disk may be mounted, and a device be plugged in.
+  // The missing disk or device may still be attached.
   PART_MISSING: {
     isLasting: 'perhaps',
     todo: () => 'give it to a host that may run this, or take it out of the file',
@@ -313,28 +321,28 @@ const refusals: Readonly<Record<string, Omit<Refusal, 'words'>>> = {
   },
 };
 
-/** Without the code that programs read. */
+/** Removes the leading error code from a reason. */
 function plain(reason: string): string {
   return reason.replace(/^[A-Z][A-Z_]+: /, '');
 }
 
-/** A place that the plan gives to a service. */
+/** A planned slot of a service, with its observed instances. */
 export interface SeenSlot {
-  /** '<service>-<slot>'. */
+  /** The instance name, in the form '<service>-<slot>'. */
   readonly instance: string;
-  /** Where the plan has it; null: it found no place. */
+  /** The planned host, or null if the slot could not be placed. */
   readonly host: { readonly name: string; readonly isGone: boolean } | null;
-  /** Nobody hears its host, where it may run on all the same. Absent: it is heard, or what it had has certainly stopped. */
+  /** Set when the host is unreachable and the instance may still be running there. */
   readonly isUnheard?: true;
-  /** Why no host would do, when there is none. */
+  /** Why no host is eligible, if the slot could not be placed. */
   readonly whyNowhere: string | null;
-  /** On hosts that are there, and, for exclusive work, where its lease is held. */
+  /** The instances on live hosts. For an exclusive service, only the one on the lease holder. */
   readonly instances: readonly SeenInstance[];
-  /** Files without which the work cannot start. Absent: it waits for none. */
+  /** The data on an unreachable host that the instance needs in order to start. */
   readonly files?: AwaitedFiles;
 }
 
-/** Work whose files are on a host that does not answer: neither another plan nor another try helps. */
+/** Describes an instance whose data is on an unreachable host, which neither replanning nor retrying can fix. */
 export function judgeWaiting(instance: string, files: AwaitedFiles): Judgement {
   const { host, path, next, storage, isCopied } = files;
   const others =
@@ -365,7 +373,7 @@ export function judgeSlot(slot: SeenSlot): Judgement {
     const waiting = judgeWaiting(slot.instance, slot.files);
     return slot.isUnheard === true ? { ...waiting, state: 'unknown' } : waiting;
   }
-  // While a host returns, two may run it; one that does well is enough.
+  // Two hosts may run the slot while a failed host rejoins, so use the healthier instance.
   const [best] = slot.instances.map(judgeInstance).toSorted(byState);
   if (best !== undefined) return best;
   if (slot.host === null) {
@@ -390,7 +398,7 @@ export function judgeSlot(slot: SeenSlot): Judgement {
   return { ...running, state: 'starting', host: slot.host.name };
 }
 
-/** The worst of its places speaks for a service. */
+/** Evaluates a service. Its condition is that of its worst slot. */
 export function judgeService(slots: readonly SeenSlot[]): Judgement {
   const judged = slots.map(judgeSlot).toSorted(byState);
   const worst = judged.at(-1) ?? running;
@@ -420,7 +428,9 @@ const order: readonly WorkState[] = [
   'failing',
 ];
 
-/** Best first; of equals the one that explains more. */
+/**
+ * Orders conditions from best to worst. Among equal conditions, one that is persistent or has a cause counts as worse.
+ */
 function byState(a: Judgement, b: Judgement): number {
   return (
     order.indexOf(a.state) - order.indexOf(b.state) ||
@@ -429,7 +439,7 @@ function byState(a: Judgement, b: Judgement): number {
   );
 }
 
-/** The program of an instance runs now, also where it has kept ending and may end again. */
+/** Whether the instance's process is running now, even if it has crashed before and may crash again. */
 export function isUpNow({
   state,
   condition,
@@ -438,7 +448,7 @@ export function isUpNow({
   return state === 'running' && (condition !== 'failing' || steadyMs >= steadyMsMin);
 }
 
-/** Everything runs, though some of it has kept ending and may end again. */
+/** Whether all slots are running now, even if some have crashed before and may crash again. */
 export function isAllUp(slots: readonly SeenSlot[]): boolean {
   return slots.map(judgeSlot).every(({ state, isUp }) => isUp === true || isFine(state));
 }
@@ -447,7 +457,7 @@ function isFine(state: string): boolean {
   return ['running', 'done', 'stopped'].includes(state);
 }
 
-/** All of it runs as wanted, and there is something to say of it all the same. */
+/** Whether the service is in its desired state but has a warning to show. */
 export function isRemarkable(
   row: Pick<ServiceRow, 'condition' | 'desired' | 'running' | 'healthy' | 'cause'>,
 ): boolean {

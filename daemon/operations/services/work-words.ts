@@ -1,4 +1,7 @@
-/** How much of the work is as wanted, in the words of `status`, the map and the page. Pure and light, since the page loads it, too. */
+/**
+ * Groups service conditions into four health classes for `status`, the map and the web UI. Keep it free of imports,
+ * because the browser loads it.
+ */
 import type { ServiceRow, WorkState } from './service-answers.ts';
 
 export type WorkClass = 'right' | 'under way' | 'stopped' | 'wrong';
@@ -18,12 +21,12 @@ const classes: Readonly<Record<WorkState, WorkClass>> = {
   failing: 'wrong',
 };
 
-/** A host of a later release may have words that are not known here. */
+/** Returns the health class of a condition. Unknown conditions from newer releases count as failing. */
 export function workClass(condition: string): WorkClass {
   return classes[condition as WorkState] ?? 'wrong';
 }
 
-/** '6 right, 2 under way, 1 stopped, 4 wrong', without those that are none; '' of nothing. */
+/** Formats totals such as '6 healthy, 2 updating, 1 stopped, 4 failing', leaving out zero counts. */
 export function totalsText(all: readonly WorkClass[]): string {
   return (['right', 'under way', 'stopped', 'wrong'] as const)
     .map((word) => [all.filter((one) => one === word).length, word] as const)
@@ -32,7 +35,7 @@ export function totalsText(all: readonly WorkClass[]): string {
     .join(', ');
 }
 
-/** '1 of 2 run'. Of what is stopped nothing is wanted, so that a number of that would say nothing. */
+/** Formats the instance count, such as '1 of 2 running', or the condition alone for a stopped or completed service. */
 export function runText({
   condition,
   running,
