@@ -1,4 +1,4 @@
-/** Commands of the daemon and of people: checked, and handed to the lease that each concerns. */
+/** Validates commands from the daemon and from users, and dispatches each to the lease that it applies to. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { Acceptor } from './voter/acceptor.ts';
 import type { LeaseAgent } from './holder/agent.ts';
@@ -17,13 +17,13 @@ export interface CommandParts {
   readonly acceptor: Acceptor;
   readonly chain: Chain;
   readonly isListed: (name: LeaseName) => boolean;
-  /** Made when missing; null: there are too many. */
+  /** Returns the lease's agent, creating it if necessary. Returns null if the lease limit is reached. */
   readonly agent: (name: LeaseName) => LeaseAgent | null;
   readonly touch: (agent: LeaseAgent) => void;
   readonly daemonStopping: () => void;
 }
 
-/** A command for several leases: answered when all of them have answered. */
+/** A command that applies to several leases. The reply is sent once all of them have finished. */
 interface Group {
   readonly id: number;
   left: number;
@@ -36,7 +36,7 @@ interface Forcing {
   readonly untilMs: number;
 }
 
-/** Longer than a force takes once its wait is over. */
+/** Upper bound on the duration of a forced reconfiguration after its mandatory wait. */
 const forceMsMax = 70_000;
 
 export class Commands {
@@ -96,7 +96,7 @@ export class Commands {
     return this.#forcing?.untilMs ?? Infinity;
   }
 
-  /** A force is done when its generation is in force. */
+  /** Replies to a `force-voters` command once the new generation is active or the command has timed out. */
   tick(turn: Turn): void {
     const forcing = this.#forcing;
     if (!forcing) return;
@@ -198,7 +198,10 @@ export class Commands {
     return lease.isHolding && !lease.isParked;
   }
 
-  /** Ends a request for a lease, too: the asker may be gone, and the lease would be held for nobody. */
+  /**
+   * Releases the lease or cancels a pending request for it. Otherwise the lease could be held for a client that has
+   * disconnected.
+   */
   #release(id: number, agent: LeaseAgent, why: string, turn: Turn): void {
     const { lease } = agent;
     const wasAsked = agent.cancelAcquire(turn);
@@ -266,7 +269,7 @@ export class Commands {
   }
 
   #all(id: number, kind: 'park' | 'unpark', turn: Turn): void {
-    // A lock ends with whoever asked, who is not there any more when the guard is back.
+    // Locks are never parked, because the client that holds one will be disconnected by the time the guard restarts.
     const affected = [...this.#parts.agents.values()].filter((agent) =>
       kind === 'park' ? agent.lease.isHolding && !isLock(agent) : agent.lease.isParked,
     );
@@ -278,7 +281,7 @@ export class Commands {
     for (const agent of affected) {
       const inner = --this.#inner;
       this.#groups.set(inner, group);
-      // Nothing runs under these: others may go on without this host.
+      // Leases without a gate have no workload, so release them and let other hosts take over.
       if (kind === 'park' && !agent.lease.hasGate)
         agent.lease.handovers.giver.giveUp('release', agent.lease.newId(), 'parked', inner, turn);
       else this.#park(inner, kind, agent, turn);
@@ -374,7 +377,7 @@ export class Commands {
   }
 }
 
-/** Taken by command, for what runs under it. */
+/** Whether the lease is a lock: a lease that was acquired by a command and has a gate to run processes in. */
 function isLock(agent: LeaseAgent): boolean {
   const { lease } = agent;
   return lease.isByCommand && lease.hasGate;

@@ -1,4 +1,4 @@
-/** The contract between the chain of voters and the core that runs it. */
+/** The interface between the chain of voter configurations and the lease core that runs it. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Random } from '../../ports.ts';
 import type { CoreEffect, DurableRecord } from '../core-api.ts';
@@ -20,40 +20,50 @@ export type ChainMessage =
   | ConfigNews
   | ConfigAsk;
 
-/** A link took effect. */
+/** Describes a voter configuration that has just taken effect on this host. */
 export interface Adoption {
   readonly chosen: ChosenConfig;
   readonly previous: ChosenConfig | null;
   /**
-   * The link came from a force in which this host had no part: whoever forced it took this host for dead. Every lease
-   * held here must be fenced at once, and the acceptor must forget records and promises (epochs stay).
+   * True if the configuration comes from a forced reconfiguration that this host did not take part in, so the host was
+   * declared dead. Every lease held here must be fenced immediately, and the acceptor must discard its grants and
+   * promises (but keep its epochs).
    */
   readonly mustDrop: boolean;
-  /** This voter had forgotten, and the link lets it in anew: it votes again, and what is left of the time before is void. */
+  /**
+   * True if this voter had lost durable state and the new configuration readmits it. It votes again, and any state left
+   * from before the loss is discarded.
+   */
   readonly endsLoss: boolean;
 }
 
-/** The core, as the chain sees it. */
+/** The operations that the voter chain needs from the lease core. */
 export interface ChainPorts {
-  /** Highest epochs this acceptor has accepted or was told to respect, with their owners. */
+  /**
+   * Returns the epoch floors: the highest epoch of each lease that this acceptor has accepted or inherited, with its
+   * owner.
+   */
   floors(): { readonly floors: readonly LeaseFloor[]; readonly rest: Epoch };
-  /** Raise where lower; never lowers. Called at start and before `adopted`. */
+  /** Raises the acceptor's epoch floors, and never lowers one. Called at startup and before `adopted`. */
   raiseFloors(floors: readonly LeaseFloor[], rest: Epoch): void;
-  /** A new token for a `persist`; the hub hands the `persisted` event with it to `Chain.persisted`. */
+  /**
+   * Returns a new token for a `persist` effect. The core passes the matching `persisted` event to `Chain.persisted`.
+   */
   token(): number;
-  /** A silent acceptor does not vote. */
+  /** Whether the acceptor is currently abstaining from all votes. */
   isSilent(now: Instant): boolean;
   /**
-   * True while the acceptor keeps a lease parked: this voter then votes for no step, only for a force. A park has no end of its
-   * own, so the voters that keep it must not be exchanged under it one by one. Absent: no.
+   * Whether the acceptor stores a parked lease. If so, this voter votes only for forced reconfigurations. A parked
+   * lease never expires, so the voters that store it must not be replaced one by one. Defaults to false.
    */
   keepsPark?(): boolean;
   /**
-   * Voters are about to be forced, and new voters will not know what this host has parked: it is ended now. False while any
-   * of it may still run: then this host does not take part yet. Absent: nothing is parked.
+   * Ends this host's parked leases before a forced reconfiguration, because the new voters will not know about them.
+   * Returns false while their workloads may still be running, in which case this host does not take part yet. If
+   * omitted, nothing is parked.
    */
   endsParks?(): boolean;
-  /** Called when a link has taken effect; what it returns is carried out after what the chain does. */
+  /** Called when a voter configuration has taken effect. The returned effects run after the chain's own effects. */
   adopted(adoption: Adoption, now: Instant): readonly CoreEffect[];
 }
 
@@ -62,12 +72,15 @@ export interface ChainOptions {
   readonly env: string;
   readonly durable: readonly DurableRecord[];
   readonly random: Random;
-  /** Makes link 0 of itself at `start` when no link is known; `found` does it later. */
+  /**
+   * Whether `start` creates configuration 0, with this host as the only voter, if none is known. `found` does the same
+   * later.
+   */
   readonly isFounder: boolean;
   readonly ports: ChainPorts;
 }
 
-/** `reason` completes "was not forced: ...". */
+/** The result of requesting a forced reconfiguration. `reason` completes the message "cannot force new voters: ...". */
 export type ForceAnswer =
   | { readonly isOk: true; readonly waitMs: number; readonly effects: readonly CoreEffect[] }
   | { readonly isOk: false; readonly reason: string };

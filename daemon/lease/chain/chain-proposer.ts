@@ -1,14 +1,17 @@
 /**
- * The asking side of the chain: one attempt at a time to have the next link chosen, for as long as there is a goal.
+ * The Paxos proposer for voter configurations. While it has a goal, it runs one attempt at a time to get the next
+ * configuration chosen.
  *
- * prepare -> promises of a majority -> accept -> accepted by a majority. What a promise says was accepted before goes first,
- * whoever's it was. Floors of the link are the highest that the majority and the link before know.
+ * The phases are prepare, promises from a majority, accept, and acceptance by a majority. A previously accepted value
+ * reported in a promise takes precedence, regardless of who proposed it. The new configuration's epoch floors are the
+ * highest known to the majority and to the previous configuration.
  *
- * Before it asks a link of two voters, it makes sure that both are there (`reach`): the question alone makes a voter enter
- * intent, and a holder whose peer is dead would lose by that what the pair is for.
+ * With two voters, the proposer first checks that both are reachable (`reach`). A prepare request alone makes a voter
+ * record its intent to reconfigure, after which renewals need both voters, so a holder whose peer is dead would lose
+ * its lease.
  *
- * A force needs the promises of all survivors, for their epochs, and takes a new generation whenever it meets what another
- * force has had accepted.
+ * A forced reconfiguration needs promises from all survivors to learn their epochs. It moves to a new generation
+ * whenever it finds a value accepted for another forced reconfiguration.
  */
 import { compareText } from '../../../crdt/codec.ts';
 import { hex } from '../../../crdt/ids.ts';
@@ -41,7 +44,7 @@ type Question = ConfigAsk | ChainPrepare | ChainAccept;
 
 export interface Moves {
   readonly sends: readonly { readonly to: HostId; readonly message: Question }[];
-  /** A majority has accepted it. */
+  /** The configuration that a majority has accepted, or null if there is none yet. */
   readonly chosen: ChosenConfig | null;
 }
 
@@ -75,22 +78,22 @@ export class ChainProposer {
   #failures = 0;
   #hasGoal = false;
 
-  /** `counter`, `generation`: from before this start, below which nothing is asked. */
+  /** `counter` and `generation` are the values from before the restart. The proposer never uses lower ones. */
   constructor(options: { self: HostId; random: Random; counter: number; generation: number }) {
     this.#self = options.self;
     this.#generationSeen = options.generation;
     this.#random = options.random;
     this.#counter = options.counter;
-    // Ballots of different runs differ by this; nothing about them needs the disk.
+    // A random session id keeps ballots unique across restarts without writing to disk.
     this.#session = hex(options.random.bytes(12));
   }
 
-  /** Somebody has, or had, voters of this generation: a force is above it. */
+  /** Records a generation that some host uses or has used. A forced reconfiguration must use a higher one. */
   sawGeneration(generation: number): void {
     this.#generationSeen = Math.max(this.#generationSeen, generation);
   }
 
-  /** A link took effect: whatever was asked before is over. */
+  /** Abandons the current attempt because a new voter configuration has taken effect. */
   reset(now: Instant): void {
     this.#attempt = null;
     this.#failures = 0;
@@ -114,7 +117,7 @@ export class ChainProposer {
     return now.monoMs >= this.#attempt.resendAtMs ? this.#ask(this.#attempt, now) : still;
   }
 
-  /** `from` has answered and knows the link that is to be followed. */
+  /** Records that `from` has responded and knows the configuration that is to be replaced. */
   reached(from: HostId, now: Instant): Moves {
     const attempt = this.#attempt;
     if (attempt?.phase !== 'reach' || !attempt.electorate.includes(from)) return still;
@@ -142,7 +145,8 @@ export class ChainProposer {
     if (attempt.accepts.size < majorityOf(attempt.electorate.length)) return still;
     const { electorate } = attempt;
     const votes = [...attempt.accepts].toSorted(compareText);
-    // Until the link takes effect here nothing is asked; should that fail, the same link is chosen again.
+    // Propose nothing until the configuration takes effect locally. If that fails, the same configuration is chosen
+    // again.
     this.#attempt = null;
     this.#nextTryMs = now.monoMs + proposerTimes.attemptMs;
     return { sends: [], chosen: { config: proposal.config, electorate, votes } };
@@ -174,7 +178,7 @@ export class ChainProposer {
     return this.#ask(attempt, now);
   }
 
-  /** Asks those who have not answered in this phase. */
+  /** Sends the current phase's request to the voters that have not responded yet. */
   #ask(attempt: Attempt, now: Instant): Moves {
     attempt.resendAtMs = now.monoMs + proposerTimes.resendMs;
     const { phase, ref, ballot, base } = attempt;
@@ -248,7 +252,7 @@ export class ChainProposer {
     return isHopeless ? this.#fail(attempt, now) : still;
   }
 
-  /** Tries again when the first voter that asked for time has had it, else after a while that doubles. */
+  /** Schedules a retry after the shortest wait that a voter requested, or otherwise with exponential backoff. */
   #fail(attempt: Attempt, now: Instant): Moves {
     this.#attempt = null;
     const { backoffMsMin, backoffMsMax } = proposerTimes;

@@ -1,13 +1,15 @@
 /**
- * One voter's part in choosing the next link: what it has promised and accepted, and since when it may vote at all.
+ * The Paxos acceptor for voter configurations. It tracks what this voter has promised and accepted, and when it may
+ * start voting.
  *
- * A voter votes only after it has been in its link for so long that every lease granted under the link before is over
- * (`voteWaitMs`, on its own clock, from adoption or process start). In a link of two voters it first enters *intent*:
- * from then on its answers say `isFull`, so that renewals need both voters, and it votes only when every renewal that
- * was made without that has run out. Without the wait, or with an intent forgotten by a restart, two holders are found
- * by random search (`daemon/docs/leases.md`). All this is judged here, by the voter: who asks is not trusted with it.
+ * A voter votes only after it has been in the current configuration long enough for every lease granted under the
+ * previous one to expire (`voteWaitMs`, measured on its own clock from adoption or process start). With two voters, it
+ * first records its *intent* to reconfigure. From then on its responses set `isFull`, so renewals need both voters, and
+ * it votes only after every renewal made without that flag has expired. Without the wait, or if a restart loses the
+ * intent, randomized simulation finds runs with two holders (`daemon/docs/leases.md`). The voter enforces all of this
+ * itself and does not rely on the proposer.
  *
- * A force asks under a generation above ours and n = -1: another slot, of the same kind.
+ * A forced reconfiguration uses a higher generation and n = -1, and gets a separate Paxos instance of the same kind.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { DurableRecord } from '../core-api.ts';
@@ -33,13 +35,18 @@ import {
 } from './voter-config.ts';
 import type { Floors } from './voter-config.ts';
 
-/** Intent is given up when nobody has pursued the step for so long and nothing was accepted. */
+/**
+ * A voter withdraws its intent to reconfigure after this long without a request, provided that it has accepted nothing.
+ */
 export const intentIdleMs = 60_000;
 
-/** Forces that overlap; of more, the oldest are forgotten. */
+/** Maximum number of overlapping forced reconfigurations that a voter remembers. The oldest are dropped first. */
 export const partsMax = 32;
 
-/** This voter's part in one undecided link. Named by the link before it; n = -1: by force, into `generation`. */
+/**
+ * This voter's Paxos state for one undecided configuration, identified by the preceding configuration. n = -1 denotes a
+ * forced reconfiguration into `generation`.
+ */
 export interface Slot {
   readonly generation: number;
   readonly n: number;
@@ -47,17 +54,17 @@ export interface Slot {
   readonly accepted: { readonly ballot: Ballot; readonly config: VoterConfig } | null;
 }
 
-/** `DurableRecord` 'chain'. */
+/** The state stored in a `DurableRecord` of kind 'chain'. */
 export interface ChainState {
   readonly v: 1;
   readonly slot: Slot | null;
   readonly force: Slot | null;
   /**
-   * Generations above ours in whose forces this host has a part, newest last. `force` tells only of the highest: another may be
-   * chosen after it was asked for a higher one. Absent in older logs.
+   * Higher generations whose forced reconfiguration this host took part in, newest last. `force` covers only the
+   * highest, but a lower one may still be chosen afterward. Missing in older logs.
    */
   readonly parts?: readonly number[];
-  /** The longest exclusion under the link that this host was in before (generation, n). */
+  /** The maximum exclusion period of this host's previous voter configuration, which `generation` and `n` identify. */
   readonly before: {
     readonly generation: number;
     readonly n: number;
@@ -65,7 +72,7 @@ export interface ChainState {
   } | null;
 }
 
-/** The answer goes out when the records are durable. Null: none. */
+/** The records to persist, and the response to send once they are durable (null for no response). */
 export interface Vote<Answer> {
   readonly records: readonly DurableRecord[];
   readonly answer: Answer | null;
@@ -74,9 +81,9 @@ export interface Vote<Answer> {
 export interface VoterOptions {
   readonly self: HostId;
   readonly state: ChainState | null;
-  /** n of a link in which intent was entered. */
+  /** The number of the configuration in which this voter recorded its intent to reconfigure. */
   readonly intentN: number | null;
-  /** The record of what was promised could not be read: no vote before the next link. */
+  /** True if the stored promises were unreadable. The voter then abstains until the next configuration. */
   readonly hasForgotten: boolean;
 }
 
@@ -96,7 +103,7 @@ export class ChainVoter {
     this.#intentN = options.intentN;
   }
 
-  /** A process start: nothing that this host waited for before counts. */
+  /** Restarts all waiting periods, because time waited before a process start does not count. */
   start(now: Instant): void {
     this.#sinceMs = now.monoMs;
     this.#intentAtMs = now.monoMs;
@@ -108,15 +115,16 @@ export class ChainVoter {
   }
 
   /**
-   * True when `chosen` is the very link that a force made, and this host was asked for it as a survivor. Otherwise it counts as
-   * dead: it forgets what it granted, which a survivor must not, since those leases may still be held.
+   * Whether `chosen` is the direct result of a forced reconfiguration in which this host took part as a survivor.
+   * Otherwise the host counts as dead and discards its grants. A survivor must keep its grants, because those leases
+   * may still be held.
    */
   tookPart(chosen: ChosenConfig): boolean {
     const isAsked = partsOf(this.#state).includes(chosen.config.generation);
     return isAsked && keepsVoters(chosen) && chosen.electorate.includes(this.#self);
   }
 
-  /** The newest generation in whose force this host has a part; 0: none. */
+  /** The newest generation whose forced reconfiguration this host took part in, or 0 if there is none. */
   get newestPart(): number {
     return Math.max(0, ...partsOf(this.#state));
   }
@@ -128,13 +136,15 @@ export class ChainVoter {
     );
   }
 
-  /** Longest exclusion that this host may have granted itself and that may still be out. */
+  /** Returns the longest exclusion period that this voter may have granted and that may still be running. */
   exclusionMsMax(current: ChosenConfig): number {
     const { before } = this.#state;
     return Math.max(current.config.ttlMsMax, before?.ttlMsMax ?? 0);
   }
 
-  /** Records to make durable together with `next`, before it takes effect. Changes nothing yet. */
+  /**
+   * Returns the records that must be durable before the configuration `next` takes effect. Does not change any state.
+   */
   recordsOfEntering(next: ChosenConfig, current: ChosenConfig | null): DurableRecord[] {
     const records: DurableRecord[] = [
       { kind: 'chosen', chosen: next },
@@ -164,7 +174,8 @@ export class ChainVoter {
     if (slot === null || (this.#isForgetful && !isForce)) return { records, answer: null };
     const isOpen = waitMs === 0 && isAtLeast(message.ballot, slot.promised);
     if (isOpen) records.push(this.#keep({ ...slot, promised: message.ballot }, isForce));
-    // A promise names no more floors than the next link may have: thousands would fit no frame.
+    // Limit the epoch floors in a promise to the number that a configuration can contain. Thousands would not fit in a
+    // frame.
     const told: Floors = isOpen ? mergeFloors([floors]) : { floors: [], rest: 0 };
     const answer: ChainPromise = {
       kind: 'chain-promise',
@@ -215,8 +226,8 @@ export class ChainVoter {
   }
 
   /**
-   * Gives up an intent when nobody goes on with the step: renewals may do with one voter again. Safe because this host has
-   * accepted nothing, and would wait anew before it does.
+   * Withdraws the intent if no proposer is pursuing the reconfiguration, so that one voter is enough for renewals
+   * again. This is safe because this voter has accepted nothing, and would repeat the full wait before accepting.
    */
   tick(now: Instant): DurableRecord[] {
     if (!this.#mayDropIntent() || now.monoMs < this.#askedAtMs + intentIdleMs) return [];
@@ -230,7 +241,10 @@ export class ChainVoter {
     return this.#intentN !== null && (slot?.n !== this.#intentN || slot.accepted === null);
   }
 
-  /** Intent begins: every answer says `isFull` from now on, and the wait for older renewals is counted from here. */
+  /**
+   * Records the intent to reconfigure. Every response now sets `isFull`, and the wait for earlier renewals to expire
+   * starts.
+   */
   #enterIntent(current: ChosenConfig, now: Instant): DurableRecord[] {
     this.#askedAtMs = now.monoMs;
     const { voters, n } = current.config;
@@ -240,7 +254,7 @@ export class ChainVoter {
     return [{ kind: 'intent', n, isOn: true }];
   }
 
-  /** Milliseconds until this voter may vote; 0: it may. */
+  /** Returns the milliseconds until this voter may vote, or 0 if it may vote now. */
   #waitMs(current: ChosenConfig, isForce: boolean, now: Instant): number {
     const wait = voteWaitMs(this.#ttlMsToOutlive(current));
     const isPair = current.config.voters.length === 2 && !isForce;
@@ -249,8 +263,8 @@ export class ChainVoter {
   }
 
   /**
-   * The longest exclusion that may still count, under this link or the one before. That of the link before is known, or was the
-   * same unless the voters stayed the same.
+   * Returns the longest exclusion period that may still apply under the current or the previous configuration. The
+   * previous value is either stored, or equal to the current one unless the voter set stayed the same.
    */
   #ttlMsToOutlive(current: ChosenConfig): number {
     const { config } = current;
@@ -284,7 +298,8 @@ export class ChainVoter {
 
   #entered(next: ChosenConfig, current: ChosenConfig | null): ChainState {
     const { force } = this.#state;
-    // A voter that helped to force has waited out the link that the force replaced.
+    // A voter that took part in a forced reconfiguration has already waited for the replaced configuration's leases to
+    // expire.
     const last = this.tookPart(next)
       ? { generation: next.config.generation, n: next.config.n - 1 }
       : { generation: current?.config.generation ?? 0, n: current?.config.n ?? noLink };

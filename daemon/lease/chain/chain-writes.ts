@@ -1,8 +1,10 @@
-/** Records of the chain on their way to the disk, and what follows once they are durable: messages, or steps of the chain itself. */
+/**
+ * Tracks the voter chain's pending disk writes and the messages or callbacks that follow once each write is durable.
+ */
 import type { CoreEffect, DurableRecord } from '../core-api.ts';
 import type { Instant } from '../model.ts';
 
-/** Waiting steps: the oldest are dropped. */
+/** Maximum number of pending callbacks. The oldest are dropped first. */
 const pendingMax = 64;
 
 type Step = (now: Instant) => CoreEffect[];
@@ -15,7 +17,7 @@ export class ChainWrites {
     this.#newToken = newToken;
   }
 
-  /** Without records there is nothing to wait for, and nothing follows. */
+  /** Persists the records and then runs `then` and `step`. If there are no records, neither runs. */
   store(
     records: readonly DurableRecord[],
     then: readonly CoreEffect[] = [],
@@ -31,7 +33,7 @@ export class ChainWrites {
     return [{ kind: 'persist', token, records, then }];
   }
 
-  /** Tokens of others are ignored. */
+  /** Runs the callback of a completed write. Ignores tokens that belong to other components. */
   persisted(token: number, now: Instant): CoreEffect[] {
     const step = this.#pending.get(token);
     this.#pending.delete(token);

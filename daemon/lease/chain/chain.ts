@@ -1,14 +1,18 @@
 /**
- * The chain of voters of one environment: which hosts' acceptors count, decided by the ones that counted before.
+ * The chain of voter configurations of one environment. Each configuration (a "link") lists the hosts whose acceptors
+ * count, and is chosen by the voters of the previous one.
  *
- * Ordinary single-decree Paxos, durable, once per link: the voters of link n choose link n + 1. See `chain-voter.ts` for
- * what a voter may grant and `voter-config.ts` for what a link may change. `daemon/docs/leases.md` says why.
+ * This is standard, durable single-decree Paxos, run once per configuration: the voters of configuration n choose
+ * configuration n + 1. See `chain-voter.ts` for the voting rules, `voter-config.ts` for the allowed changes, and
+ * `daemon/docs/leases.md` for the reasons.
  *
- * For the hub:
- * - `start` first, and again after the host was suspended: every wait begins anew.
- * - A link takes effect when its `persist` was reported (`persisted`), not before: until then `current()` is the old one.
- * - Volatile state that was saved under another generation must not be resumed: it is lost, with silence and a new session.
- * - Every method returns effects that must be carried out in order.
+ * Rules for the caller:
+ * - Call `start` first, and again after the host was suspended. It restarts every waiting period.
+ * - A configuration takes effect only when its write is reported durable (`persisted`). Until then `current()` returns
+ *   the old one.
+ * - Volatile state saved under another generation must not be resumed. Treat it as lost: abstain and start a new
+ *   session.
+ * - Every method returns effects that must be executed in order.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { ChainMessage, ChainOptions, ChainPorts, ForceAnswer } from './chain-ports.ts';
@@ -40,7 +44,7 @@ import {
 import { VoterForce } from './voter-force.ts';
 import { VoterMemory, remembersAgain } from '../voter/voter-memory.ts';
 
-/** A link whose record was not reported durable for so long is taken anew. */
+/** A voter configuration is written again if the write is not reported durable within this time. */
 const persistMs = 5_000;
 
 export class Chain {
@@ -52,7 +56,7 @@ export class Chain {
   readonly #memory: VoterMemory;
   readonly #proposer: ChainProposer;
   #chosen: ChosenConfig | null = null;
-  /** On its way to the disk. */
+  /** The configuration that is being written to disk and has not taken effect yet. */
   #entering: { readonly chosen: ChosenConfig; readonly sinceMs: number } | null = null;
   #wanted: readonly HostId[] | null = null;
   #wantedTtlMs: number | null = null;
@@ -81,7 +85,7 @@ export class Chain {
     });
   }
 
-  /** Waits begin now. Called once after construction, and again after a suspend. */
+  /** Starts the voter's waiting periods. Called once after construction, and again after the host was suspended. */
   start(now: Instant): CoreEffect[] {
     this.#voter.start(now);
     if (this.#chosen !== null) {
@@ -91,26 +95,29 @@ export class Chain {
     return this.#isFounder ? this.found(now) : [];
   }
 
-  /** Link 0 of this host alone; nothing when any link is known. Only ever on the founder of the environment. */
+  /**
+   * Creates configuration 0 with this host as the only voter, unless a configuration is already known. Call only on the
+   * environment's founding host.
+   */
   found(now: Instant): CoreEffect[] {
     if (this.#chosen !== null || this.#entering !== null) return [];
     return this.#take(firstConfig(this.#env, this.#self), now);
   }
 
-  /** Null: this host knows no link yet and may neither grant nor ask. */
+  /** Returns the active voter configuration. If it is null, this host may neither grant nor request leases. */
   current(): ChosenConfig | null {
     return this.#chosen;
   }
 
-  /** The reference of `current()`; n is -1 when there is none. */
+  /** Returns the reference to the active voter configuration, with n = -1 if there is none. */
   ref(): ConfigRef {
     if (this.#chosen === null) return { env: this.#env, generation: 0, n: noLink };
     return refOf(this.#chosen.config);
   }
 
   /**
-   * The reference with which others are asked for newer voters. A voter that forgot names the newest generation that it had, so
-   * that nobody forces another of that number.
+   * Returns the reference to send when asking peers for a newer configuration. A voter that lost state reports the
+   * newest generation it ever had, so that no forced reconfiguration reuses that number.
    */
   askRef(): ConfigRef {
     const ref = this.ref();
@@ -121,17 +128,22 @@ export class Chain {
     return this.#chosen?.config.voters.includes(this.#self) ?? false;
   }
 
-  /** `Accepted.isFull`: this voter is about to leave a configuration of two. */
+  /** Whether this voter intends to leave a two-voter configuration. Sent as `Accepted.isFull`. */
   isFull(): boolean {
     return this.#chosen !== null && this.#voter.isFull(this.#chosen);
   }
 
-  /** This voter has lost what it promised to keep, and is silent until it was let in anew: see `voter-memory.ts`. */
+  /**
+   * Whether this voter has lost durable state, in which case it abstains until it is readmitted. See `voter-memory.ts`.
+   */
   get hasForgotten(): boolean {
     return this.#memory.isLost;
   }
 
-  /** Longest exclusion that this host may have granted under this link or the one before: what a silence must cover. */
+  /**
+   * Returns the longest exclusion period that this voter may have granted under the current or the previous
+   * configuration. After losing its grants, it must abstain for at least this long.
+   */
   exclusionMsMax(): number {
     const lostMs = this.#memory.ttlMsMax;
     return this.#chosen === null
@@ -140,8 +152,8 @@ export class Chain {
   }
 
   /**
-   * A lease message came under `ref`. True when it is ours; otherwise the effects bring whoever is behind up to date, and the
-   * message must be dropped.
+   * Checks whether a lease message was sent under the active voter configuration. If not, the message must be dropped,
+   * and the returned effects update whichever host is behind.
    */
   meet(from: HostId, ref: ConfigRef, now: Instant): { isOurs: boolean; effects: CoreEffect[] } {
     if (ref.env !== this.#env) return { isOurs: false, effects: [] };
@@ -157,7 +169,7 @@ export class Chain {
     };
   }
 
-  /** `from` is proven by the channel. Never throws. */
+  /** Handles a reconfiguration message. The transport has already authenticated `from`. Never throws. */
   handle(from: HostId, message: ChainMessage, now: Instant): CoreEffect[] {
     if (message.kind === 'config') return this.#onNews(from, message.chosen, now);
     if (message.env !== this.#env) return [];
@@ -165,7 +177,8 @@ export class Chain {
       case 'config-ask': {
         this.#proposer.sawGeneration(message.generation);
         const order = compareRefs(message, this.askRef());
-        // A host that asks for the link that it has wants to hear that this voter can vote, which one that forgot cannot.
+        // A host that asks for the configuration it already has is checking that this voter can vote. A voter that lost
+        // state cannot.
         if (order === 0 && this.#memory.isLost) return [];
         return [
           ...this.#news.tell(from, this.#chosen, now),
@@ -182,7 +195,7 @@ export class Chain {
     }
   }
 
-  /** For every `persisted` event; tokens of others are ignored. */
+  /** Must be called for every `persisted` event. Ignores tokens that belong to other components. */
   persisted(token: number, now: Instant): CoreEffect[] {
     return this.#writes.persisted(token, now);
   }
@@ -196,7 +209,7 @@ export class Chain {
     return effects;
   }
 
-  /** Monotonic milliseconds (`Instant.monoMs`) at which `tick` has something to do; Infinity: never. */
+  /** Returns the monotonic time (`Instant.monoMs`) at which `tick` is next due, or Infinity if nothing is pending. */
   nextDeadlineMs(): number {
     return Math.min(
       this.#proposer.nextDeadlineMs(),
@@ -206,19 +219,28 @@ export class Chain {
     );
   }
 
-  /** Drive towards these voters, one step at a time; null: leave them. The caller sees to it that few do this at once. */
+  /**
+   * Moves toward the target voter set one host at a time, or stops if it is null. The caller ensures that few hosts do
+   * this concurrently.
+   */
   want(target: readonly HostId[] | null, now: Instant): CoreEffect[] {
     this.#wanted = target;
     return this.tick(now);
   }
 
-  /** Drive towards this longest exclusion, as a step of its own before any change of voters; null: leave it. */
+  /**
+   * Sets the desired maximum exclusion period, or null for no change. It is changed in a separate step, before any
+   * change of voters.
+   */
   wantTtlMsMax(ttlMsMax: number | null, now: Instant): CoreEffect[] {
     this.#wantedTtlMs = ttlMsMax;
     return this.tick(now);
   }
 
-  /** Takes a link that gossip or a message brought. Older, equal and impossible links change nothing. */
+  /**
+   * Adopts a voter configuration received by gossip or in a message. Older, identical and invalid configurations have
+   * no effect.
+   */
   adopt(chosen: ChosenConfig, now: Instant): CoreEffect[] {
     if (chosen.config.env !== this.#env) return [];
     const order = compareRefs(chosen.config, this.ref());
@@ -230,14 +252,16 @@ export class Chain {
     }
     const { chosen: coming, sinceMs } = this.#entering ?? { chosen: null, sinceMs: 0 };
     const ahead = coming === null ? 1 : compareRefs(chosen.config, coming.config);
-    // A link behind the newer one on the disk would be the last there, and a restart would go back to it.
+    // Never write an older configuration after a newer one: it would be last in the log, and a restart would revert to
+    // it.
     if (ahead < 0 || (ahead === 0 && now.monoMs < sinceMs + persistMs)) return [];
     return this.#take(chosen, now);
   }
 
   /**
-   * Survivors become the voters of a new generation, after 2 M. Every other voter must be named dead. Two confirmations
-   * are the caller's business. A restart forgets it.
+   * Starts a forced reconfiguration, which makes the survivors the voters of a new generation after twice the maximum
+   * exclusion period. Every other voter must be declared dead. The caller is responsible for asking the operator to
+   * confirm twice. A restart cancels the request.
    */
   force(voters: readonly HostId[], assertDead: readonly HostId[], now: Instant): ForceAnswer {
     const chosen = this.#chosen;
@@ -245,7 +269,8 @@ export class Chain {
     const waitMs = 2 * Math.max(chosen.config.ttlMsMax, this.exclusionMsMax());
     const reason = this.#force.begin({ chosen, voters, assertDead, waitMs }, now);
     if (reason !== null) return { isOk: false, reason };
-    // A force that was ordered before may still be chosen, by other survivors: two links must not have one number.
+    // Other survivors may still complete an earlier forced reconfiguration, and two configurations must not share a
+    // number.
     this.#proposer.sawGeneration(this.#voter.newestPart);
     return { isOk: true, waitMs, effects: this.tick(now) };
   }
@@ -259,7 +284,7 @@ export class Chain {
     if (message.n === noLink) {
       if (message.generation <= chosen.config.generation)
         return this.#news.tell(from, this.#chosen, now);
-      // This voter may have had a part in that generation already, and forgotten it.
+      // This voter may already have voted in that generation and lost the record of it.
       if (message.generation <= this.#memory.generation) return [ask(from, this.askRef())];
       if (this.#ports.endsParks?.() === false) return [];
     } else {
@@ -278,7 +303,7 @@ export class Chain {
     return this.#answer(from, vote, now);
   }
 
-  /** Nothing is answered before it is durable; to itself no sooner than to others. */
+  /** Responds only once the vote is durable, even when the proposer is on this host. */
   #answer(to: HostId, vote: Vote<ChainPromise | ChainAccepted>, now: Instant): CoreEffect[] {
     const { records, answer } = vote;
     if (answer === null) return this.#writes.store(records);
@@ -290,7 +315,8 @@ export class Chain {
     return this.#writes.store(records, [], (later) => this.handle(to, answer, later));
   }
 
-  // ---- Links ----------------------------------------------------------------------------------------------------------
+  // ---- Configurations
+  // -------------------------------------------------------------------------------------------------
 
   #onNews(from: HostId, chosen: ChosenConfig, now: Instant): CoreEffect[] {
     if (chosen.config.env !== this.#env) return [];
@@ -329,7 +355,10 @@ export class Chain {
     return [...adopted, ...this.tick(now)];
   }
 
-  /** Two links of one number: only a force on both sides of a partition can make them. */
+  /**
+   * Detects two different configurations with the same number, which only forcing voters on both sides of a partition
+   * can cause.
+   */
   #compare(chosen: ChosenConfig): CoreEffect[] {
     if (this.#chosen === null || configHash(chosen.config) === configHash(this.#chosen.config)) {
       return [];
@@ -341,12 +370,13 @@ export class Chain {
     );
   }
 
-  // ---- Driving --------------------------------------------------------------------------------------------------------
+  // ---- Proposing
+  // ------------------------------------------------------------------------------------------------------
 
   #goal(chosen: ChosenConfig, now: Instant): Goal | null {
     const { voters, ttlMsMax } = chosen.config;
     if (this.#force.isOn) return this.#force.goal(ttlMsMax, now);
-    // The question alone would make the other of a pair enter intent, for nothing: this one does not vote.
+    // This voter cannot vote, so a proposal would only make the other voter of the pair record its intent needlessly.
     if (this.#memory.isLost && this.isVoter() && voters.length === 2) return null;
     if (this.#wantedTtlMs !== null && this.#wantedTtlMs !== ttlMsMax) {
       return { kind: 'step', voters, ttlMsMax: this.#wantedTtlMs };

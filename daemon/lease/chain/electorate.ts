@@ -1,15 +1,15 @@
-/** The voters whose answers count now, and sets of them as bits by their place in the list. */
+/** The active voter set, and helpers for representing subsets of it as bit masks indexed by list position. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { ConfigRef } from '../wire/messages.ts';
 
-/** The voters in force; a new object for every change, so that identity tells one from another. */
+/** The active voters. Every change creates a new object, so configurations can be compared by identity. */
 export interface Electorate {
   readonly ref: ConfigRef;
   readonly voters: readonly HostId[];
   readonly ttlMsMax: number;
 }
 
-/** 0 when it is none of these voters. */
+/** Returns the bit that represents the host, or 0 if the host is not a voter. */
 export function voterBit(electorate: Electorate, host: HostId): number {
   const index = electorate.voters.indexOf(host);
   return index < 0 ? 0 : 1 << index;

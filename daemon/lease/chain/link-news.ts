@@ -1,16 +1,19 @@
-/** The news of links: hosts that are behind are told the newest, and those ahead are asked for theirs, each only so often. */
+/**
+ * Spreads voter configurations: sends the newest to hosts that are behind and requests it from hosts that are ahead,
+ * with rate limits.
+ */
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { CoreEffect } from '../core-api.ts';
 import type { ChosenConfig, Instant } from '../model.ts';
 import type { ConfigRef } from '../wire/messages.ts';
 
-/** News to one peer at most so often. */
+/** Minimum interval between configuration messages to the same peer. */
 const newsMs = 50;
-/** The host that had a link chosen tells the others so often, so many times. */
+/** The interval and number of announcements that a proposer sends after its configuration was chosen. */
 const announceMs = 500;
 const announceTimes = 4;
-/** Peers that were told of late: the oldest are dropped. */
+/** Maximum number of peers tracked for rate limiting. The oldest are dropped first. */
 const toldMax = 256;
 
 interface Announcement {
@@ -29,12 +32,12 @@ export class LinkNews {
     this.#self = self;
   }
 
-  /** On the monotonic clock. */
+  /** Returns the monotonic time of the next announcement. */
   nextMs(): number {
     return this.#announcement?.atMs ?? Infinity;
   }
 
-  /** `chosen` null: there is nothing to tell. */
+  /** Sends the voter configuration to a peer, unless it is null or the rate limit applies. */
   tell(to: HostId, chosen: ChosenConfig | null, now: Instant): CoreEffect[] {
     if (chosen === null || to === this.#self || !this.#mayTell(to, now)) return [];
     return [{ kind: 'send', to, message: { kind: 'config', chosen } }];
@@ -54,13 +57,16 @@ export class LinkNews {
     return true;
   }
 
-  /** The hosts hear of the link from the next `announce` on. */
+  /** Schedules announcements of the configuration to these hosts, starting with the next `announce` call. */
   announceSoon(chosen: ChosenConfig, hosts: Iterable<HostId>): void {
     const to = [...hosts].filter((host) => host !== this.#self).toSorted(compareText);
     this.#announcement = { chosen, to, left: announceTimes, atMs: 0 };
   }
 
-  /** A link is chosen whether or not this host has it on its disk: others may hear of it before. */
+  /**
+   * Sends any announcement that is due. A configuration is chosen even before this host has stored it, so peers may
+   * learn of it first.
+   */
   announce(now: Instant): CoreEffect[] {
     const news = this.#announcement;
     if (news === null || now.monoMs < news.atMs) return [];

@@ -1,10 +1,10 @@
 /**
- * The rules for one link of the chain of voters: what it may be, and what it may change. Pure functions; `chain.ts` runs the
- * votes.
+ * Validation rules for a voter configuration and for the change from one to the next. These are pure functions;
+ * `chain.ts` runs the votes.
  *
- * One voter is added or removed per link, so that majorities of neighbours meet in a host that knows both. Floors only
- * rise. A change of the longest exclusion is a link of its own: a voter that was just added may then conclude that the
- * link before had the same one.
+ * Each change adds or removes one voter, so that majorities of consecutive configurations overlap in a host that knows
+ * both. Epoch floors never decrease. The maximum exclusion period changes in a separate step, so a newly added voter
+ * can assume that the previous configuration had the same value.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { compareText } from '../../../crdt/codec.ts';
@@ -16,26 +16,34 @@ import type { ChosenConfig, Epoch, LeaseFloor, VoterConfig } from '../model.ts';
 import { clockMarginMs, clockRateError } from '../profiles.ts';
 
 export const chainLimits = Object.freeze({
-  /** Leases whose floor a link names; the others' highest epoch becomes `floorRest`, the lowest first. */
+  /**
+   * Maximum number of per-lease epoch floors in a configuration. The lowest of any excess are merged into `floorRest`.
+   */
   floorsMax: 512,
   ttlMsMin: 100,
   ttlMsMax: 60_000,
-  /** The longest exclusion under the founder's link: the profiles `fast` and `wan` fit. */
+  /** The maximum exclusion period of the first configuration. It is long enough for the `fast` and `wan` profiles. */
   ttlMsFirst: 5_000,
-  /** A force does not know what a lost majority has granted: every epoch starts so far above what the survivors know. */
+  /**
+   * A forced reconfiguration raises every epoch this far above what the survivors know, because the grants of the lost
+   * majority are unknown.
+   */
   forceEpochJump: 2 ** 20,
   numberMax: 2 ** 31,
 });
 
-/** `n` of a reference that asks survivors for a new generation, and of a host that knows no link. */
+/** The value of `n` in a forced reconfiguration request, and on a host that knows no voter configuration. */
 export const noLink = -1;
 
-/** How long a voter must have been in a link before it may vote for the next: leases of the link before are over then. */
+/**
+ * Returns how long a voter must be in a configuration before voting for the next, so that leases granted under the
+ * previous one have expired.
+ */
 export function voteWaitMs(ttlMsMax: number): number {
   return Math.ceil((ttlMsMax * (1 + clockRateError)) / (1 - clockRateError)) + clockMarginMs;
 }
 
-/** The name of a link: the hash of all that it says, in fixed order. 64 hex digits. */
+/** Identifies a voter configuration by hashing all of its fields in a fixed order. Returns 64 hex digits. */
 export function configHash(config: VoterConfig): string {
   const floors = config.floors.map((floor) => [
     floor.name,
@@ -75,7 +83,10 @@ export function firstConfig(env: string, founder: HostId): ChosenConfig {
   };
 }
 
-/** Above 0: `a` replaces `b`. A higher generation replaces any lower one, whatever its n. */
+/**
+ * Returns a positive number if configuration `a` supersedes `b`. A higher generation supersedes a lower one regardless
+ * of n.
+ */
 export function compareRefs(
   a: { readonly generation: number; readonly n: number },
   b: { readonly generation: number; readonly n: number },
@@ -87,7 +98,7 @@ export function refOf(config: VoterConfig): ConfigRef {
   return { env: config.env, generation: config.generation, n: config.n };
 }
 
-/** Null: fine in itself; else what is wrong. */
+/** Validates a voter configuration on its own. Returns the problem, or null if it is valid. */
 export function configFault(config: VoterConfig): string | null {
   const { n, generation, voters, ttlMsMax, floors, floorRest } = config;
   if (!inRange(n, 0, chainLimits.numberMax)) return 'number out of range';
@@ -102,7 +113,7 @@ export function configFault(config: VoterConfig): string | null {
   return null;
 }
 
-/** Null: `next` may follow `current` by a vote of the voters of `current`; else why not. */
+/** Checks that the voters of `current` may choose `next` as its successor. Returns the problem, or null if they may. */
 export function stepFault(current: VoterConfig, next: VoterConfig): string | null {
   const fault = configFault(next);
   if (fault !== null) return fault;
@@ -119,7 +130,10 @@ export function stepFault(current: VoterConfig, next: VoterConfig): string | nul
   return null;
 }
 
-/** Null: `chosen` was chosen as far as can be told here; else why not. `previous`: what is known now, null for nothing. */
+/**
+ * Checks, as far as this host can, that `chosen` was properly elected. Returns the problem, or null. `previous` is the
+ * currently known configuration, if any.
+ */
 export function chosenFault(chosen: ChosenConfig, previous: ChosenConfig | null): string | null {
   const { config, electorate, votes } = chosen;
   const fault = configFault(config);
@@ -138,15 +152,18 @@ export function chosenFault(chosen: ChosenConfig, previous: ChosenConfig | null)
   return stepFault(previous.config, config);
 }
 
-/** True when a link was made by force: by the votes of those that it names itself, and no step of membership. */
+/**
+ * Whether a configuration was elected by exactly the voters that it lists, as in a forced reconfiguration, rather than
+ * by a membership change.
+ */
 export function keepsVoters(chosen: ChosenConfig): boolean {
   return chosen.votes.length > 0 && distance(chosen.electorate, chosen.config.voters) === 0;
 }
 
 /**
- * The next step towards `target`: add while there are no more voters than there shall be, else remove. So a replacement
- * is added before anybody is removed, there are never fewer voters than at the start or at the end, whichever is less,
- * and at most one more than the larger of both. Null: nothing to do.
+ * Returns the next voter set on the way to `target`, or null if no change is needed. It adds a voter unless there are
+ * already more than the target has, and otherwise removes one. A replacement is therefore added before any removal, and
+ * the size stays between the smaller of the initial and target sizes and one more than the larger.
  */
 export function nextVoters(
   current: readonly HostId[],
@@ -169,7 +186,10 @@ export interface Floors {
   readonly rest: Epoch;
 }
 
-/** The highest of each, at most `floorsMax` named, sorted by name. Any order of arguments gives the same. */
+/**
+ * Merges epoch floors by taking the highest for each lease. The result lists at most `floorsMax` leases, sorted by
+ * name, and does not depend on the input order.
+ */
 export function mergeFloors(all: readonly Floors[]): Floors {
   let rest = 0;
   const highest = new Map<string, LeaseFloor>();
@@ -189,8 +209,8 @@ export function mergeFloors(all: readonly Floors[]): Floors {
 }
 
 /**
- * Every floor higher by the jump of a force, and none below what as many forces as there were have jumped: of some of them nobody
- * who is asked may remember the epochs.
+ * Raises every epoch floor for a forced reconfiguration. The result is at least one jump per generation, because no
+ * survivor may remember the epochs of some earlier generations.
  */
 export function raiseAll(floors: Floors, generation: number): Floors {
   const by = chainLimits.forceEpochJump;
@@ -208,7 +228,10 @@ function coversFloors(next: VoterConfig, current: VoterConfig): boolean {
   );
 }
 
-/** Only one of two owners at one epoch can have had a majority. Which one is not known here, so any fixed choice does. */
+/**
+ * Of two owners with the same epoch, only one can have had a majority. It is unknown which, so any deterministic order
+ * works.
+ */
 function compareFloors(a: LeaseFloor, b: LeaseFloor): number {
   return (
     a.epoch - b.epoch ||
@@ -217,7 +240,7 @@ function compareFloors(a: LeaseFloor, b: LeaseFloor): number {
   );
 }
 
-/** Hosts in one but not in the other. */
+/** Counts the hosts that are in exactly one of the two lists. */
 function distance(a: readonly HostId[], b: readonly HostId[]): number {
   return (
     a.filter((host) => !b.includes(host)).length + b.filter((host) => !a.includes(host)).length

@@ -1,6 +1,6 @@
 /**
- * A force of the voters, as the host on which it was ordered drives it: survivors become the voters of a new generation after a
- * wait that outlasts every grant of the voters before. A restart forgets it.
+ * Drives a forced reconfiguration on the host where it was requested. The survivors become the voters of a new
+ * generation after a wait that outlasts every grant of the previous voters. A restart cancels it.
  */
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';
@@ -8,29 +8,32 @@ import type { ChosenConfig, Instant } from '../model.ts';
 import type { Goal } from './chain-proposer.ts';
 import { isSortedSet } from './voter-config.ts';
 
-/** During the wait survivors are asked so often for newer links. */
+/** How often the survivors are polled for a newer voter configuration during the wait. */
 const forceAskMs = 1_000;
-/** A force that the survivors have not answered for so long after its wait is given up. */
+/** A forced reconfiguration fails if the survivors have not responded this long after the wait ends. */
 const forceMs = 60_000;
 
 interface Force {
   readonly survivors: readonly HostId[];
   readonly dead: readonly HostId[];
-  /** Which is left behind. */
+  /** The generation that is being replaced. */
   readonly generation: number;
   readonly readyAtMs: number;
   askAtMs: number;
 }
 
 export interface ForceOrder {
-  /** In force now. */
+  /** The active voter configuration. */
   readonly chosen: ChosenConfig;
   readonly voters: readonly HostId[];
   readonly assertDead: readonly HostId[];
   readonly waitMs: number;
 }
 
-/** `asked`: hosts to ask for newer links. `fault`: why the force was given up; null: it was not. */
+/**
+ * `asked` lists the hosts to poll for a newer configuration. `fault` is the reason why the forced reconfiguration
+ * failed, or null.
+ */
 export interface ForceStep {
   readonly asked: readonly HostId[];
   readonly fault: string | null;
@@ -54,12 +57,12 @@ export class VoterForce {
     return this.#force?.dead ?? [];
   }
 
-  /** On the monotonic clock. */
+  /** Returns the monotonic time at which the survivors are next polled. */
   nextMs(): number {
     return this.#force?.askAtMs ?? Infinity;
   }
 
-  /** Null: it has begun; else why not. */
+  /** Starts the forced reconfiguration. Returns null on success, or the reason why it was rejected. */
   begin({ chosen, voters, assertDead, waitMs }: ForceOrder, now: Instant): string | null {
     const survivors = [...voters].toSorted(compareText);
     const dead = [...assertDead].toSorted(compareText);
@@ -70,7 +73,7 @@ export class VoterForce {
     return null;
   }
 
-  /** Null during the wait. */
+  /** Returns the goal for the proposer, or null until the mandatory wait is over. */
   goal(ttlMsMax: number, now: Instant): Goal | null {
     const force = this.#force;
     if (force === null || now.monoMs < force.readyAtMs) return null;
@@ -96,7 +99,7 @@ export class VoterForce {
   }
 }
 
-/** Null: the voters may be forced, as far as lists can tell. */
+/** Validates the lists of surviving and dead hosts. Returns the problem, or null if they are valid. */
 function forceFault(
   chosen: ChosenConfig,
   survivors: readonly HostId[],

@@ -1,15 +1,18 @@
-/** The voters that are wanted, and the longest exclusion that leases need: told to the chain by one host at a time. */
+/**
+ * Passes the desired voters and the maximum exclusion period that leases need to the voter chain, on one host at a
+ * time.
+ */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { GuardDesired } from '../guard-api.ts';
 import type { Instant } from '../model.ts';
 import { profiles } from '../profiles.ts';
 
 export interface VoterWishPorts {
-  /** Does this host hold the environment's planner, as far as there is one? */
+  /** Whether this host holds the environment's planner lease. Also true if there is no such lease. */
   isPlanner(env: string): boolean;
-  /** The longest exclusion under the voters in force; null: none are known. */
+  /** The maximum exclusion period of the active voter configuration, or null if none is known. */
   ttlMsMax(): number | null;
-  /** Null: leave them as they are. */
+  /** Sets the desired voters, or null to leave them unchanged. */
   want(voters: readonly HostId[] | null, now: Instant): void;
   wantTtlMsMax(ttlMsMax: number | null, now: Instant): void;
 }
@@ -17,19 +20,21 @@ export interface VoterWishPorts {
 export class VoterWish {
   readonly #ports: VoterWishPorts;
   #isDriver = false;
-  /** The wish that the chain was told last. */
+  /** The desired state that was last passed to the voter chain. */
   #driven: GuardDesired | null = null;
 
   constructor(ports: VoterWishPorts) {
     this.#ports = ports;
   }
 
-  /** The voters changed: they are told again. */
+  /** Makes the next `drive` call resend the desired state. Called after the voters have changed. */
   again(): void {
     this.#driven = null;
   }
 
-  /** Only the holder of the environment's planner changes voters, so that few do at once. */
+  /**
+   * Only the holder of the environment's planner lease proposes voter changes, which keeps competing proposals rare.
+   */
   drive(desired: GuardDesired | null, now: Instant): void {
     const ports = this.#ports;
     if (!desired || ports.ttlMsMax() === null) return;
@@ -39,7 +44,7 @@ export class VoterWish {
     this.#driven = desired;
     ports.want(isDriver ? desired.votersWanted : null, now);
     const needMs = Math.max(...desired.leases.map((each) => profiles[each.profile].exclusionMs), 0);
-    // Asked for only now: the chain may have come to new voters by what it was told.
+    // Read this only after `want`, which may already have activated a new configuration.
     const isShort = (ports.ttlMsMax() ?? 0) < needMs;
     ports.wantTtlMsMax(isDriver && isShort ? needMs : null, now);
   }

@@ -1,40 +1,42 @@
 /**
- * Which hosts of an environment should vote. A pure function of what is known of them: every host that asks with the same
- * knowledge gets the same answer, in whatever order the hosts are listed, and asking again changes nothing.
+ * Selects which hosts of an environment should vote. The selection is a pure function: hosts with the same input get
+ * the same result regardless of list order, and repeating it changes nothing.
  *
- * Who votes stays a voter: each change is a step in which one more loss hurts. A voter is replaced only when it has left or has
- * been dead for ten minutes, and somebody alive can take its place. The number is odd: four voters tolerate no more losses than
- * three. Two hosts stay with the one voter they have until an operator chooses, because what is right there is a choice
- * between two harms (`daemon/docs/leases.md`).
+ * Existing voters are kept, because every change temporarily lowers fault tolerance. A voter is replaced only if it has
+ * left or has been dead for ten minutes, and a live host can take over. The number of voters is odd, because four
+ * tolerate no more failures than three. A two-host environment keeps its single voter until an operator decides
+ * otherwise, because both options have drawbacks (`daemon/docs/leases.md`).
  */
 import { compareText } from '../../../crdt/codec.ts';
 import { hash32 } from '../../../crdt/hash32.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import { majorityOf } from '../model.ts';
 
-/** A voter that is dead for longer gives its vote to another host. */
+/** A voter that has been dead for this long is replaced by another host. */
 export const voterReplaceMs = 10 * 60_000;
 
 export interface VoterHost {
   readonly host: HostId;
-  /** Milliseconds since the host is dead; null: it is alive. */
+  /** How long the host has been dead, in milliseconds, or null if it is alive. */
   readonly deadForMs: number | null;
-  /** The uptime of the host, as it says. */
+  /** The uptime that the host reports. */
   readonly uptimeMs: number;
-  /** The operators' name for the place, such as a room or a site; '' when there is none. */
+  /** The location that an operator assigned to the host, such as a room or data center. Empty if not set. */
   readonly location: string;
   readonly isWitness: boolean;
-  /** `voter: never`: only an operator's explicit choice makes it vote. */
+  /** Whether the host is set to `voter: never`. It then votes only if an operator selects it explicitly. */
   readonly isNever: boolean;
-  /** The host does not vote, and could not: nobody has heard of a guard there. */
+  /** True if the host is not a voter and cannot become one, because no guard process is known to run on it. */
   readonly isMute: boolean;
-  /** The voter has lost its memory, and is silent until it was removed and let in anew: see `voter-memory.ts`. */
+  /**
+   * True if the voter has lost durable state. It abstains until it is removed and added again. See `voter-memory.ts`.
+   */
   readonly hasForgotten: boolean;
-  /** Is leaving, or drained for good. */
+  /** Whether the host is leaving the cluster or is permanently drained. */
   readonly isLeaving: boolean;
 }
 
-/** How many votes so many hosts have. */
+/** Returns the number of voters for an environment with this many hosts. */
 export function voterCount(hosts: number): 1 | 3 | 5 | 7 {
   if (hosts <= 2) return 1;
   if (hosts <= 4) return 3;
@@ -45,14 +47,14 @@ export interface VoterInput {
   /** All members of the environment. */
   readonly hosts: readonly VoterHost[];
   readonly current: readonly HostId[];
-  /** Null: the choice is ours. Members that have left drop out of it. */
+  /** The voters that an operator selected, or null for automatic selection. Hosts that have left are ignored. */
   readonly operatorChoice: readonly HostId[] | null;
 }
 
 /**
- * The voters to ask for now, on the way to `chooseVoters`. Where there are too many, hosts that are gone go first, then those
- * that leave. When one of three is gone, the two that are there may remain, but never one of them beside the one that is gone:
- * two voters grant nothing, and choose no others, unless both are there.
+ * Returns the voter set to request next on the way to the result of `chooseVoters`. If there are too many voters, dead
+ * ones are removed first, then leaving ones. When one of three is dead, the two live voters may remain, but never one
+ * live voter with the dead one: a pair can neither grant leases nor reconfigure unless both are online.
  */
 export function nextWanted(input: VoterInput): readonly HostId[] {
   const wanted = chooseVoters(input);
@@ -70,7 +72,7 @@ function isAlive(host: VoterHost | undefined): boolean {
   return host !== undefined && host.deadForMs === null;
 }
 
-/** Sorted; never empty while `current` is not. */
+/** Returns the desired voters, sorted. The result is never empty unless `current` is. */
 export function chooseVoters(input: VoterInput): readonly HostId[] {
   const members = input.hosts
     .filter(({ isLeaving }) => !isLeaving)
@@ -87,8 +89,8 @@ export function chooseVoters(input: VoterInput): readonly HostId[] {
 }
 
 /**
- * A choice waits until those whom it makes voters are there, and a majority of it: one that cannot answer would be let in
- * by the others all the same, and of two voters it takes both to grant anything, and to undo it.
+ * Applies an operator's selection only once all new voters, and a majority of the selection, are online. The existing
+ * voters would otherwise add an unreachable host, and a pair needs both voters to grant a lease or to undo the change.
  */
 function asChosen(
   members: readonly VoterHost[],
@@ -103,8 +105,9 @@ function asChosen(
 }
 
 /**
- * Before anything else a vote that is silent comes back: the others remove it, which ends its silence, and are asked for it
- * again. Null: none is, or the others are no majority, so that only force helps.
+ * Returns the voter set without the first voter that lost state. Removing it lets it vote again once it is re-added, so
+ * this takes priority. Returns null if there is no such voter, or if the others are not a majority and only a forced
+ * reconfiguration can help.
  */
 function withoutForgetful(
   members: readonly VoterHost[],
@@ -127,7 +130,7 @@ function automatic(members: readonly VoterHost[], current: readonly HostId[]): H
   const fresh = able.filter((host) => !isVoter(host) && host.deadForMs === null);
   const picked = pick([], kept, count);
   const withFresh = pick(picked, fresh, count);
-  // Without a host to take their place, voters that are gone stay: they may come back, and their vote with them.
+  // Keep dead voters if no host can replace them, because they may come back and vote again.
   const gone = able.filter((host) => isVoter(host) && isLost(host));
   const all = pick(withFresh, gone, count).map(({ host }) => host);
   return all.length % 2 === 1 ? all : all.slice(0, -1);
@@ -137,7 +140,7 @@ function isLost(host: VoterHost): boolean {
   return host.deadForMs !== null && host.deadForMs >= voterReplaceMs;
 }
 
-/** Adds the best of `from` one by one, until there are `count`. */
+/** Adds the best hosts from `from` one at a time until `count` hosts are selected. */
 function pick(
   picked: readonly VoterHost[],
   from: readonly VoterHost[],
@@ -154,7 +157,7 @@ function pick(
   return all;
 }
 
-/** Alive first, then hosts that carry work, then places that have no vote yet, then who has run for long. */
+/** Prefers live hosts, then hosts that are not witnesses, then locations without a voter, then longer uptime. */
 function compareHosts(a: VoterHost, b: VoterHost, places: ReadonlySet<string>): number {
   const isFar = ({ location }: VoterHost) => location !== '' && !places.has(location);
   return (
@@ -167,7 +170,7 @@ function compareHosts(a: VoterHost, b: VoterHost, places: ReadonlySet<string>): 
   );
 }
 
-/** Coarse, so that two hosts do not change places all the time. */
+/** Ranks uptime in coarse steps, so that the order of two hosts does not keep changing. */
 function uptimeRank({ uptimeMs }: VoterHost): number {
   const hours = uptimeMs / 3_600_000;
   return hours >= 24 ? 2 : hours >= 1 ? 1 : 0;
