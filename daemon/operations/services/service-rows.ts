@@ -141,7 +141,7 @@ function withAwaited(
     const { waitFor = {} } = services.get(row.name) ?? {};
     const other = Object.keys(waitFor).find((name) => missing.has(name));
     if (other === undefined) return standing;
-    const cause = `${row.name} waits for ${other}`;
+    const cause = `${row.name} is waiting for ${other}`;
     return { ...standing, row: { ...row, cause }, judged: { ...judged, cause } };
   });
 }

@@ -80,8 +80,8 @@ export function notPlanned({ name }: Service, wanted: number): Judgement {
   const isIdle = wanted === 0;
   return {
     state: isIdle ? 'running' : 'down',
-    cause: isIdle ? null : `${name} is in no plan yet`,
-    todo: isIdle ? null : 'look at `trellis plan`',
+    cause: isIdle ? null : `${name} has not been planned yet`,
+    todo: isIdle ? null : 'run `trellis plan`',
     host: null,
     isLasting: false,
   };

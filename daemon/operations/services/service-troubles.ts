@@ -38,8 +38,8 @@ export function troublesIn(standings: readonly ServiceStanding[]): ServiceTroubl
     if (['running', 'done', 'standby', 'stopped', 'stopping'].includes(row.condition)) return [];
     const trouble = {
       service: row.name,
-      text: row.cause ?? `${row.name} does not run`,
-      todo: row.todo ?? 'it goes on by itself; look with `trellis status`',
+      text: row.cause ?? `${row.name} is not running`,
+      todo: row.todo ?? 'it should recover automatically; check `trellis status`',
     };
     return row.condition === 'starting' || isWaitingAsMeant({ row, change })
       ? [{ ...trouble, isLasting: false, isTrying: true, ...awaitedBy(change) }]

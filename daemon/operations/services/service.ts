@@ -33,7 +33,7 @@ export const serviceOperations: readonly Operation[] = [
   define({
     group: 'service',
     command: 'ls',
-    summary: 'list services with desired and running counts',
+    summary: 'List services with their desired and running instance counts',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -46,7 +46,7 @@ export const serviceOperations: readonly Operation[] = [
   define({
     group: 'service',
     command: 'show',
-    summary: 'one service',
+    summary: 'Show the details of a service',
     access: 'viewer',
     privilege: 'none',
     isMutation: false,
@@ -64,7 +64,7 @@ export const serviceOperations: readonly Operation[] = [
   define({
     ...common,
     command: 'scale',
-    summary: 'set how many instances there are',
+    summary: 'Set the number of instances of a service',
     params: params({
       service: name,
       ...changeShape,
@@ -86,21 +86,21 @@ export const serviceOperations: readonly Operation[] = [
   define({
     ...common,
     command: 'start',
-    summary: 'run a stopped service again',
+    summary: 'Start a stopped service',
     params: params({ service: name, ...changeShape }),
     run: (context, given) => change(context, given, ['start'], workPuts.start),
   }),
   define({
     ...common,
     command: 'stop',
-    summary: 'stop all instances; their places are kept',
+    summary: 'Stop all instances of a service, keeping their placement',
     params: params({ service: name, ...changeShape }),
     run: (context, given) => change(context, given, ['stop'], workPuts.stop),
   }),
   define({
     ...common,
     command: 'restart',
-    summary: 'make all instances anew',
+    summary: 'Recreate all instances of a service',
     params: params({ service: name, ...changeShape, now: nowParam }),
     run: (context, given) => change(context, given, ['restart'], workPuts.restart),
   }),
@@ -122,12 +122,12 @@ function refuseMany(node: NodeApi, service: Service, range: Range): void {
   if (!isExclusive(node, service) || (range.min === 1 && range.max === 1)) return;
   if (isOfCompose(service))
     throw new ClusterError('CONFLICT', {
-      reason: `service ${service.name} is of Compose project ${service.source}, which runs each service once`,
-      todo: `give its file another service like it, or stop this one with \`trellis service stop ${service.name}\``,
+      reason: `service ${service.name} is part of the Compose project ${service.source}, which runs one instance of each service`,
+      todo: `add a second service to the Compose file, or stop this one with \`trellis service stop ${service.name}\``,
     });
   throw new ClusterError('CONFLICT', {
-    reason: `service ${service.name} is exclusive: it has one instance`,
-    todo: 'take `exclusive` and `follows` away first, or stop it with `trellis service stop`',
+    reason: `service ${service.name} is exclusive, so it has exactly one instance`,
+    todo: 'remove `exclusive` and `follows` first, or stop it with `trellis service stop`',
   });
 }
 
@@ -139,9 +139,9 @@ function refuseOnEachHost({ name, role, count }: Service, { min }: Range): void 
   const instead =
     min === 0
       ? `stop it with \`trellis service stop ${name}\``
-      : `say how many run on each host with \`trellis service scale ${name} N --per-host\`, or on which hosts with \`trellis role add ${role} --host HOST\` and \`trellis role rm\``;
+      : `set the count per host with \`trellis service scale ${name} N --per-host\`, or choose the hosts with \`trellis role add ${role} --host HOST\` and \`trellis role rm\``;
   throw new ClusterError('CONFLICT', {
-    reason: `service ${name} has no number for all hosts together: it runs ${number} on each host of role ${role}`,
+    reason: `service ${name} has no total instance count: it runs ${number} on each host with the role ${role}`,
     todo: instead,
   });
 }
@@ -151,7 +151,7 @@ function rangeOf(text: string, most: number): Range {
   const min = Number(match?.[1]);
   const max = match?.[2] === undefined ? min : Number(match[2]);
   if (match === null || min > max || max > most) {
-    const reason = `COUNT cannot be ${JSON.stringify(text)}: N or MIN-MAX, at most ${most}`;
+    const reason = `invalid COUNT ${JSON.stringify(text)}: expected N or MIN-MAX, at most ${most}`;
     throw new ClusterError('USAGE', { reason, command: 'service scale' });
   }
   return { min, max };

@@ -29,7 +29,7 @@ export const updateOperations: readonly Operation[] = [
     group: 'service',
     ...changeCommon,
     command: 'update',
-    summary: 'give a service another image or other variables',
+    summary: 'Change the image or environment variables of a service',
     params: params({
       ...envParam,
       service: z.string().min(1).max(63),
@@ -49,7 +49,7 @@ export const updateOperations: readonly Operation[] = [
       const service = findService(nodeOf(context, given), name);
       if (image === undefined && Object.keys(variables).length === 0 && !given.now)
         throw new ClusterError('USAGE', {
-          reason: 'nothing was said that could change: give --image or --set-env',
+          reason: 'nothing to update: specify --image or --set-env',
           command: 'service update',
         });
       const env = Object.entries({ ...service.env, ...variables }).filter(

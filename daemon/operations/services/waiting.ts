@@ -176,12 +176,12 @@ class Waiting {
     const missing = this.#missing;
     const hindrance = whatHinders(this.#node, missing, this.#wanted.services);
     return new ClusterError('TIMED_OUT', {
-      what: `waiting for ${missing.join(', ') || 'services to run on without an end'}`,
+      what: `waiting for ${missing.join(', ') || 'services to stay up'}`,
       seconds: roundedSeconds(this.#wanted.timeoutMs),
       todo: [
         ...this.#tried.slice(0, failuresNamedMax),
         ...this.#copies(),
-        `the change is made, and ${hindrance ?? 'it goes on by itself; look with `trellis status`'}`,
+        `the change was saved, and ${hindrance ?? 'it continues in the background; check `trellis status`'}`,
       ].join('; '),
       missing,
     });
@@ -207,7 +207,7 @@ function whatHinders(
   const ofWork = all.find(
     ({ alert: { kind, subject } }) => kind === 'all-failed' && untaken.has(subject),
   );
-  if (ofWork !== undefined) return `waits for this: ${ofWork.alert.text}`;
+  if (ofWork !== undefined) return `is blocked: ${ofWork.alert.text}`;
   const found = all.find(
     ({ host, alert }) =>
       alert.kind === 'host-fault' &&
@@ -220,7 +220,7 @@ function whatHinders(
   const { host, alert } = found;
   const isNamed = [' ', ': '].some((end) => alert.text.startsWith(`${host.name}${end}`));
   const text = isNamed ? alert.text : `${host.name}: ${alert.text}`;
-  return `waits for this: ${text}; ${alert.todo}`;
+  return `is blocked: ${text}; ${alert.todo}`;
 }
 
 /**
@@ -428,7 +428,7 @@ async function failureOf(
   const [first] = failed;
   const isAlone = failed.length === 1;
   const causes = failed.map(({ row: { name, cause, todo } }) => {
-    const words = cause ?? `${name} does not run`;
+    const words = cause ?? `${name} is not running`;
     return isAlone || todo === null ? words : `${words} (${todo})`;
   });
   const node = nodeOf(context);
@@ -440,7 +440,7 @@ async function failureOf(
   return new ClusterError('SERVICE_FAILED', {
     services: names,
     reason: [...withMore(causes, failuresNamedMax), ...waitingWords(waiting)].join('; '),
-    todo: (isAlone ? first?.row.todo : null) ?? 'look at `trellis status`',
+    todo: (isAlone ? first?.row.todo : null) ?? 'run `trellis status` for details',
     waiting,
     failures: failed.map(({ row: { name, cause, todo } }) => ({ service: name, cause, todo })),
     // Omit the logs of a container that is about to be replaced, because they do not explain why the new one cannot

@@ -98,16 +98,16 @@ function judge(seen: SeenInstance): Verdict {
   const name = `${seen.instance} on ${seen.host}`;
   if (seen.isStopped)
     return seen.state === 'running'
-      ? { ...running, state: 'stopping', cause: `${name} is being stopped` }
+      ? { ...running, state: 'stopping', cause: `${name} is stopping` }
       : { ...running, state: 'stopped' };
   if (seen.state === 'done') return { ...running, state: 'done' };
   if (seen.state === 'standby') return { ...running, state: 'standby' };
   if (seen.state === 'unknown') {
-    const cause = `nobody can say whether ${name} runs${seen.reason === null ? '' : `: ${plain(seen.reason)}`}`;
+    const cause = `the status of ${name} is unknown${seen.reason === null ? '' : `: ${plain(seen.reason)}`}`;
     return {
       state: 'unknown',
       cause,
-      todo: `look at \`trellis doctor --host ${seen.host}\``,
+      todo: `run \`trellis doctor --host ${seen.host}\``,
       isLasting: 'perhaps',
     };
   }
@@ -127,7 +127,7 @@ function judge(seen: SeenInstance): Verdict {
   const hasFailed = seen.state === 'failed' || (seen.state === 'exited' && seen.reason !== null);
   if (seen.lastEnd !== null || hasFailed) return judgeEnded(seen, name);
   const waits = seen.reason === null ? null : `${name} ${plain(seen.reason)}`;
-  const cause = seen.state === 'pulling' ? `${seen.host} fetches image ${seen.image}` : waits;
+  const cause = seen.state === 'pulling' ? `${seen.host} is pulling image ${seen.image}` : waits;
   return { state: 'starting', cause, todo: null, isLasting: false };
 }
 
@@ -138,21 +138,21 @@ function judgeRunning(seen: SeenInstance, name: string): Verdict {
   if (seen.steadyMs < restsAfterMs(seen) && !isDone)
     return { ...judgeEnded(seen, name), ...(seen.steadyMs < steadyMsMin ? {} : { isUp: true }) };
   const answer = seen.healthAnswer === null ? '' : `: ${seen.healthAnswer}`;
-  const todo = `look at \`trellis logs ${seen.service}\`, and at \`${wordsFor(seen).health}\` in its file`;
+  const todo = `check \`trellis logs ${seen.service}\`, and \`${wordsFor(seen).health}\` in its file`;
   if (seen.health === 'unhealthy')
     return {
       state: 'unhealthy',
-      cause: `the check of ${name} fails${answer}`,
+      cause: `the health check of ${name} is failing${answer}`,
       todo,
       isLasting: true,
     };
   if (seen.closedPort !== null) {
-    const cause = `${name} runs, but ${seen.closedPort}`;
+    const cause = `${name} is running, but ${seen.closedPort}`;
     return { state: 'outdated', cause, todo: portTodo, isLasting: 'perhaps' };
   }
   if (seen.health !== 'starting')
     return seen.idlePort === undefined ? running : judgeIdle(seen, name);
-  const cause = `the check of ${name} has not passed yet${answer}`;
+  const cause = `the health check of ${name} has not passed yet${answer}`;
   return { state: 'starting', cause, todo: null, isLasting: false };
 }
 
@@ -161,8 +161,8 @@ function judgeRunning(seen: SeenInstance, name: string): Verdict {
  * listening later.
  */
 function judgeIdle({ idlePort }: SeenInstance, name: string): Verdict {
-  const todo = 'correct the port in `ports` of its file, or in the settings of the program';
-  return { ...running, cause: `${name} runs, but ${idlePort}`, todo };
+  const todo = 'correct `ports` in its file, or the port that the application listens on';
+  return { ...running, cause: `${name} is running, but ${idlePort}`, todo };
 }
 
 /**
@@ -185,10 +185,14 @@ function judgeDue(seen: SeenInstance, name: string): Verdict {
   const refusal = refusalOf(seen.reason);
   if (refusal === null)
     return seen.isWaiting === true
-      ? { ...running, state: 'outdated', cause: `${name} runs as before until its turn comes` }
-      : { ...running, state: 'starting', cause: `${name} is being made anew` };
-  const cause = `${name} still runs as it was before: ${refusal.words}`;
-  const back = `; or go back with \`trellis service rollback ${seen.service}\``;
+      ? {
+          ...running,
+          state: 'outdated',
+          cause: `${name} is running the old version and waiting for its rollout step`,
+        }
+      : { ...running, state: 'starting', cause: `${name} is being recreated` };
+  const cause = `${name} is still running the old version: ${refusal.words}`;
+  const back = `; or roll back with \`trellis service rollback ${seen.service}\``;
   const todo = `${refusal.todo(seen)}${seen.reason?.startsWith('NOT_SERVING') === true ? '' : back}`;
   return { state: 'outdated', cause, todo, isLasting: refusal.isLasting };
 }
@@ -196,11 +200,11 @@ function judgeDue(seen: SeenInstance, name: string): Verdict {
 function judgeEnded(seen: SeenInstance, name: string): Verdict {
   const { lastEnd } = seen;
   const ends = Math.max(seen.restarts, 1);
-  const how = lastEnd?.text ?? plain(seen.reason ?? 'its program has ended');
+  const how = lastEnd?.text ?? plain(seen.reason ?? 'the process stopped');
   const isAgain = ends >= endsOnceMore;
   const cause = isAgain
-    ? `${name} has ended ${ends} times, last ${afterRun(lastEnd?.runsMs)}with ${how}`
-    : `${name} has ended: ${how}`;
+    ? `${name} has exited ${ends} times, most recently ${afterRun(lastEnd?.runsMs)}with ${how}`
+    : `${name} exited: ${how}`;
   return {
     state: 'failing',
     cause,
@@ -215,7 +219,7 @@ function afterRun(runsMs: readonly number[] = []): string {
   const lastMs = runsMs.at(-1);
   if (lastMs === undefined) return '';
   const seconds = Math.round(lastMs / 1_000);
-  if (seconds < 1) return 'at once, ';
+  if (seconds < 1) return 'right after starting, ';
   return seconds < 120 ? `after ${seconds} s, ` : `after ${Math.round(seconds / 60)} min, `;
 }
 
@@ -227,15 +231,16 @@ function isTrying({ lastEnd, isOnce }: SeenInstance): boolean {
 function afterEnd(seen: SeenInstance): string {
   const { lastEnd, service, isJob } = seen;
   const { memory, mayEnd } = wordsFor(seen);
-  if (lastEnd?.why === 'memory') return `give it more \`${memory}\``;
+  if (lastEnd?.why === 'memory') return `increase \`${memory}\``;
   if (lastEnd?.why === 'no-program' || lastEnd?.why === 'not-executable')
-    return 'correct `command` in its file, or the image';
-  if (lastEnd?.why === 'other-processor') return 'build the image for the processors of its hosts';
+    return 'correct `command` in its file, or fix the image';
+  if (lastEnd?.why === 'other-processor')
+    return 'build the image for the CPU architecture of its hosts';
   if (lastEnd?.exitCode === 0 && isJob !== true)
-    return `if it is to end, say \`${mayEnd}\` in its file`;
+    return `if it is meant to exit, set \`${mayEnd}\` in its file`;
   return hasRun(seen)
-    ? `look at \`trellis logs ${service}\``
-    : `look at \`trellis service show ${service}\``;
+    ? `check \`trellis logs ${service}\``
+    : `check \`trellis service show ${service}\``;
 }
 
 /** Whether the process ever started. If not, it has no logs, and the engine's error explains the failure. */
@@ -274,18 +279,21 @@ export function isRefused({ reason }: Pick<SeenInstance, 'reason'>): boolean {
   return refusalOf(reason) !== null;
 }
 
-const portTodo = 'free the port, or choose another one in its file';
+const portTodo = "free the port, or choose a different one in the service's file";
 
 const refusals: Readonly<Record<string, Omit<Refusal, 'words'>>> = {
   IMAGE_UNAVAILABLE: {
     isLasting: 'perhaps',
     todo: ({ host, image, reason }) => {
       if (reason?.endsWith(' no space is left for it') === true)
-        return `make room where the engine of ${host} keeps its images; it is tried again by itself`;
+        return `free up space in the image directory of the container engine on ${host}; the pull is retried automatically`;
       const isUnreached = reason?.endsWith(' cannot be reached') === true;
-      const mend = isUnreached ? 'see to the way to that registry' : 'correct its name or tag';
+      const mend = isUnreached
+        ? 'check the network connection to the registry'
+        : 'correct the image name or tag';
       // Do not suggest a local build, because it cannot match a pinned digest.
-      if (image.includes('@sha256:')) return isUnreached ? mend : 'correct its name or digest';
+      if (image.includes('@sha256:'))
+        return isUnreached ? mend : 'correct the image name or digest';
       return `${mend}, or build it on one host and run \`trellis image push ${image}\` there`;
     },
   },
@@ -294,30 +302,30 @@ const refusals: Readonly<Record<string, Omit<Refusal, 'words'>>> = {
   // The missing disk or device may still be attached.
   PART_MISSING: {
     isLasting: 'perhaps',
-    todo: () => 'give it to a host that may run this, or take it out of the file',
+    todo: () => 'provide it on an eligible host, or remove it from the file',
   },
   CONTAINER_FOREIGN: {
     isLasting: true,
     todo: ({ host }) => `rename or remove that container on ${host}`,
   },
-  PROGRAM_FAULT: { isLasting: true, todo: () => 'correct `command` in its file, or the image' },
+  PROGRAM_FAULT: { isLasting: true, todo: () => 'correct `command` in its file, or fix the image' },
   NOT_SERVING: {
     isLasting: true,
     todo: ({ service }) =>
-      `no version is known that served; apply one that does, or try again with \`trellis service restart ${service}\``,
+      `there is no working version to roll back to; apply one, or retry with \`trellis service restart ${service}\``,
   },
   START_FAILED: { isLasting: true, todo: afterEnd },
   ENGINE_REFUSED: {
     isLasting: 'perhaps',
-    todo: ({ host }) => `look at \`trellis doctor --host ${host}\``,
+    todo: ({ host }) => `run \`trellis doctor --host ${host}\``,
   },
   GATE_FAULT: {
     isLasting: 'perhaps',
-    todo: ({ host }) => `look at \`trellis doctor --host ${host}\``,
+    todo: ({ host }) => `run \`trellis doctor --host ${host}\``,
   },
   INTERNAL: {
     isLasting: 'perhaps',
-    todo: ({ host }) => `look at the log of the daemon of ${host}: ${logPlace}`,
+    todo: ({ host }) => `check the daemon log of ${host}: ${logPlace}`,
   },
 };
 
@@ -347,21 +355,21 @@ export function judgeWaiting(instance: string, files: AwaitedFiles): Judgement {
   const { host, path, next, storage, isCopied } = files;
   const others =
     next === null
-      ? 'no other host has a copy of them'
-      : `the newest copy elsewhere is on ${next.host}: ${next.words}`;
+      ? 'no other host has a replica'
+      : `the most recent replica is on ${next.host}: ${next.words}`;
   const force = `trellis lease force-active ${storage} --host`;
   const instead =
     storage === null
-      ? `give them up: \`trellis host remove ${host}\``
+      ? `abandon the data: \`trellis host remove ${host}\``
       : !isCopied
-        ? `begin on another host with what that has: \`trellis storage begin ${storage} --on HOST\``
+        ? `start over with the files on another host: \`trellis storage init ${storage} --on HOST\``
         : next === null
-          ? `begin with nothing: \`${force} HOST --empty\``
-          : `go on with that copy: \`${force} ${next.host}\``;
+          ? `start with empty storage: \`${force} HOST --empty\``
+          : `continue from that replica: \`${force} ${next.host}\``;
   return {
     state: 'down',
-    cause: `${instance} waits for ${host}, which does not answer and has its files (${path}); ${others}`,
-    todo: `bring ${host} back, or ${instead}`,
+    cause: `${instance} is waiting for ${host}, which is unreachable and has its data (${path}); ${others}`,
+    todo: `bring ${host} back online, or ${instead}`,
     host: null,
     isLasting: 'perhaps',
     awaits: host,
@@ -377,20 +385,20 @@ export function judgeSlot(slot: SeenSlot): Judgement {
   const [best] = slot.instances.map(judgeInstance).toSorted(byState);
   if (best !== undefined) return best;
   if (slot.host === null) {
-    const cause = `${slot.instance} fits on no host${slot.whyNowhere === null ? '' : `: ${slot.whyNowhere}`}`;
+    const cause = `${slot.instance} cannot be placed on any host${slot.whyNowhere === null ? '' : `: ${slot.whyNowhere}`}`;
     const [, role] = /^no host has the role (\S+)$/.exec(slot.whyNowhere ?? '') ?? [];
     const todo =
       role === undefined
-        ? 'look at `trellis plan`'
-        : `give it to one: \`trellis role add ${role} --host HOST\``;
+        ? 'run `trellis plan` to see why'
+        : `add the role to a host: \`trellis role add ${role} --host HOST\``;
     return { state: 'down', cause, todo, host: null, isLasting: true };
   }
   if (slot.host.isGone) {
     const { name: awaits } = slot.host;
-    const gone = { ...running, todo: `bring ${awaits} back`, awaits };
-    const others = 'does not answer, and no other host has taken it over';
+    const gone = { ...running, todo: `bring ${awaits} back online`, awaits };
+    const others = 'is unreachable, and no other host has taken over';
     if (slot.isUnheard === true) {
-      const cause = `nobody can say whether ${slot.instance} runs: ${awaits} ${others}`;
+      const cause = `the status of ${slot.instance} is unknown: ${awaits} ${others}`;
       return { ...gone, state: 'unknown', cause };
     }
     return { ...gone, state: 'down', cause: `${awaits}, which ran ${slot.instance}, ${others}` };

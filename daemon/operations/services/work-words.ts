@@ -43,5 +43,5 @@ export function runText({
 }: Pick<ServiceRow, 'condition' | 'running' | 'desired'>): string {
   if (condition === 'stopping') return 'is being stopped';
   if (condition === 'stopped' || condition === 'done') return condition;
-  return `${running} of ${desired} run`;
+  return `${running} of ${desired} running`;
 }
