@@ -71,7 +71,7 @@ export class Commands {
         this.#one(id, command.name, turn, (agent) => {
           if (agent.lease.gate.resumePaused(turn))
             turn.reply(id, { isOk: true, epoch: agent.lease.epoch });
-          else this.#busy(id, agent, 'it did not stand still until now', turn);
+          else this.#busy(id, agent, 'the workload did not stay paused until now', turn);
         });
         return;
       case 'daemon-stopping':
@@ -105,7 +105,7 @@ export class Commands {
       turn.reply(forcing.id, { isOk: true });
     } else if (turn.authorityMs >= forcing.untilMs) {
       this.#forcing = null;
-      this.#noQuorum(forcing.id, 'not all survivors answered', turn);
+      this.#noQuorum(forcing.id, 'not all surviving voters responded', turn);
     }
   }
 
@@ -176,13 +176,14 @@ export class Commands {
         if (!this.#isHeld(id, agent, turn)) return;
         if (command.epoch === lease.epoch)
           lease.handovers.giver.giveUp('start-failed', lease.newId(), command.why, id, turn);
-        else this.#busy(id, agent, `epoch ${lease.epoch} is in force, not ${command.epoch}`, turn);
+        else
+          this.#busy(id, agent, `the current epoch is ${lease.epoch}, not ${command.epoch}`, turn);
     }
   }
 
   #told(id: number, agent: LeaseAgent, turn: Turn, isExpected: boolean): void {
     if (isExpected) turn.reply(id, { isOk: true });
-    else this.#busy(id, agent, 'nothing waits for this answer any more', turn);
+    else this.#busy(id, agent, 'no handover is waiting for this response', turn);
   }
 
   #isHeld(id: number, agent: LeaseAgent, turn: Turn): boolean {
@@ -213,12 +214,14 @@ export class Commands {
   #pause(id: number, agent: LeaseAgent, maxMs: number, turn: Turn): void {
     const { lease } = agent;
     if (!(maxMs >= 1 && maxMs <= pauseMsMax)) {
-      turn.refuse(id, 'INVALID', { reason: `a pause lasts 1 to ${pauseMsMax} ms, not ${maxMs}` });
+      turn.refuse(id, 'INVALID', {
+        reason: `the pause must last 1 to ${pauseMsMax} ms, not ${maxMs}`,
+      });
       return;
     }
     if (!this.#isHeld(id, agent, turn)) return;
     const reason = lease.handovers.giver.isGiving
-      ? 'it is being handed over'
+      ? 'a handover is in progress'
       : lease.gate.pause(turn, maxMs, id);
     if (reason !== null) this.#busy(id, agent, reason, turn);
   }
@@ -231,12 +234,16 @@ export class Commands {
     if (to === this.#parts.shared.self)
       turn.reply(id, { isOk: true, epoch: lease.epoch, holder: to });
     else if (lease.isFrozen)
-      turn.refuse(id, 'LEASE_FROZEN', { name, reason: 'an operator froze it or the environment' });
-    else if (lease.handovers.giver.isGiving) this.#busy(id, agent, 'it is being handed over', turn);
+      turn.refuse(id, 'LEASE_FROZEN', {
+        name,
+        reason: 'an operator froze the lease or its environment',
+      });
+    else if (lease.handovers.giver.isGiving)
+      this.#busy(id, agent, 'a handover is in progress', turn);
     else if (lease.isParking) this.#busy(id, agent, 'it is being parked', turn);
     else if (to !== null && !others.includes(to))
       turn.refuse(id, 'LEASE_DENIED', { name, host: to, reason: 'it is no candidate' });
-    else if (others.length === 0) this.#busy(id, agent, 'no other host is a candidate', turn);
+    else if (others.length === 0) this.#busy(id, agent, 'there is no other candidate host', turn);
     else lease.handovers.giver.give(lease.newId(), to, reason, id, turn);
   }
 
@@ -246,7 +253,7 @@ export class Commands {
       turn.refuse(id, 'LEASE_DENIED', {
         name,
         host: this.#parts.shared.self,
-        reason: 'it is held for a service or storage, or has no valid name',
+        reason: 'the name is invalid or is reserved for a service or storage',
       });
       return;
     }
@@ -254,7 +261,9 @@ export class Commands {
     if (!agent || agent.lease.desired !== null || !agent.lease.isIdle) {
       turn.refuse(id, 'LEASE_BUSY', {
         name,
-        reason: agent ? 'this host has it' : 'too many leases',
+        reason: agent
+          ? 'this host already holds or is acquiring it'
+          : 'this host has too many leases',
       });
       return;
     }
@@ -294,10 +303,10 @@ export class Commands {
     const { name } = lease;
     const host = this.#parts.shared.self;
     if (kind === 'park' && lease.isByCommand) {
-      const reason = 'it ends with whoever asked for it';
+      const reason = 'a lease that belongs to a client connection cannot be parked';
       turn.refuse(id, 'LEASE_DENIED', { name, host, reason });
     } else if (kind === 'park' && lease.isFencing)
-      this.#busy(id, agent, 'its last owner is being fenced', turn);
+      this.#busy(id, agent, 'its previous holder is being fenced', turn);
     else if (lease.isParking) this.#busy(id, agent, 'it is being parked or unparked', turn);
     else if (kind === 'park') {
       if (lease.isParked) turn.reply(id, { isOk: true, epoch: lease.epoch });
@@ -327,7 +336,7 @@ export class Commands {
       ![...(lease.desired?.candidates ?? []), ...(lease.desired?.forceable ?? [])].includes(self)
     )
       turn.refuse(id, 'LEASE_DENIED', { name, host: self, reason: 'this host is no candidate' });
-    else if (!electorate) this.#noQuorum(id, 'no voters are known here', turn);
+    else if (!electorate) this.#noQuorum(id, 'this host does not know the voters yet', turn);
     else {
       const longest = (electorate.ttlMsMax * (1 + clockRateError)) / (1 - clockRateError);
       agent.force(id, of, longest + clockMarginMs, turn);
@@ -343,13 +352,16 @@ export class Commands {
   ): void {
     const { chain } = this.#parts;
     if (this.#forcing) {
-      turn.refuse(id, 'LEASE_BUSY', { name: 'voters', reason: 'a force is under way' });
+      turn.refuse(id, 'LEASE_BUSY', {
+        name: 'voters',
+        reason: 'a forced change of voters is already in progress',
+      });
       return;
     }
     const { generation } = chain.ref();
     const answer = chain.force(voters, assertDead, now);
     if (!answer.isOk) {
-      turn.refuse(id, 'INVALID', { reason: `voters were not forced: ${answer.reason}` });
+      turn.refuse(id, 'INVALID', { reason: `cannot force new voters: ${answer.reason}` });
       return;
     }
     for (const effect of answer.effects) turn.push(effect);

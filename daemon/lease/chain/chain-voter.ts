@@ -291,7 +291,8 @@ export class ChainVoter {
 
   #forceFault(message: ChainAccept): string | null {
     const { config, ballot, generation, env } = message;
-    if (config.generation !== generation || config.env !== env) return 'another generation';
+    if (config.generation !== generation || config.env !== env)
+      return 'the generation does not match';
     const has = (host: HostId) => config.voters.includes(host);
     return has(this.#self) && has(ballot.host) ? configFault(config) : 'not a survivor';
   }

@@ -248,7 +248,10 @@ export class Chain {
     if (order === 0) return this.#compare(chosen);
     const fault = chosenFault(chosen, this.#chosen);
     if (fault !== null) {
-      return this.#warn('lease.chain-refused', `voters ${nameOf(chosen)} refused: ${fault}`);
+      return this.#warn(
+        'lease.chain-refused',
+        `rejected voter configuration ${nameOf(chosen)}: ${fault}`,
+      );
     }
     const { chosen: coming, sinceMs } = this.#entering ?? { chosen: null, sinceMs: 0 };
     const ahead = coming === null ? 1 : compareRefs(chosen.config, coming.config);
@@ -265,7 +268,7 @@ export class Chain {
    */
   force(voters: readonly HostId[], assertDead: readonly HostId[], now: Instant): ForceAnswer {
     const chosen = this.#chosen;
-    if (chosen === null) return { isOk: false, reason: 'no voters are known here' };
+    if (chosen === null) return { isOk: false, reason: 'this host does not know the voters yet' };
     const waitMs = 2 * Math.max(chosen.config.ttlMsMax, this.exclusionMsMax());
     const reason = this.#force.begin({ chosen, voters, assertDead, waitMs }, now);
     if (reason !== null) return { isOk: false, reason };
@@ -365,8 +368,8 @@ export class Chain {
     }
     return this.#warn(
       'lease.chain-forked',
-      `two different sets of voters are ${nameOf(chosen)}: ${chosen.config.voters.join(', ')} and ` +
-        `${this.#chosen.config.voters.join(', ')}; stop one side and force the voters again`,
+      `two different voter sets share configuration number ${nameOf(chosen)}: ${chosen.config.voters.join(', ')} and ` +
+        `${this.#chosen.config.voters.join(', ')}; stop the hosts on one side and run \`trellis env force-voters\` again`,
     );
   }
 
@@ -404,7 +407,7 @@ export class Chain {
   #tickForce(chosen: ChosenConfig, now: Instant): CoreEffect[] {
     const { asked, fault } = this.#force.tick(chosen, now);
     if (fault !== null)
-      return [event('lease.force-failed', 'alarm', `the voters were not forced: ${fault}`)];
+      return [event('lease.force-failed', 'alarm', `cannot force new voters: ${fault}`)];
     return asked.map((to) => ask(to, this.askRef()));
   }
 

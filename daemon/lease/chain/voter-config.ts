@@ -101,15 +101,17 @@ export function refOf(config: VoterConfig): ConfigRef {
 /** Validates a voter configuration on its own. Returns the problem, or null if it is valid. */
 export function configFault(config: VoterConfig): string | null {
   const { n, generation, voters, ttlMsMax, floors, floorRest } = config;
-  if (!inRange(n, 0, chainLimits.numberMax)) return 'number out of range';
-  if (!inRange(generation, 0, chainLimits.numberMax)) return 'generation out of range';
-  if (!isSortedSet(voters) || voters.length === 0) return 'voters not sorted or none';
+  if (!inRange(n, 0, chainLimits.numberMax)) return 'the configuration number is out of range';
+  if (!inRange(generation, 0, chainLimits.numberMax)) return 'the generation is out of range';
+  if (!isSortedSet(voters) || voters.length === 0) return 'the voter list is empty or not sorted';
   if (voters.length > leaseLimits.votersMax) return 'too many voters';
-  if (!inRange(ttlMsMax, chainLimits.ttlMsMin, chainLimits.ttlMsMax)) return 'ttl out of range';
-  if (floors.length > chainLimits.floorsMax) return 'too many floors';
-  if (!isSortedSet(floors.map((floor) => floor.name))) return 'floors not sorted';
+  if (!inRange(ttlMsMax, chainLimits.ttlMsMin, chainLimits.ttlMsMax))
+    return 'the maximum TTL is out of range';
+  if (floors.length > chainLimits.floorsMax) return 'too many epoch floors';
+  if (!isSortedSet(floors.map((floor) => floor.name))) return 'the epoch floors are not sorted';
   const epochs = [floorRest, ...floors.map((floor) => floor.epoch)];
-  if (!epochs.every((epoch) => inRange(epoch, 0, leaseLimits.counterMax))) return 'epoch too high';
+  if (!epochs.every((epoch) => inRange(epoch, 0, leaseLimits.counterMax)))
+    return 'an epoch is out of range';
   return null;
 }
 
@@ -117,16 +119,16 @@ export function configFault(config: VoterConfig): string | null {
 export function stepFault(current: VoterConfig, next: VoterConfig): string | null {
   const fault = configFault(next);
   if (fault !== null) return fault;
-  if (next.env !== current.env) return 'another environment';
-  if (next.generation !== current.generation) return 'another generation';
-  if (next.n !== current.n + 1) return 'not the next number';
-  if (next.prevHash !== configHash(current)) return 'follows another link';
+  if (next.env !== current.env) return 'the environment does not match';
+  if (next.generation !== current.generation) return 'the generation does not match';
+  if (next.n !== current.n + 1) return 'the configuration number is not consecutive';
+  if (next.prevHash !== configHash(current)) return 'it follows a different configuration';
   const changed = distance(current.voters, next.voters);
-  if (changed > 1) return 'more than one voter at once';
+  if (changed > 1) return 'more than one voter changes in one step';
   const isSameTtl = next.ttlMsMax === current.ttlMsMax;
-  if (changed === 1 && !isSameTtl) return 'voters and ttl at once';
-  if (changed === 0 && isSameTtl) return 'nothing changes';
-  if (!coversFloors(next, current)) return 'floors fall';
+  if (changed === 1 && !isSameTtl) return 'the voters and the TTL change in the same step';
+  if (changed === 0 && isSameTtl) return 'it is identical to the previous configuration';
+  if (!coversFloors(next, current)) return 'an epoch floor decreases';
   return null;
 }
 
@@ -140,15 +142,19 @@ export function chosenFault(chosen: ChosenConfig, previous: ChosenConfig | null)
   if (fault !== null) return fault;
   if (config.n === 0 && config.generation === 0) {
     const isFirst = config.voters.length === 1 && config.prevHash === '';
-    return isFirst && electorate.length === 0 && votes.length === 0 ? null : 'not a first link';
+    return isFirst && electorate.length === 0 && votes.length === 0
+      ? null
+      : 'not a valid initial configuration';
   }
-  if (!isSortedSet(electorate) || !isSortedSet(votes)) return 'votes not sorted';
-  if (!votes.every((vote) => electorate.includes(vote))) return 'votes of strangers';
-  if (votes.length < majorityOf(electorate.length)) return 'no majority';
-  if (distance(electorate, config.voters) > 1) return 'more than one voter at once';
+  if (!isSortedSet(electorate) || !isSortedSet(votes)) return 'the votes are not sorted';
+  if (!votes.every((vote) => electorate.includes(vote)))
+    return 'it includes votes from hosts that are not voters';
+  if (votes.length < majorityOf(electorate.length)) return 'it was not chosen by a majority';
+  if (distance(electorate, config.voters) > 1) return 'more than one voter changes in one step';
   if (previous === null || previous.config.generation !== config.generation) return null;
   if (config.n !== previous.config.n + 1) return null;
-  if (distance(electorate, previous.config.voters) !== 0) return 'voted by others';
+  if (distance(electorate, previous.config.voters) !== 0)
+    return 'it was not chosen by the previous voters';
   return stepFault(previous.config, config);
 }
 

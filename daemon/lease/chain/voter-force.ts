@@ -91,7 +91,7 @@ export class VoterForce {
     const isLate = now.monoMs >= force.readyAtMs + forceMs;
     if (fault !== null || isLate) {
       this.#force = null;
-      return { asked: [], fault: fault ?? 'not all survivors answered' };
+      return { asked: [], fault: fault ?? 'not all surviving voters responded' };
     }
     if (now.monoMs < force.askAtMs) return still;
     force.askAtMs = now.monoMs + forceAskMs;
@@ -106,14 +106,20 @@ function forceFault(
   dead: readonly HostId[],
   self: HostId,
 ): string | null {
-  if (survivors.length === 0 || !isSortedSet(survivors)) return 'name each survivor once';
-  if (!isSortedSet(dead)) return 'name each dead host once';
-  if (!survivors.includes(self)) return 'this host is not among the survivors; run it on one';
-  if (survivors.some((host) => dead.includes(host))) return 'a survivor is named dead';
+  if (survivors.length === 0 || !isSortedSet(survivors))
+    return 'list each surviving host exactly once';
+  if (!isSortedSet(dead)) return 'list each dead host exactly once';
+  if (!survivors.includes(self))
+    return 'this host is not listed as a survivor; run the command on a surviving host';
+  if (survivors.some((host) => dead.includes(host)))
+    return 'a host is listed as both surviving and dead';
   const { voters } = chosen.config;
   const strangers = survivors.filter((host) => !voters.includes(host));
   const isOneLeft = voters.some((host) => survivors.includes(host));
-  if (isOneLeft && strangers.length > 0) return `not a voter now: ${strangers.join(', ')}`;
+  if (isOneLeft && strangers.length > 0)
+    return `these hosts are not current voters: ${strangers.join(', ')}`;
   const open = voters.filter((host) => !survivors.includes(host) && !dead.includes(host));
-  return open.length === 0 ? null : `neither survivor nor named dead: ${open.join(', ')}`;
+  return open.length === 0
+    ? null
+    : `these voters are listed as neither surviving nor dead: ${open.join(', ')}`;
 }
