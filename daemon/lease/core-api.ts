@@ -1,18 +1,18 @@
 /**
- * The contract between the guard's core and whatever runs it: the real process (`guard/`) and the simulator
- * (`test/sim/lease/`) alike. The core is synchronous: an event goes in, effects come out in the order in which they must
- * be carried out, and nothing happens between.
+ * The interface between the lease core and its runtime, which is either the guard process (`guard/`) or the simulator
+ * (`test/sim/lease/`). The core is synchronous: it takes one event and returns the effects to execute, in order.
  *
- * Rules for who runs it:
- * - `now` is read once per event and never goes back.
- * - Deadlines are state that the core compares in every handler; `tick` is only a wake-up. It must come at least every
- *   `tickMs` while anything is held, and may come late: lateness costs availability, never safety.
- * - Effects of one event are carried out in order. Before the first `send`, `persist`, `gate` or `lease-file` of a turn the shell
- *   has stored `core.volatileState()` (tmpfs, no fsync): what others or the kernel act upon must be remembered after kill -9.
- *   `persist` is durable before its `then` effects are carried out.
- * - `send` is never to ourselves: what a host says to its own acceptor is handled inside the same turn.
- * - `nextDeadlineMs()` is on the monotonic clock, Infinity when there is none: a `tick` then, or a little later.
- * - Gate effects answer with a `gate` event carrying the same token; a newer token makes older answers void.
+ * Rules for the runtime:
+ * - Read `now` once per event. It must never go backward.
+ * - The core checks its deadlines in every handler, so `tick` only wakes it up. Send one at least every `tickMs` while
+ *   any lease is held. A late tick can reduce availability, but never safety.
+ * - Execute the effects of an event in order. Store `core.volatileState()` (on tmpfs, without fsync) before the first
+ *   `send`, `persist`, `gate` or `lease-file` effect, because anything that peers or the kernel act on must survive
+ *   kill -9. A `persist` must be durable before its `then` effects run.
+ * - `send` never targets the local host. Messages to the local acceptor are handled within the same event.
+ * - `nextDeadlineMs()` is on the monotonic clock, or Infinity if there is no deadline. Send a `tick` at that time or
+ *   soon after.
+ * - Answer each gate effect with a `gate` event that has the same token. A newer token invalidates older responses.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { GuardCommand, GuardDesired, GuardReply, GuardNotice } from './guard-api.ts';
@@ -20,7 +20,7 @@ import type { ChosenConfig, Epoch, LeaseName, Owner, ProfileName } from './model
 import type { Message } from './wire/messages.ts';
 import type { HistoryEntry } from './history.ts';
 
-/** Longest time between two looks at the deadlines while a gate is open. */
+/** Maximum interval between deadline checks while a cgroup gate is open. */
 export const tickMs = 20;
 
 export type CoreEvent =
@@ -35,7 +35,10 @@ export type CoreEvent =
       readonly result: GateResult;
     }
   | { readonly kind: 'persisted'; readonly token: number }
-  /** Answer to the effect `fence` with how 'command': the victim is known to be off (or it failed: nothing starts here). */
+  /**
+   * The result of running the fence command: either the previous holder's host is known to be off, or the command
+   * failed and nothing may start here.
+   */
   | {
       readonly kind: 'fenced';
       readonly name: LeaseName;
@@ -43,18 +46,22 @@ export type CoreEvent =
       readonly isFenced: boolean;
     }
   /**
-   * `suspend`: the clocks jumped apart in a way that means that this host slept or was restored; every lease is dropped and
-   * fenced, the acceptor is silent, the session is new. `wall`: only the wall clock stepped: freeze, renew once, thaw.
+   * Reports a clock jump. `suspend` means that the host was suspended or restored: all leases are dropped and fenced,
+   * the acceptor abstains, and a new session starts. `wall` means that only the wall clock stepped: workloads are
+   * frozen until the next renewal succeeds.
    */
   | { readonly kind: 'clock'; readonly what: 'suspend' | 'wall' }
-  /** The daemon's connection to the guard came or went. */
+  /** The daemon connected to the guard process or disconnected from it. */
   | { readonly kind: 'daemon'; readonly isConnected: boolean };
 
 export type GateResult = 'frozen' | 'open' | 'empty' | 'populated' | 'failed';
 
 export type CoreEffect =
   | { readonly kind: 'send'; readonly to: HostId; readonly message: Message }
-  /** Append to the durable log, fsync, then report `persisted` with this token; then carry out `then`. */
+  /**
+   * Appends the records to the durable log and calls fsync, reports `persisted` with this token, and then executes the
+   * `then` effects.
+   */
   | {
       readonly kind: 'persist';
       readonly token: number;
@@ -62,9 +69,9 @@ export type CoreEffect =
       readonly then: readonly CoreEffect[];
     }
   /**
-   * `freeze`: close the gate (answer `frozen`). `thaw`: open it (answer `open`). `clear`: kill everything inside and verify
-   * that nothing is left, leaving it frozen (answer `empty`, or `populated` when it could not be done within 2 s).
-   * `look`: answer `empty` or `populated`.
+   * Operates the cgroup gate. `freeze` closes it (result `frozen`), and `thaw` opens it (result `open`). `clear` kills
+   * all processes, verifies that none are left and leaves the cgroup frozen (result `empty`, or `populated` if that
+   * takes more than 2 s).
    */
   | {
       readonly kind: 'gate';
@@ -72,39 +79,45 @@ export type CoreEffect =
       readonly token: number;
       readonly act: 'freeze' | 'thaw' | 'clear';
     }
-  /** The lease directory: `epoch` and `lease.json`; null removes authority (epoch stays, deadline 0). */
+  /**
+   * Writes `epoch` and `lease.json` in the lease directory. A null deadline marks the lease as not held: the epoch
+   * stays and the deadline becomes 0.
+   */
   | {
       readonly kind: 'lease-file';
       readonly name: LeaseName;
       readonly epoch: Epoch;
       readonly authorityUntilMs: number | null;
       /**
-       * The profile under which the lease was granted: its margins say how long before the end the gate closes. Absent: the
-       * wanted one.
+       * The timing profile that the lease was granted with, which determines how long before expiry the gate closes.
+       * Defaults to the configured profile.
        */
       readonly profile?: ProfileName;
     }
-  /** Kernel traffic gate: let traffic pass until then (on the authority clock); null: cut now. */
+  /**
+   * Lets traffic through the kernel's packet filter until the given time on the authority clock, or blocks it
+   * immediately if null.
+   */
   | { readonly kind: 'traffic'; readonly name: LeaseName; readonly untilMs: number | null }
   | {
       readonly kind: 'fence';
       readonly name: LeaseName;
       readonly how: 'panic' | 'command';
       readonly victim: HostId | null;
-      /** Names the answer of 'command'; 'panic' has none. */
+      /** Matches the `fenced` event to this request. A 'panic' fence produces no such event. */
       readonly epoch: Epoch;
     }
   | { readonly kind: 'reply'; readonly id: number; readonly reply: GuardReply }
   | { readonly kind: 'notice'; readonly notice: GuardNotice };
 
-/** Records that survive a reboot. Applied in order; the last of a kind and key wins. */
+/** Records that survive a reboot. They are applied in order, and the last one for each kind and key wins. */
 export type DurableRecord =
   | {
       readonly kind: 'epoch';
       readonly name: LeaseName;
       readonly epoch: Epoch;
       readonly owner: Owner;
-      /** Hosts that nobody has fenced yet, as in `Accept`; absent: none. */
+      /** Hosts that still have to be fenced, as in `Accept`. Omitted when there are none. */
       readonly unfenced?: readonly HostId[];
     }
   | {
@@ -117,12 +130,17 @@ export type DurableRecord =
   | { readonly kind: 'chain'; readonly state: unknown }
   | { readonly kind: 'intent'; readonly n: number; readonly isOn: boolean }
   | { readonly kind: 'floor-rest'; readonly epoch: Epoch }
-  /** Ends the 'epoch' of a lease that was forgotten: it is at most that of 'floor-rest'. */
+  /** Deletes the 'epoch' record of an evicted lease. Its epoch is at most that of the 'floor-rest' record. */
   | { readonly kind: 'dropped'; readonly name: LeaseName }
-  /** The log has lost something that this voter had promised to keep: it votes no more until it was let in anew. */
+  /**
+   * Marks that the log lost records that this voter had promised to keep. The voter abstains until it is readmitted.
+   */
   | { readonly kind: 'forgotten'; readonly isOn: boolean; readonly beyond: LinkMark | null };
 
-/** The newest link that a host has acted upon, and the longest exclusion that it has granted under any. */
+/**
+ * The newest voter configuration that a host has acted on, and the longest exclusion period that it has granted under
+ * any configuration.
+ */
 export interface LinkMark {
   readonly env: string;
   readonly generation: number;
@@ -130,19 +148,28 @@ export interface LinkMark {
   readonly ttlMsMax: number;
 }
 
-/** The state in which a core starts. */
+/** The initial state of the lease core. */
 export interface CoreStart {
   readonly self: HostId;
   readonly env: string;
   readonly durable: readonly DurableRecord[];
-  /** The memory of this boot, intact, as `volatileState()` gave it; null: silence and a new session. */
+  /**
+   * The intact result of `volatileState()` from the current boot. If it is null, the voter abstains for a while and a
+   * new session starts.
+   */
   readonly volatile: unknown;
-  /** Milliseconds of the monotonic clock at the boot of the kernel, when durable state is from an earlier boot: silence counts from there. */
+  /**
+   * The monotonic time of the kernel's boot. If the durable state is from an earlier boot, the voter's abstention is
+   * measured from this time.
+   */
   readonly bootMonoMs: number;
-  /** True when `volatile` is null because the kernel has booted since, false when it was lost or damaged. */
+  /** True if `volatile` is null because of a reboot, and false if the state was lost or corrupted. */
   readonly isFreshBoot: boolean;
-  /** Leases that are tried at once at most; absent: `windowLimits.windowMax`. Worlds of few leases need a small one to see any wait. */
+  /**
+   * Maximum number of concurrent acquisition attempts. Defaults to `windowLimits.windowMax`. Tests with few leases need
+   * a small value to exercise queuing.
+   */
   readonly attemptsMax?: number;
-  /** The history of each lease before this start, newest last; absent: nothing is known. Nothing is decided by it. */
+  /** The stored history of each lease from before this start, newest last. Optional and informational only. */
   readonly remembered?: ReadonlyMap<LeaseName, readonly HistoryEntry[]>;
 }

@@ -1,29 +1,39 @@
-/** The state of a guard as people are told of it: who votes, which voters were heard lately, and how every lease stands. */
+/**
+ * Builds the guard's status report: the voters, which of them were recently reachable, and the state of every lease.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import type { GuardStatus, LeaseStatus } from './guard-api.ts';
 import { answerKinds, type Message } from './wire/messages.ts';
 import { majorityOf } from './model.ts';
 import type { ChosenConfig, Instant } from './model.ts';
 
-/** A voter that was not heard for so long counts as out of reach. */
+/** A voter counts as unreachable after this long without a message from it. */
 const heardMs = 8_000;
-/** A voter that asks but has not answered for so long keeps silent: every voter is asked for something every 6 s at least. */
+/**
+ * A voter counts as abstaining if it sends requests but no responses for this long. Every voter is queried at least
+ * every 6 s.
+ */
 const answeredMs = 20_000;
-/** Hosts that are remembered as heard; of more, others than voters go first. */
+/** Maximum number of hosts whose last contact is tracked. Non-voters are evicted first. */
 const heardMax = 256;
 
-/** On the monotonic clock. */
+/** The last contact with a host, on the monotonic clock. */
 interface Word {
   readonly atMs: number;
-  /** The last answer. A host that only asks since then keeps silent; its first word after a pause counts as an answer. */
+  /**
+   * Time of the host's last response. The first message after a gap also counts as a response; later requests do not.
+   */
   readonly answeredAtMs: number;
 }
 
-/** When each host was heard last, and when it answered. */
+/** Tracks when each host last sent a message and when it last sent a response. */
 export class Heard {
   readonly #words = new Map<HostId, Word>();
 
-  /** `voters`: now in force. In an environment of many hosts, or of many that came and went, they are not crowded out. */
+  /**
+   * Records a message from a host. The active `voters` are never evicted, however many other hosts there are or have
+   * been.
+   */
   note(from: HostId, kind: Message['kind'], monoMs: number, voters: readonly HostId[]): void {
     const before = this.#words.get(from);
     if (before === undefined && this.#words.size >= heardMax)
@@ -47,7 +57,7 @@ export interface CoreView {
   readonly self: HostId;
   readonly session: string;
   readonly chosen: ChosenConfig | null;
-  /** The end of the silence of our own vote, on the monotonic clock; may be in the past. */
+  /** The monotonic time until which the local voter abstains. May be in the past. */
   readonly silentUntilMs: number;
   readonly hasForgotten: boolean;
   readonly heard: Heard;
@@ -56,7 +66,7 @@ export interface CoreView {
   readonly now: Instant;
 }
 
-/** Process, version and gate fault are the shell's. */
+/** Builds the status. The guard process fills in the process id, version and gate error afterward. */
 export function coreStatus(view: CoreView): GuardStatus {
   const { chosen, leases, now, self } = view;
   const silentMs = Math.max(0, view.silentUntilMs - now.monoMs);

@@ -1,16 +1,17 @@
 /**
- * The guard's core: routes each event to the part that it concerns, and returns what is to be carried out.
+ * The lease core of the guard process. It routes each event to the responsible component and returns the effects to
+ * execute.
  *
- * Parts: the acceptor (what this voter granted), the chain of voters (who counts), and one agent for each lease that this host
- * may hold (proposer, gate, handover, park); beside them what is wanted, what is said again and again, and what people ask. All
- * of it is synchronous and deterministic: no input or output, no clock of its own, no timer. The process and the simulator run
- * this same code.
+ * The components are the acceptor (this voter's grants), the voter chain (which hosts vote), and one agent for each
+ * lease that this host may hold (proposer, gate, handover and parking). Helpers track the desired state, periodic
+ * messages and commands. Everything is synchronous and deterministic, with no I/O, clocks or timers, so the guard
+ * process and the simulator run the same code.
  *
- * Every event first meets all deadlines that have passed, whatever the order in which events and timers arrive; one stored
- * earliest deadline makes that cheap.
+ * Every event first processes all expired deadlines, regardless of the order in which events and timers arrive. Caching
+ * the earliest deadline keeps this cheap.
  *
- * Idea and source: M. Trencseni, "PaxosLease Revisited" (2026); what we changed stands at the head of each part, and all of it
- * with the reasons in `daemon/docs/leases.md`.
+ * Based on M. Trencseni, "PaxosLease Revisited" (2026). Our changes are described at the top of each component, and
+ * with their reasons in `daemon/docs/leases.md`.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { Random } from '../ports.ts';
@@ -34,18 +35,21 @@ import { Turn } from './turn.ts';
 import { VoterWish } from './chain/voter-wish.ts';
 import { Wishes } from './wishes.ts';
 
-/** As `volatileState()` gives it. */
+/** The state that `volatileState()` returns, from which a restarted guard resumes. */
 export interface CoreMemory {
   readonly v: 1;
   readonly session: string;
-  /** The generation of the voters: grants of another generation are not resumed. */
+  /** The generation of the voter configuration. Grants from another generation are not resumed. */
   readonly generation: number;
   readonly token: number;
-  /** Last ballot of this session. */
+  /** The last ballot counter used in this session. */
   readonly ballots: number;
   readonly acceptor: AcceptorState;
   readonly agents: readonly LeaseMemory[];
-  /** The daemon ran, or had gone without having said so. Absent in what older guards kept. */
+  /**
+   * True if the daemon was running, or had disconnected without announcing a shutdown. Missing in state saved by older
+   * guards.
+   */
   readonly isDaemonDue?: boolean;
 }
 
@@ -65,10 +69,13 @@ export class GuardCore {
   #chosen: ChosenConfig | null = null;
   #ref: ConfigRef;
   #isVoter = false;
-  /** Earliest time at which a lease has something to do, on the authority clock; `#chainDueMs` is that of the chain, on the monotonic one. */
+  /**
+   * The earliest deadline of any lease, on the authority clock. `#chainDueMs` is the voter chain's deadline, on the
+   * monotonic clock.
+   */
   #dueMs = -Infinity;
   #chainDueMs = -Infinity;
-  /** The daemon was here and has not said that it stops. */
+  /** True if the daemon has connected and has not announced a shutdown. */
   #isDaemonDue = false;
   #isStarted = false;
 
@@ -120,7 +127,7 @@ export class GuardCore {
         null,
         'this voter lost memory, and is silent',
       );
-      // The voters that it knows may be those of long ago, however intact the rest is.
+      // The stored voter configuration may be outdated, even if the rest of the state is intact.
       this.#reminders.mustAsk();
     }
     this.#noteVoters();
@@ -170,40 +177,41 @@ export class GuardCore {
     this.#shared.ballots.last = memory.ballots;
     this.#acceptor.resume(memory.acceptor);
     for (const state of memory.agents) this.#agents.add(state.name)?.lease.resume(state);
-    // The daemon may have been killed with the guard before this one. If it is there, it connects long before anybody is
-    // alarmed.
+    // The daemon may have been killed along with the previous guard. If it is running, it connects well before the
+    // alarm is raised.
     this.#isDaemonDue = memory.isDaemonDue ?? false;
     if (this.#isDaemonDue) this.#onDaemonMissed();
   }
 
   #startAnew(start: CoreStart, now: Instant): void {
     this.#shared.session = newSession(this.#shared.random);
-    // Others may have been made voters in our absence, by force even: better heard before we vote for ourselves.
+    // The voters may have been changed or forced while this host was down, so ask peers before voting for ourselves.
     this.#reminders.mustAsk();
-    // Without any link this host has never granted anything.
+    // A host that has never known a voter configuration has granted nothing, so it does not need to abstain.
     const silentMs = silenceMs(this.#chain.exclusionMsMax());
     if (silentMs <= 0) return;
     const fromMs = start.isFreshBoot ? Math.min(start.bootMonoMs, now.monoMs) : now.monoMs;
     this.#acceptor.silence(fromMs + silentMs);
   }
 
-  // ---- The contract -------------------------------------------------------------------------------------------------------
+  // ---- Public interface
+  // ---------------------------------------------------------------------------------------------------
 
-  /** The effects belong to the caller; carried out in order. */
+  /** Handles one event. The caller owns the returned effects and must execute them in order. */
   handle(event: CoreEvent, now: Instant): readonly CoreEffect[] {
     const turn = this.#turn;
     if (this.#isStarted) turn.begin(now);
     else {
-      // Effects of the start itself go first.
+      // Effects produced during construction come first.
       const first = turn.effects;
       turn.begin(now);
       turn.effects = first;
       this.#isStarted = true;
     }
     this.#counters.turns++;
-    // Before the deadlines are met: a host that slept must not decide by what it believed before.
+    // Handle a suspend before the deadlines, so that the host does not act on state from before it was suspended.
     if (event.kind === 'clock' && event.what === 'suspend') this.#onSuspend(now);
-    // A new wish counts from now on, for what is due now too.
+    // Apply the new desired state first, so that it also governs deadlines that are already due.
     if (event.kind === 'desired') this.#onDesired(event.desired, now);
     if (turn.authorityMs >= this.#dueMs) this.#sweep(now);
     else if (turn.monoMs >= this.#acceptor.nextMs()) this.#acceptor.tick(turn);
@@ -213,7 +221,7 @@ export class GuardCore {
     return turn.effects;
   }
 
-  /** On the monotonic clock; Infinity: nothing is waited for. */
+  /** Returns the next deadline on the monotonic clock, or Infinity if there is none. */
   nextDeadlineMs(): number {
     const aheadMs = this.#turn.authorityMs - this.#turn.monoMs;
     return Math.min(this.#dueMs - aheadMs, this.#acceptor.nextMs(), this.#chainDueMs);
@@ -232,18 +240,23 @@ export class GuardCore {
     };
   }
 
-  /** False: something may run without authority, and a watchdog must not be petted. */
+  /** Returns false if a workload may be running without a valid lease. The watchdog must not be fed in that case. */
   isSafe(now: Instant): boolean {
     return this.#agents.isSafe(now.authorityMs);
   }
 
-  /** The lease is not held here, and its gate was left empty: anything inside now must not be there. */
+  /**
+   * Whether the lease is not held here and its gate was left empty, so that any process in the gate is unauthorized.
+   */
   isVacant(name: string): boolean {
     const lease = this.#agents.get(name)?.lease;
     return lease !== undefined && !lease.isHolding && !lease.isParked && lease.gate.isVacant;
   }
 
-  /** `wallMs`: what the wall clock reads now, for the times in the history. Process, version and gate fault are the shell's. */
+  /**
+   * Returns the guard's status. `wallMs` is the current wall-clock time, used for history timestamps. The guard process
+   * fills in the process id, version and gate error.
+   */
   status(now: Instant, wallMs = 0): GuardStatus {
     const leases = [...this.#agents.leases()]
       .filter((lease) => lease.desired !== null || !lease.isIdle)
@@ -266,7 +279,7 @@ export class GuardCore {
     });
   }
 
-  /** Entries that histories have got since the start. */
+  /** Returns the number of changes to all lease histories since startup. */
   historyChanges(): number {
     let count = 0;
     for (const { history } of this.#agents.leases()) count += history.added;
@@ -331,7 +344,8 @@ export class GuardCore {
         }
         return;
       case 'release':
-        // Under any voters: a release only takes back what its own session was granted.
+        // Accept a release under any voter configuration, because it only revokes grants made to the sender's own
+        // session.
         if (message.env !== this.#ref.env || this.#acceptor.isSilent(turn)) return;
         this.#acceptor.onRelease(from, message, turn);
         return;
@@ -353,7 +367,7 @@ export class GuardCore {
         if (message.env === this.#ref.env) this.#agents.onMessage(from, message, turn);
         return;
       case 'stopping':
-        // The shell sees to these: it parks by command.
+        // The guard process handles this message itself, by issuing park commands.
         return;
       case 'config':
       case 'config-ask':
@@ -366,8 +380,8 @@ export class GuardCore {
   }
 
   /**
-   * True for a voter under the very same link. A sender that is behind is told of the newer one; a silent voter says nothing at
-   * all.
+   * Whether the local voter should handle this request, which requires the same voter configuration on both sides. An
+   * outdated sender receives the newer configuration. An abstaining voter sends nothing.
    */
   #isForVoter(from: HostId, message: Prepare | Accept, now: Instant): boolean {
     const ref = this.#ref;
@@ -397,7 +411,7 @@ export class GuardCore {
     this.#dueMs = -Infinity;
   }
 
-  /** This host slept or was restored from a picture of itself: what it believes of time and grants is void. */
+  /** Handles a resume from suspend or from a snapshot, which invalidates this host's timing assumptions and grants. */
   #onSuspend(now: Instant): void {
     const turn = this.#turn;
     this.#agents.each((agent) => agent.lease.dropAll(turn));
@@ -405,7 +419,8 @@ export class GuardCore {
     const silentMs = silenceMs(this.#chain.exclusionMsMax());
     this.#acceptor.silence(turn.monoMs + silentMs);
     this.#runChain(this.#chain.start(now));
-    // Nothing to write, but what is kept for a restart must not be from before.
+    // There are no records to write, but the empty write forces the volatile state to be saved, so that a restart
+    // cannot resume the old one.
     turn.persist([]);
     turn.event('lease.clock-jump', 'alarm', null, 'this host slept: every lease was dropped');
   }
@@ -434,7 +449,7 @@ export class GuardCore {
 
   // ---- Deadlines --------------------------------------------------------------------------------------------------------------
 
-  /** Everything whose time has come, in every part. */
+  /** Processes the expired deadlines of all components. */
   #sweep(now: Instant): void {
     const turn = this.#turn;
     this.#acceptor.tick(turn);
@@ -445,7 +460,7 @@ export class GuardCore {
     this.#voterWish.drive(this.#shared.desired, now);
   }
 
-  /** Goes on until this host has nothing left to say to itself: then every touched lease has decided. */
+  /** Delivers messages addressed to this host until none are left and every affected lease has been reevaluated. */
   #finish(now: Instant): void {
     const turn = this.#turn;
     const { local } = turn;
@@ -496,7 +511,7 @@ export class GuardCore {
       this.#turn.event('lease.voter-restored', 'info', null, 'this voter was let in anew');
     }
     if (!adoption.mustDrop) return [];
-    // Somebody took this host for dead and forced new voters: whatever it holds is void.
+    // This host was declared dead in a forced reconfiguration, so all of its leases and grants are invalid.
     this.#acceptor.forget();
     this.#agents.each((agent) => agent.lease.forcedOut(this.#turn));
     return [];

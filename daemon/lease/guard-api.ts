@@ -1,108 +1,146 @@
 /**
- * The protocol between the daemon and its guard: one JSON value per line on a unix socket that only root may open.
+ * The protocol between the daemon and its guard process: one JSON value per line, on a Unix socket that only root can
+ * open.
  *
- * Level-triggered: `desired` is the whole wish, sent on connect and after every change; the guard keeps the last one in its
- * state directory, so that it goes on, and boots into going on, with no daemon. The guard never asks the daemon whether it
- * may renew or fence.
+ * The protocol is level-triggered. `desired` contains the complete desired state and is sent on connect and after every
+ * change. The guard saves the latest one in its state directory, so it keeps working without a daemon, even after a
+ * reboot. The guard never asks the daemon for permission to renew or fence.
  */
 import type { HostId, NodeId } from '../../crdt/ids.ts';
 import type { ChosenConfig, Epoch, Fence, LeaseName, OnLoss, Owner, ProfileName } from './model.ts';
 
 export const guardApiVersion = 1;
 
-/** Everything a guard has to know of the world. */
+/** The complete desired state that the daemon sends to its guard process. */
 export interface GuardDesired {
   readonly v: 1;
   readonly clusterId: string;
   readonly cluster8: string;
   readonly env: string;
   readonly self: HostId;
-  /** Members of the environment (and witnesses): whom to speak with, and how to know them. */
+  /** The members and witnesses of the environment, with their addresses and identities. */
   readonly peers: readonly GuardPeer[];
-  /** Every lease of the environment, also those that this host may not hold: acceptors refuse what is not listed. */
+  /**
+   * All leases of the environment, including those that this host may not hold. Acceptors reject leases that are not
+   * listed.
+   */
   readonly leases: readonly LeaseDesired[];
-  /** Newest configuration of voters that the daemons have gossiped; the guard takes it if it is newer. Null: none known. */
+  /**
+   * The newest voter configuration known from gossip between daemons, or null. The guard adopts it if it is newer than
+   * its own.
+   */
   readonly chosen: ChosenConfig | null;
-  /** True on the founder of an environment only: it makes configuration 0 of itself when nothing is known. */
+  /**
+   * True only on the environment's founding host, which makes itself the first voter if no voter configuration is
+   * known.
+   */
   readonly isFounder: boolean;
-  /** Voters that there should be (of the holder of `planner/<env>`); null: leave as they are. */
+  /** The desired voters, as selected by the holder of `planner/<env>`, or null to leave them unchanged. */
   readonly votersWanted: readonly HostId[] | null;
-  /** No new acquisitions and no handover in the whole environment, or by this host; renewal and fencing go on. */
+  /**
+   * Blocks new acquisitions and handovers, for the whole environment or for this host. Renewals and fencing continue.
+   */
   readonly isFrozen: boolean;
-  /** Failing probes of this host (engine, data disk) by name, empty when all is well: a holder hands over when a candidate is ready. */
+  /**
+   * The names of this host's failing health probes (container engine, data disk). If there are any, a holder hands its
+   * lease over once a candidate is ready.
+   */
   readonly failingProbes: readonly string[];
-  /** True: this guard is only an acceptor (a witness). */
+  /** Whether this host is a witness, which votes but holds no leases. */
   readonly isWitness: boolean;
 }
 
 export interface GuardPeer {
   readonly host: HostId;
   readonly name: string;
-  /** PeerId text of the host's key: its lease key is certified by it. */
+  /** The host's libp2p peer id. The corresponding key signs the certificate for the host's lease key. */
   readonly node: NodeId;
-  /** Lease ports to try, 'address:port'; empty: not known. */
+  /** The addresses of the peer's guard process, as 'address:port'. Empty if unknown. */
   readonly addresses: readonly string[];
 }
 
 export interface LeaseDesired {
   readonly name: LeaseName;
-  /** A name for people, such as 'service db'. */
+  /** A display name, such as 'service db'. */
   readonly title: string;
   readonly profile: ProfileName;
   readonly onLoss: OnLoss;
-  /** Eligible hosts, best first: an acceptor grants to these only, a candidate waits by its place. */
+  /**
+   * The eligible hosts in order of preference. Acceptors grant the lease only to these, and lower-ranked candidates
+   * wait longer before trying.
+   */
   readonly candidates: readonly HostId[];
-  /** Hosts that may have it only by force, because their copy of the storage is stale. Absent: none. */
+  /**
+   * Hosts that can acquire the lease only by force, because their storage replica is stale. Omitted when there are
+   * none.
+   */
   readonly forceable?: readonly HostId[];
-  /** May this host try, as far as the daemon knows (storage in sync, not drained, not failed to start)? */
+  /**
+   * Whether the daemon allows this host to acquire the lease: its storage is in sync, it is not drained, and no start
+   * has failed.
+   */
   readonly mayAcquire: boolean;
-  /** Why not, for people; '' when it may. */
+  /** The reason why this host may not acquire the lease, for display. Empty if it may. */
   readonly why: string;
-  /** Another text with each change of what runs under the lease, which is then tried again at once. Absent: not told. */
+  /**
+   * An optional fingerprint of the workload's configuration. When it changes, a failed workload is retried immediately.
+   */
   readonly wish?: string;
-  /** No new acquisition or move of this one. */
+  /** Blocks new acquisitions and handovers of this lease. */
   readonly isFrozen: boolean;
-  /** Name of the gate's cgroup, [a-z0-9-]{1,80}; null: nothing runs under it (planner, invites, jobs). */
+  /**
+   * The name of the gate's cgroup, matching [a-z0-9-]{1,80}. Null for leases without a workload (planner, invitations,
+   * jobs).
+   */
   readonly gate: string | null;
-  /** Container addresses behind the traffic gate. */
+  /** The container addresses whose traffic is blocked unless the lease is held. */
   readonly traffic: readonly string[];
   readonly fence: Fence;
-  /** Run by the winner before it starts, arguments only; needed when `fence` is 'command'. */
+  /**
+   * The command, as an argument list, that a new holder runs before starting the workload. Required when `fence` is
+   * 'command'.
+   */
   readonly fenceCommand: readonly string[];
-  /** Extra exclusion after an expiry without release. */
+  /** How much longer other hosts must wait after the lease expires without being released. */
   readonly lockDelayMs: number;
   /**
-   * `stay`: the daemon's death moves nothing. `move`: hand over when the daemon is gone for 30 s and a candidate is ready; with
-   * no gate also when it was stopped, and a guard without its daemon does not take it.
+   * What happens when the holder's daemon dies. With `stay`, the lease stays. With `move`, it is handed over after 30 s
+   * if a candidate is ready. A `move` lease without a gate also moves after a clean daemon stop, and is not acquired
+   * while the daemon is down.
    */
   readonly onDaemonDown: 'stay' | 'move';
-  /** The lease of a replicated storage: its holder may have writes that no other host has. Absent: no. */
+  /** Set for leases of replicated storage, whose holder may have writes that no other host has. */
   readonly isReplicated?: true;
 }
 
 // ---- Commands -------------------------------------------------------------------------------------------------------
 
 export type GuardCommand =
-  /** On the holder: hand over to `to` (null: best ready candidate). Ends when the target is active or it was aborted. */
+  /**
+   * Hands the lease over to `to`, or to the best ready candidate if null. Sent to the holder. Completes when the target
+   * is active or the handover is aborted.
+   */
   | {
       readonly kind: 'switch';
       readonly name: LeaseName;
       readonly to: HostId | null;
       readonly reason: string;
     }
-  /** On the holder: stop the workload and give the lease up; nobody here takes it for 15 s. */
+  /** Stops the workload and releases the lease. Sent to the holder, which does not reacquire the lease for 15 s. */
   | { readonly kind: 'release'; readonly name: LeaseName; readonly reason: string }
   /**
-   * On the holder: freeze what runs under it for at most `maxMs` (1 to 1,000 ms; once per 2 s), for a copy of one moment.
-   * Answered when it stands still. It goes on by itself then; the lease is renewed meanwhile.
+   * Freezes the holder's workload for at most `maxMs` (1 to 4,000 ms; at most once every 2 s) to take a point-in-time
+   * copy. Replies once the workload is frozen. The workload resumes automatically, and the lease is renewed in the
+   * meantime.
    */
   | { readonly kind: 'pause'; readonly name: LeaseName; readonly maxMs: number }
-  /** Ends a pause sooner. Refused when it had not stood still until now. */
+  /** Ends a pause early. Fails if the workload did not stay frozen until now. */
   | { readonly kind: 'resume'; readonly name: LeaseName }
   /**
-   * Take a lease for as long as the daemon's connection and the process live (`trellis lock`, jobs, invite uses). One at a
-   * time for each name; `release` also ends the asking. Its epoch is at least `epochMin`, and just that if nobody ever had
-   * one as high: whoever numbers what it does by it does each thing once.
+   * Acquires a lease for the lifetime of the client's connection and of the guard process (used for `trellis lock`,
+   * jobs and invitations). Only one request per name is allowed, and `release` also cancels a pending one. The epoch is
+   * at least `epochMin`, and exactly that if no epoch this high was ever granted, so callers can use it to run numbered
+   * tasks at most once.
    */
   | {
       readonly kind: 'acquire';
@@ -110,29 +148,39 @@ export type GuardCommand =
       readonly waitMs: number;
       readonly epochMin?: Epoch;
     }
-  /** Durable, without end: everything held (or one) is kept through a stop of everything. */
+  /**
+   * Parks one lease, or all held leases if `name` is null. A parked lease is stored durably and never expires, so it
+   * survives a shutdown of all hosts.
+   */
   | { readonly kind: 'park'; readonly name: LeaseName | null }
   | { readonly kind: 'unpark'; readonly name: LeaseName | null }
   /**
-   * Take a lease from an owner that an operator declares dead: a parked one at once, any other when its time is over, which
-   * voters never cut short.
+   * Takes a lease from a holder that an operator has declared dead. A park is overridden, but any other grant must
+   * expire first, because voters never end one early.
    */
   | {
       readonly kind: 'force-active';
       readonly name: LeaseName;
       /**
-       * The host that the operator declares dead; null: none was known to have it. Refused when another turns out to have it.
+       * The host that the operator declared dead, or null if no holder was known. The command fails if a different host
+       * holds the lease.
        */
       readonly of: HostId | null;
     }
-  /** Majority lost: survivors become the voters of a new generation; waits 2 M first. */
+  /**
+   * Recovers from a lost quorum by making the survivors the voters of a new generation, after waiting twice the maximum
+   * exclusion period.
+   */
   | {
       readonly kind: 'force-voters';
       readonly voters: readonly HostId[];
       readonly assertDead: readonly HostId[];
     }
-  // Answers of the daemon to notices:
-  /** The target of a handover is ready (image pulled, container created, storage near), or says why not. */
+  // The remaining commands include the daemon's responses to the guard's notices.
+  /**
+   * Reports whether the handover target is ready (image pulled, container created, storage nearly in sync), and if not,
+   * why.
+   */
   | {
       readonly kind: 'prepared';
       readonly name: LeaseName;
@@ -140,7 +188,7 @@ export type GuardCommand =
       readonly isReady: boolean;
       readonly why: string;
     }
-  /** The holder's workload was stopped in order. */
+  /** Reports whether the holder's workload was stopped gracefully. */
   | {
       readonly kind: 'stopped';
       readonly name: LeaseName;
@@ -148,7 +196,7 @@ export type GuardCommand =
       readonly isStopped: boolean;
       readonly why: string;
     }
-  /** The target has the last of the storage. */
+  /** Reports whether the handover target has received the final storage changes. */
   | {
       readonly kind: 'settled';
       readonly name: LeaseName;
@@ -156,30 +204,34 @@ export type GuardCommand =
       readonly isSettled: boolean;
       readonly why: string;
     }
-  /** The workload did not start under this epoch: release, and do not try here until `desired` says so. */
+  /**
+   * Reports that the workload failed to start in this epoch. The guard releases the lease and does not retry here until
+   * `desired` allows it.
+   */
   | {
       readonly kind: 'start-failed';
       readonly name: LeaseName;
       readonly epoch: Epoch;
       readonly why: string;
     }
-  /** The daemon is being stopped for good or for a while; nothing that is held changes. */
+  /** Announces that the daemon is shutting down, temporarily or permanently. Held leases are not affected. */
   | { readonly kind: 'daemon-stopping' }
-  /** Ends the guard process: refused while it holds, or is needed as a voter, unless forced. */
+  /** Stops the guard process. Unless forced, this fails while the guard holds a lease or is needed as a voter. */
   | { readonly kind: 'exit'; readonly isForced: boolean };
 
-/** `code` is one of the error table. */
+/** The guard's reply to a command. `code` is one of the daemon's error codes. */
 export type GuardReply =
   | {
       readonly isOk: true;
       readonly epoch?: Epoch;
       readonly holder?: HostId;
       /**
-       * For `acquire` with a gate: files to write a process id to, so that the process and its children run inside the gate
-       * (one for each hierarchy). The gate is frozen until the lease is valid and empty when this answer is given.
+       * For `acquire` with a gate: the files (one per cgroup hierarchy) to write a process id to, so that the process
+       * and its children run inside the gate. The gate is frozen unless the lease is valid, and is empty when this
+       * reply is sent.
        */
       readonly gateProcs?: readonly string[];
-      /** For `acquire` with a gate: the directory with `epoch` and `lease.json`. */
+      /** For `acquire` with a gate: the directory that contains `epoch` and `lease.json`. */
       readonly leaseDir?: string;
     }
   | {
@@ -188,18 +240,22 @@ export type GuardReply =
       readonly details: Readonly<Record<string, unknown>>;
     };
 
-// ---- What the guard says ------------------------------------------------------------------------------------------------
+// ---- Notices and status
+// -------------------------------------------------------------------------------------------------
 
-/** Something that somebody has to act upon, or that belongs in the events. */
+/** A notification from the guard process that a client must act on or record as an event. */
 export type GuardNotice =
-  /** The gate is open: start the workload under this epoch. `isResumed`: it was only frozen. */
+  /**
+   * The gate is open, so the workload can start in this epoch. `isResumed` is true if it was only frozen and is still
+   * running.
+   */
   | {
       readonly kind: 'open';
       readonly name: LeaseName;
       readonly epoch: Epoch;
       readonly isResumed: boolean;
     }
-  /** The gate is closed; nothing inside runs any more (`isKilled`) or it is frozen. */
+  /** The gate is closed. Its processes were killed if `isKilled` is true, and are frozen otherwise. */
   | {
       readonly kind: 'closed';
       readonly name: LeaseName;
@@ -220,7 +276,7 @@ export type GuardNotice =
       readonly id: string;
       readonly from: HostId;
     }
-  /** A handover was given up: start the workload again (holder) or forget it (target). */
+  /** A handover was aborted. The holder should restart the workload, and the target should discard its preparations. */
   | { readonly kind: 'resume'; readonly name: LeaseName; readonly id: string; readonly why: string }
   | {
       readonly kind: 'event';
@@ -231,22 +287,22 @@ export type GuardNotice =
     };
 
 export type LeaseState =
-  /** The lease is not ours, and we do not try. */
+  /** This host neither holds the lease nor tries to acquire it. */
   | 'idle'
-  /** Waiting for somebody else's to run out, or for our turn. */
+  /** This host is waiting for another host's lease to expire, or for its next attempt. */
   | 'waiting'
   | 'acquiring'
-  /** Held, the gate is being cleared and opened. */
+  /** The lease is held, and its gate is being emptied and opened. */
   | 'opening'
   | 'active'
-  /** Held, but the gate is closed: fewer than `freezeBeforeMs` left. */
+  /** The lease is held, but its gate is closed because it expires in less than `freezeBeforeMs`. */
   | 'frozen'
   | 'handing-over'
   | 'parked';
 
-/** A handover on its way, as the holder sees it. */
+/** The progress of a handover, as reported by the holder. */
 export interface LeaseMoving {
-  /** Null: several get ready, and the best of them gets it. */
+  /** The target host, or null while several candidates are preparing and the best ready one has yet to be chosen. */
   readonly to: HostId | null;
   readonly step: 'preparing' | 'stopping' | 'clearing' | 'settling';
 }
@@ -260,30 +316,33 @@ export interface LeaseStatus {
   readonly name: LeaseName;
   readonly title: string;
   readonly state: LeaseState;
-  /** Parked for a moment, since guards were stopped: it is taken up again by itself. Absent: an operator's park, or none. */
+  /**
+   * Set if the lease was parked temporarily because guards were stopped, and will be resumed automatically. Omitted if
+   * an operator parked it or it is not parked.
+   */
   readonly isForMoment?: true;
-  /** Ours when we hold it, else the newest that was heard of. */
+  /** This host's epoch if it holds the lease, and otherwise the newest known epoch. */
   readonly epoch: Epoch;
-  /** The owner, as far as this guard knows; null: nobody. */
+  /** The current holder as far as this guard knows, or null if there is none. */
   readonly holder: {
     readonly owner: Owner;
     readonly state: 'active' | 'parked';
     readonly remainMs: number;
   } | null;
-  /** The rest of our own authority; null: not held. */
+  /** The time until this host's lease expires, in milliseconds, or null if it does not hold the lease. */
   readonly remainMs: number | null;
   readonly gate: 'none' | 'closed' | 'open' | 'clearing' | 'failed';
-  /** The profile under which the lease was granted while we hold it, else the wanted one. */
+  /** The timing profile that the lease was granted with if this host holds it, and otherwise the configured profile. */
   readonly profile: ProfileName;
   readonly onLoss: OnLoss;
   readonly candidates: readonly HostId[];
   readonly mayAcquire: boolean;
   readonly why: string;
-  /** The handover by its holder; absent or null: there is none. */
+  /** The handover in progress on the holder. Null or omitted if there is none. */
   readonly moving?: LeaseMoving | null;
-  /** The newest grant with this host's vote since the machine started. Absent: none, or the guard is of an earlier release. */
+  /** The newest grant that this host voted for since it booted. Omitted if there is none, and by older guards. */
   readonly granted?: LastGrant;
-  /** Newest last, at most `historyMax`. */
+  /** The lease's recent history, newest last, with at most `historyMax` entries. */
   readonly history: readonly LeaseHistory[];
 }
 
@@ -302,17 +361,20 @@ export interface LeaseHistory {
   readonly host: HostId;
   readonly what: (typeof historyWords)[number];
   readonly why: string;
-  /** Wall clock of this guard, for people only. */
+  /** The time of the entry on this guard's wall clock. For display only. */
   readonly atWallMs: number;
 }
 
-/** The hardware timer that resets this host when its guard does not pet it. */
+/** The hardware watchdog that resets this host if the guard process stops feeding it. */
 export interface GuardTimer {
   readonly path: string;
-  /** Why no lease can rely on it; null: it can. */
+  /** The reason why leases cannot rely on the watchdog, or null if it works. */
   readonly fault: string | null;
   readonly resetMs: number;
-  /** False: once it runs its driver never stops it, so that the host is reset when its guard ends and does not come back. */
+  /**
+   * False if the driver cannot disarm the watchdog once it is started. The host is then reset if the guard exits and
+   * does not restart.
+   */
   readonly isStoppable: boolean;
 }
 
@@ -323,42 +385,55 @@ export interface GuardStatus {
   readonly session: string;
   readonly pid: number;
   readonly version: string;
-  /** As in `hello`, where it is 0 if the guard was started before its host joined a cluster. Absent: an earlier release. */
+  /**
+   * The guard's lease port, as in `hello`, where it is 0 if the guard started before the host joined a cluster. Omitted
+   * by older guards.
+   */
   readonly leasePort?: number;
   readonly chosen: ChosenConfig | null;
-  /** The voters, as seen from here. */
+  /** The voters and their reachability from this host. */
   readonly voters: readonly {
     readonly host: HostId;
     readonly isReachable: boolean;
-    /** The voter is there and does not vote: it has forgotten. Of other hosts: it asks, and answers nothing. */
+    /**
+     * True if the voter is online but abstains because it lost state. For a remote voter, this is inferred when it
+     * sends requests but no responses.
+     */
     readonly isSilent: boolean;
-    /** Milliseconds since it last answered; null: never. */
+    /** Milliseconds since the voter's last message, or null if none was received. */
     readonly lastHeardMs: number | null;
   }[];
-  /** True when a majority answers. */
+  /** Whether a majority of the voters is responding. */
   readonly hasQuorum: boolean;
-  /** Own acceptor is silent for so long yet; 0: it speaks. */
+  /** How much longer the local voter abstains, in milliseconds, or 0 if it is not waiting. */
   readonly silentMs: number;
-  /** Own vote lost something that it had promised to keep: it is silent until it was removed and let in anew. */
+  /** True if the local voter lost durable state. It abstains until it is removed and added again. */
   readonly hasForgotten: boolean;
   readonly isParked: boolean;
-  /** Why exclusive work cannot be fenced here; null: the gate works. Tested for real at start and by `doctor`. */
+  /**
+   * The reason why exclusive workloads cannot be fenced on this host, or null if the cgroup gate works. The gate is
+   * tested with a real process at startup and by `doctor`.
+   */
   readonly gateFault: string | null;
-  /** Where a lease asks for `fence: watchdog`. Absent: none does, or the guard is of an earlier release. */
+  /** The state of the hardware watchdog. Omitted unless a lease uses `fence: watchdog`, and by older guards. */
   readonly timer?: GuardTimer;
   readonly leases: readonly LeaseStatus[];
   readonly counters: Readonly<Record<string, number>>;
 }
 
-// ---- Lines on the socket --------------------------------------------------------------------------------------------------
+// ---- Socket messages
+// ------------------------------------------------------------------------------------------------------
 
 export type ToGuard =
-  /** Greets status and notices. Whoever sends `desired` after it is the daemon; `trellis lock` only acquires. */
+  /**
+   * Subscribes to status updates and notices. A client that then sends `desired` is treated as the daemon; `trellis
+   * lock` only acquires leases.
+   */
   | { readonly kind: 'hello'; readonly v: number; readonly version: string }
   | { readonly kind: 'desired'; readonly desired: GuardDesired }
   | { readonly kind: 'command'; readonly id: number; readonly command: GuardCommand }
   | { readonly kind: 'status'; readonly id: number }
-  /** Freeze, start, kill for real in a gate of its own; answers a reply. */
+  /** Tests freezing, starting and killing a real process in a scratch gate. The result is sent as a reply. */
   | { readonly kind: 'test-gate'; readonly id: number };
 
 export type FromGuard =
@@ -369,7 +444,7 @@ export type FromGuard =
       readonly pid: number;
       readonly leasePort: number;
     }
-  /** Sent on connect, after every change, and every second while anything is held. */
+  /** Sent on connect, after every change, and once a second while any lease is held. */
   | { readonly kind: 'status'; readonly id: number | null; readonly status: GuardStatus }
   | { readonly kind: 'reply'; readonly id: number; readonly reply: GuardReply }
   | { readonly kind: 'notice'; readonly notice: GuardNotice };

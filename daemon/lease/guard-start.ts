@@ -1,29 +1,35 @@
 /**
- * How a guard is started, and where the files are that it shares with the daemon. The daemon makes key and certificate
- * before it starts the guard; everything else is the guard's.
+ * How to start the guard process, and the locations of the files that it shares with the daemon. The daemon creates the
+ * key and certificate before starting the guard, which owns all other files.
  */
 
-/** Default of `--lease-listen`. */
+/** The default port for `--lease-listen`. */
 export const leasePortDefault = 7441;
 
 export interface GuardStart {
-  /** `<state>/lease`: what survives a reboot. */
+  /** The directory `<state>/lease`, for state that survives a reboot. */
   readonly stateDir: string;
-  /** `<run>/guard`: what must not. */
+  /** The directory `<run>/guard`, for state that must not survive a reboot. */
   readonly runDir: string;
-  /** 'ADDRESS:PORT'; port 0: any, said in the `hello` on the socket. */
+  /**
+   * The address to listen on, as 'ADDRESS:PORT'. Port 0 selects a free port, which the guard reports in its `hello`
+   * message.
+   */
   readonly listen: string;
 }
 
-/** Arguments of the guard's program. The environment's TRELLIS_BOOT_ID_PATH says where to read the boot id (tests). */
+/**
+ * Returns the guard's command-line arguments. Tests can set TRELLIS_BOOT_ID_PATH to override where the boot id is read
+ * from.
+ */
 export function guardArguments(start: GuardStart): string[] {
   return ['--state', start.stateDir, '--run', start.runDir, '--listen', start.listen];
 }
 
 /**
- * Flags that keep an idle guard small: a small young generation, a heap that is collected before it has doubled, one helper
- * thread, and one of two optimising compilers, since a guard mostly waits and its time goes to the kernel.
- * `bootstrap/trellis.sh` and `trellis.mjs` start guards too, and repeat them.
+ * Node.js flags that minimize an idle guard's memory use: a small young generation, garbage collection before the heap
+ * doubles, one helper thread, and only one of the two optimizing compilers, since a guard mostly waits or runs in the
+ * kernel. `bootstrap/trellis.sh` and `trellis.mjs` also start guards and duplicate these flags.
  */
 export const guardNodeFlags = [
   '--max-semi-space-size=1',
@@ -34,30 +40,33 @@ export const guardNodeFlags = [
   '--max-lazy',
 ] as const;
 
-/** Settings of the C library: few arenas, and free memory at the end of one is given back. */
+/** Settings for glibc's malloc that limit the number of arenas and return free memory to the system. */
 export const guardMallocSettings = {
   MALLOC_ARENA_MAX: '2',
   MALLOC_TRIM_THRESHOLD_: '131072',
 } as const;
 
-/** Exit status of a guard that found another in its place: whoever started it has nothing to do. */
+/** The exit status of a guard that finds another guard already running. Its parent should not restart it. */
 export const lockedStatus = 75;
 
-/** Names in `stateDir`. */
+/** The names of the files in `stateDir`. */
 export const guardStateFiles = {
-  /** 64 hex digits and a line end: the seed of the guard's Ed25519 key. 0600. */
+  /** The seed of the guard's Ed25519 key, as 64 hex digits and a newline. The file mode is 0600. */
   key: 'key',
-  /** A `LeaseCertificate` as JSON. */
+  /** The guard's `LeaseCertificate`, as JSON. */
   certificate: 'certificate.json',
 } as const;
 
-/** Names in `runDir`. */
+/** The names of the files in `runDir`. */
 export const guardRunFiles = {
   socket: 'guard.sock',
   pid: 'guard.pid',
-  /** Process id of the shell that starts it again, see `guard/keeper.ts`; may be of one that is gone. */
+  /** Contains the process id of the supervisor shell that restarts the guard (see `guard/keeper.ts`). May be stale. */
   keeper: 'keeper.pid',
   log: 'guard.log',
-  /** Holds one directory per gate, `<gate>/{epoch,lease.json}`, that its containers see as /run/trellis/lease. */
+  /**
+   * Contains one directory per gate, `<gate>/{epoch,lease.json}`, which is mounted into its containers at
+   * /run/trellis/lease.
+   */
   leases: 'lease',
 } as const;

@@ -1,4 +1,7 @@
-/** Hints about a lease, heard from others and told to them: they delay and direct, and never start anything. */
+/**
+ * Exchanges hints with other hosts about who holds a lease. Hints only affect when and where attempts are made; they
+ * never allow a workload to start.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import type { Expired, Learn } from './wire/messages.ts';
 import type { Epoch, LeaseName } from './model.ts';
@@ -8,10 +11,10 @@ import type { Hint } from './status.ts';
 import type { Turn } from './turn.ts';
 
 const tellIntervalMs = 5_000;
-/** News wait so long for a renewal to travel with. */
+/** How long a hint may be delayed so that it can be sent along with a renewal. */
 const tellLateMs = 1_500;
 
-/** The lease, as its hints see it. */
+/** The view of a lease that `Hints` needs. */
 export interface HintedHost {
   readonly name: LeaseName;
   readonly env: string;
@@ -23,7 +26,7 @@ export class Hints {
   readonly #host: HintedHost;
   readonly #shared: Shared;
   #last: Hint | null = null;
-  /** On the authority clock. */
+  /** When the next hint is due, on the authority clock. */
   #tellMs = Infinity;
 
   constructor(host: HintedHost, shared: Shared) {
@@ -31,27 +34,29 @@ export class Hints {
     this.#shared = shared;
   }
 
-  /** The hint of the highest epoch; null: nothing is known, or the lease is ours. */
+  /** The hint with the highest epoch, or null if there is none or this host holds the lease. */
   get last(): Hint | null {
     return this.#last;
   }
 
-  /** The host that holds the lease, as far as was heard. */
+  /** The host that holds the lease according to the latest hint. */
   get holder(): HostId | null {
     return this.#last?.state === 'active' ? this.#last.owner.host : null;
   }
 
-  /** This guard was away: they may have heard nothing for long. */
+  /** Makes a hint due immediately. Used after a guard restart, when peers may not have received one for a long time. */
   tellSoon(): void {
     this.#tellMs = 0;
   }
 
-  /** While the lease is held, others are told of it again with the next renewal, or without one at this time. */
+  /** The time at which the holder sends its next hint even if there is no renewal to send it with. */
   get tellAtLatestMs(): number {
     return this.#tellMs + tellLateMs;
   }
 
-  /** `isRenewing`: most of them are asked for a renewal in this turn, and get both in one frame. */
+  /**
+   * Whether to send a hint now. `isRenewing` means that a renewal is being sent, so most peers get both in one frame.
+   */
   isTellDue(isRenewing: boolean, turn: Turn): boolean {
     return turn.authorityMs >= (isRenewing ? this.#tellMs : this.tellAtLatestMs);
   }
@@ -70,7 +75,7 @@ export class Hints {
       this.#last = { ...this.#last, state: 'released' };
   }
 
-  /** Somebody has it under a later one, as far as was heard. */
+  /** Whether the latest hint has a higher epoch than the given one. */
   isPast(epoch: Epoch): boolean {
     return this.#last !== null && epoch < this.#last.epoch;
   }

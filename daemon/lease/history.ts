@@ -1,18 +1,18 @@
-/** The history of one lease, for people: who took it, gave it away or lost it, and why. Nothing is decided by it. */
+/** The history of one lease, for display: who acquired, released or lost it, and why. Safety never depends on it. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { LeaseHistory } from './guard-api.ts';
 import { leaseLimits } from './model.ts';
 import type { Epoch, Instant } from './model.ts';
 
 export interface HistoryEntry extends Omit<LeaseHistory, 'atWallMs'> {
-  /** On the authority clock. Entries of an earlier process may lie before its zero. */
+  /** The time of the entry on the authority clock. May be negative for entries from an earlier process. */
   readonly atMs: number;
 }
 
-/** Newest last; the oldest go first. */
+/** A bounded list of lease history entries, newest last. The oldest are dropped first. */
 export class History {
   readonly #entries: HistoryEntry[];
-  /** Changes by this process. */
+  /** The number of changes that this process has made to the history. */
   added = 0;
 
   constructor(remembered: readonly HistoryEntry[] = []) {
@@ -23,7 +23,7 @@ export class History {
     return this.#entries;
   }
 
-  /** The epoch of the newest owner; 0: there was none. */
+  /** The epoch of the most recent holder, or 0 if there has been none. */
   get newestEpoch(): Epoch {
     const taken = this.#entries.filter(({ what }) => what === 'acquired' || what === 'forced');
     return Math.max(0, ...taken.map(({ epoch }) => epoch));
@@ -43,14 +43,14 @@ export class History {
     this.#entries.push({ what, epoch, host, why, atMs: authorityMs });
   }
 
-  /** The last entry turned out to be nothing that became of it. */
+  /** Removes the last entry if it is of the given kind, because it turned out to be wrong. */
   takeBack(what: LeaseHistory['what']): void {
     if (this.#entries.at(-1)?.what !== what) return;
     this.#entries.pop();
     this.added += 1;
   }
 
-  /** `wallMs`: what the wall clock reads at `now`. */
+  /** Returns the entries with wall-clock timestamps. `wallMs` is the wall-clock time at `now`. */
   list(now: Instant, wallMs: number): readonly LeaseHistory[] {
     return this.#entries.map(({ what, epoch, host, why, atMs }) => ({
       what,

@@ -1,4 +1,4 @@
-/** A lease that is taken by command (`lock`, `job`): who waits for it, and what is answered when it does not come. */
+/** Tracks a pending `acquire` command (for a lock or job) and sends the error reply if the lease cannot be acquired. */
 import type { HostId } from '../../../crdt/ids.ts';
 import { leaseLimits } from '../model.ts';
 import type { Epoch, LeaseName, Owner } from '../model.ts';
@@ -6,7 +6,7 @@ import type { Outcome } from './outcome.ts';
 import type { Proposer } from './proposer.ts';
 import type { Turn, Waiting } from '../turn.ts';
 
-/** However little the asker wants to wait: one attempt must be possible. */
+/** The minimum timeout for acquiring a lease, so that there is always time for one attempt. */
 const waitMsMin = 3_000;
 
 export interface AcquireWish {
@@ -18,9 +18,9 @@ export class Acquiring {
   readonly #name: LeaseName;
   readonly #proposer: Proposer;
   #waiting: Waiting | null = null;
-  /** The command is refused as soon as another host is seen to hold the lease. */
+  /** Whether the command fails as soon as another host is found to hold the lease. */
   #isImpatient = false;
-  /** The rival for which the last attempt was refused; null: there was none. */
+  /** The competing holder that caused the last attempt to be rejected, or null if there was none. */
   #rival: { readonly owner: Owner | null } | null = null;
 
   constructor(name: LeaseName, proposer: Proposer) {
@@ -49,14 +49,14 @@ export class Acquiring {
     this.#waiting = null;
   }
 
-  /** Called for every attempt that failed. True: the command that waits does not want to wait for more. */
+  /** Records a failed attempt. Returns true if the pending command should fail now instead of waiting for a retry. */
   onFailed({ why, other }: Extract<Outcome, { kind: 'failed' }>): boolean {
     const isRival = why === 'busy' || why === 'parked';
     this.#rival = isRival ? { owner: other } : null;
     return this.#waiting !== null && this.#isImpatient && isRival;
   }
 
-  /** The asker is gone or has changed its mind. False: no command waits for the lease. */
+  /** Cancels the pending command because the client disconnected or withdrew it. Returns false if there is none. */
   cancel(turn: Turn): boolean {
     const waiting = this.#waiting;
     if (waiting === null) return false;
@@ -66,13 +66,17 @@ export class Acquiring {
     return true;
   }
 
-  /** `other`: who has it; null: not seen in this attempt. `hinted`: who may have it. */
+  /**
+   * Fails the pending command. `other` is the holder seen in this attempt, if any, and `hinted` is the holder according
+   * to hints.
+   */
   refuse(other: Owner | null, hinted: HostId | null, turn: Turn): void {
     const waiting = this.#waiting!;
     this.#waiting = null;
     const name = this.#name;
     const holder = other?.host ?? this.#rival?.owner?.host ?? hinted;
-    // A majority that refuses is a majority: whoever may act without one must not take it for none.
+    // A rejection by the voters must not be reported as a missing quorum, because some callers proceed on their own
+    // without one.
     if (holder || this.#rival !== null)
       turn.refuse(waiting.id, 'LEASE_BUSY', {
         name,

@@ -1,7 +1,8 @@
 /**
- * Drives one lease on this host: when to try, hold, open, hand over, park and give up.
+ * Drives one lease on this host, deciding when to acquire, renew, open, hand over, park and release it.
  *
- * Events record facts; `settle` then compares every deadline with the clock and drives the parts of the lease.
+ * Event handlers only record what happened. `settle` then checks every deadline against the clock and advances the
+ * lease's components.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { AcquireWish } from './acquiring.ts';
@@ -14,15 +15,18 @@ import type { Shared } from '../shared.ts';
 import type { Turn } from '../turn.ts';
 import { Lease } from './lease.ts';
 
-/** After a boot, the host that parked a replicated storage has this long to start its daemon and take the lease again. */
+/**
+ * After a reboot, a host that parked a replicated storage lease has this long to start its daemon and reclaim the
+ * lease.
+ */
 export const reclaimMs = 120_000;
 
 export class LeaseAgent {
   readonly lease: Lease;
   readonly #shared: Shared;
-  /** `nextMs` as of the last `settle`; the core's. */
+  /** The result of `nextMs` after the last `settle`, cached by the lease core. */
   dueMs = -Infinity;
-  /** Until then, a park from before the boot keeps other hosts out. Null: no voter has reported one. */
+  /** The time until which a park from before the reboot keeps other hosts out, or null if no voter has reported one. */
   #reclaimUntilMs: number | null = null;
 
   constructor(name: LeaseName, shared: Shared) {
@@ -30,11 +34,13 @@ export class LeaseAgent {
     this.#shared = shared;
   }
 
-  // ---- The decision -------------------------------------------------------------------------------------------------------
+  // ---- Reconciliation
+  // -----------------------------------------------------------------------------------------------------
 
   /**
-   * Keeps: a gate is open only within authority; nothing is tried while frozen, parked or held off; what is held is renewed
-   * until it is given away; a release leaves only when the gate was verified empty.
+   * Advances the lease and maintains these invariants: the gate is open only while the lease is valid; no attempt is
+   * made while the lease is frozen, parked or backing off; a held lease is renewed until it is released; and a release
+   * is sent only after the gate was verified empty.
    */
   settle(turn: Turn): void {
     const { lease } = this;
@@ -50,7 +56,10 @@ export class LeaseAgent {
     this.#driveGate(turn);
   }
 
-  /** The workload was stopped because a renewal came too late, and without a daemon nobody starts it again here. */
+  /**
+   * True if holding the lease is pointless: a late renewal caused the workload to be killed, and no daemon is running
+   * to restart it.
+   */
   get #isForNothing(): boolean {
     const { lease } = this;
     if (lease.isDaemonHere || lease.isByCommand) return false;
@@ -90,7 +99,7 @@ export class LeaseAgent {
     );
   }
 
-  /** On the authority clock. */
+  /** Returns the lease's next deadline, on the authority clock. */
   nextMs(): number {
     const { lease } = this;
     let next = Math.min(lease.proposer.nextMs(), lease.handovers.nextMs());
@@ -114,7 +123,8 @@ export class LeaseAgent {
     return lease.candidate.nextMs();
   }
 
-  // ---- Ends of attempts ---------------------------------------------------------------------------------------------------
+  // ---- Attempt outcomes
+  // ---------------------------------------------------------------------------------------------------
 
   #on(outcome: Outcome, turn: Turn): void {
     if (outcome.kind === 'failed') this.#onFailed(outcome, turn);
@@ -150,12 +160,12 @@ export class LeaseAgent {
     lease.parking.onParked(turn);
   }
 
-  /** The same session goes on where it parked: no majority could have let anybody in between. */
+  /** Resumes a parked lease in the same session. No majority can have granted it to another host in the meantime. */
   #onResumed(turn: Turn): void {
     const { lease } = this;
     lease.isParked = false;
     lease.isHolding = true;
-    // The voters keep the park until somebody with a deadline renews.
+    // Renew immediately, because the voters keep the lease parked until they receive a renewal with a deadline.
     lease.renewal.dueMs = turn.authorityMs;
     lease.parking.onUnparked(turn);
     lease.news.unparked(turn);
@@ -200,7 +210,7 @@ export class LeaseAgent {
     lease.candidate.onLearn(message, turn);
   }
 
-  /** A voter met a park of ours that we know nothing of, because we outlived it. */
+  /** Handles a voter's report of a lease that this host parked in an earlier session and no longer knows about. */
   #onOwnPark(from: HostId, message: Learn, turn: Turn): void {
     const { lease } = this;
     const { electorate, session } = this.#shared;
@@ -208,7 +218,7 @@ export class LeaseAgent {
       return;
     if (lease.isHolding) return;
     if (lease.gate.hasGate && !lease.isGateEmpty) {
-      // First nothing of it may be left here; the voters will tell us of the park again.
+      // Kill any remaining processes first. The voters will report the parked lease again.
       lease.contents.evict();
       return;
     }
@@ -228,7 +238,8 @@ export class LeaseAgent {
     this.lease.handovers.onMessage(from, message, turn);
   }
 
-  // ---- This host ----------------------------------------------------------------------------------------------------------
+  // ---- Local events
+  // -------------------------------------------------------------------------------------------------------
 
   setDesired(desired: LeaseDesired | null, turn: Turn): void {
     const { lease } = this;
@@ -259,7 +270,10 @@ export class LeaseAgent {
     lease.handovers.giver.giveUp('start-failed', lease.newId(), why, null, turn);
   }
 
-  /** The voters changed: what ran under the old ones is void, what is held is renewed under the new ones at once. */
+  /**
+   * Handles a change of voters: cancels any attempt made under the old voters and immediately renews a held lease under
+   * the new ones.
+   */
   onElectorate(turn: Turn): void {
     const { lease } = this;
     lease.takeProfile();
@@ -268,7 +282,7 @@ export class LeaseAgent {
     if (!lease.isHolding) lease.candidacy.turnAtLatest(turn.authorityMs);
   }
 
-  /** The daemon may have missed what happened while it, or we, were away. */
+  /** Repeats notices that the daemon may have missed while it or the guard was down. */
   onDaemonHere(turn: Turn): void {
     const { lease } = this;
     lease.handovers.askDaemon(turn);
@@ -277,7 +291,7 @@ export class LeaseAgent {
       turn.notice({ kind: 'open', name: lease.name, epoch: lease.gate.epoch, isResumed: true });
   }
 
-  /** The wall clock stepped. */
+  /** Handles a step of the wall clock by closing the gate until the next renewal succeeds. */
   onWall(turn: Turn): void {
     const { lease } = this;
     if (!lease.isHolding) return;
@@ -296,18 +310,18 @@ export class LeaseAgent {
     this.lease.parking.unpark(command, turn);
   }
 
-  /** Takes the lease by command, for as long as the daemon stays connected. */
+  /** Acquires the lease on behalf of a client, for as long as the client stays connected. */
   acquire(command: number, wish: AcquireWish, turn: Turn): void {
     this.lease.isByCommand = true;
     this.lease.candidate.acquire(command, wish, turn);
   }
 
-  /** The asker is gone or has changed its mind. False: no command waits for the lease. */
+  /** Cancels a pending `acquire` because the client disconnected or withdrew it. Returns false if there is none. */
   cancelAcquire(turn: Turn): boolean {
     return this.lease.candidate.cancel(turn);
   }
 
-  /** An operator declared the owner dead. */
+  /** Takes the lease by force after an operator has declared its holder dead. */
   force(command: number, of: HostId | null, waitMs: number, turn: Turn): void {
     this.lease.candidate.force(command, of, waitMs, turn);
   }

@@ -1,4 +1,7 @@
-/** The leases that this host has or may have: made when wanted, settled when touched or due, forgotten when idle. */
+/**
+ * The agents of all leases that this host holds or may hold. Each is created on demand, reevaluated after an event or
+ * deadline, and removed when idle.
+ */
 import type { HostId } from '../../../crdt/ids.ts';
 import { LeaseAgent } from './agent.ts';
 import type { Lease, LeaseMemory } from './lease.ts';
@@ -8,10 +11,12 @@ import type { LeaseName } from '../model.ts';
 import type { Shared } from '../shared.ts';
 import type { Turn } from '../turn.ts';
 
-/** Sweeps are at least so far apart, should a part name a deadline that has passed. */
+/**
+ * Minimum interval between deadline sweeps, which prevents a busy loop if a component reports a deadline in the past.
+ */
 export const sweepMsMin = 1;
 
-/** Messages of voters and other candidates. */
+/** The messages that a lease agent receives from voters and other candidates. */
 export type AgentMessage = Extract<
   Message,
   { kind: 'promise' | 'accepted' | 'reject' | 'learn' | 'expired' | 'handover' }
@@ -38,7 +43,7 @@ export class Agents {
     for (const { lease } of this.#byName.values()) yield lease;
   }
 
-  /** Made when missing; null: there are too many. */
+  /** Returns the lease's agent, creating it if necessary. Returns null if the lease limit is reached. */
   add(name: LeaseName): LeaseAgent | null {
     const known = this.#byName.get(name);
     if (known) return known;
@@ -48,7 +53,7 @@ export class Agents {
     return agent;
   }
 
-  /** The lease decides before this turn is over. */
+  /** Marks the lease to be reevaluated before the current event finishes. */
   touch(agent: LeaseAgent | undefined | null): void {
     if (agent && !this.#touched.includes(agent)) this.#touched.push(agent);
   }
@@ -66,14 +71,17 @@ export class Agents {
     return states;
   }
 
-  /** False: something may run without authority. */
+  /** Returns false if any workload may be running without a valid lease. */
   isSafe(authorityMs: number): boolean {
     for (const agent of this.#byName.values())
       if (!agent.lease.isParked && !agent.lease.gate.isSafe(authorityMs)) return false;
     return true;
   }
 
-  /** True when nothing runs here by a park that forced voters would not know. */
+  /**
+   * Ends all parked leases, because forced voters will not know about them. Returns true once none of their workloads
+   * is running.
+   */
   endParks(turn: Turn): boolean {
     let isDone = true;
     for (const agent of this.#byName.values()) {
@@ -93,7 +101,7 @@ export class Agents {
   onMessage(from: HostId, message: AgentMessage, turn: Turn): void {
     const isOwnPark =
       message.kind === 'learn' && message.state === 'parked' && message.owner.host === turn.self;
-    // Voters may keep a park of ours for a lease that nobody wants any more and of which nothing is known here: it is ended.
+    // Voters may store a lease that this host parked but no longer needs or knows about. Create an agent to release it.
     const agent = isOwnPark ? this.add(message.name) : this.#byName.get(message.name);
     if (!agent) return;
     if (message.kind === 'learn') agent.onLearn(from, message, turn);
@@ -103,7 +111,10 @@ export class Agents {
     this.touch(agent);
   }
 
-  /** Every lease whose time has come, and those that are renewed together with it. Returns when the next one is due. */
+  /**
+   * Reevaluates every lease that is due, along with those that are renewed in the same batch. Returns the next
+   * deadline.
+   */
   settleDue(turn: Turn): number {
     for (const agent of this.#byName.values()) {
       if (agent.dueMs > turn.authorityMs) continue;
@@ -120,7 +131,7 @@ export class Agents {
     return dueMs;
   }
 
-  /** As `settleDue`, for leases that were touched. */
+  /** Reevaluates the leases marked by `touch`, and returns their next deadline. */
   settleTouched(turn: Turn): number {
     let dueMs = Infinity;
     while (this.#touched.length > 0) {
@@ -136,11 +147,11 @@ export class Agents {
   #forgetIdle(agent: LeaseAgent): void {
     if (agent.lease.desired !== null || !agent.lease.isIdle) return;
     this.#byName.delete(agent.lease.name);
-    // An attempt may be under way still: its place is free now.
+    // Free the lease's place in the attempt window, since an attempt may still be in progress.
     this.#shared.attempts.leave(agent.lease.name);
   }
 
-  /** Attempts may have ended: those that were kept waiting for it decide in this turn. */
+  /** Wakes queued leases if finished attempts have freed places in the attempt window. */
   #callWaiting(): void {
     const isTrying = (name: LeaseName): boolean =>
       this.#byName.get(name)?.lease.proposer.purpose === 'acquire';

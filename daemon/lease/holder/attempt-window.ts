@@ -1,21 +1,21 @@
 /**
- * How many leases a guard tries to take at the same time.
+ * Limits how many leases a guard tries to acquire concurrently.
  *
- * Every attempt is some messages to every voter, and one that is answered too late is made again: guards that try hundreds of
- * leases at once keep each other and the voters too busy to answer any in time, renewals too, and that never ends by itself. So
- * further leases wait, in the order in which their turns came. As with TCP, the window is halved when an attempt took so long
- * that its messages were repeated, and grows by one with each that did not.
+ * Each attempt sends several messages to every voter and is repeated if the responses are late. Guards that try
+ * hundreds of leases at once overload each other and the voters, so that attempts and even renewals keep timing out,
+ * and the system never recovers. Additional leases therefore wait in a FIFO queue. As in TCP congestion control, the
+ * window is halved when an attempt needed retransmissions, and grows by one when it did not.
  *
- * Nothing here matters to safety: who is kept waiting has only asked nobody yet. Renewals, parks and what somebody waits for
- * (a command, a handover, force) are not kept waiting.
+ * This does not affect safety, because a queued lease has not contacted any voter yet. Renewals, parks, commands,
+ * handovers and forced takeovers are never queued.
  */
 import type { LeaseName } from '../model.ts';
 
 export const windowLimits = Object.freeze({
-  /** Attempts under way at once. */
+  /** The bounds on the number of concurrent acquisition attempts. */
   windowMin: 4,
   windowMax: 32,
-  /** Attempts that were under way together are late together: the window is halved at most once within this time. */
+  /** The window is halved at most once in this interval, because concurrent attempts tend to be late together. */
   halvedMsMin: 300,
 });
 
@@ -23,9 +23,9 @@ export class AttemptWindow {
   readonly #windowMax: number;
   #window: number;
   #halvedMs = -Infinity;
-  /** Tries that began and are not known to have ended. */
+  /** The leases with an attempt that has started and is not known to have finished. */
   readonly #trying = new Set<LeaseName>();
-  /** In the order in which their turns came. At most one of each lease. */
+  /** The queued leases in FIFO order, each at most once. */
   readonly #waiting = new Set<LeaseName>();
   readonly #called = new Set<LeaseName>();
 
@@ -42,7 +42,10 @@ export class AttemptWindow {
     return this.#waiting.has(name);
   }
 
-  /** The turn of a lease has come. False: there is no room yet; `call` names the lease when there is. */
+  /**
+   * Requests permission to start an attempt. Returns false and queues the lease if the window is full; `call` returns
+   * it once there is capacity.
+   */
   enter(name: LeaseName, isUrgent: boolean): boolean {
     const hasRoom = this.#waiting.size === 0 && this.#trying.size < this.#window;
     if (!isUrgent && !hasRoom && !this.#called.has(name)) {
@@ -54,14 +57,17 @@ export class AttemptWindow {
     return true;
   }
 
-  /** The lease neither tries nor waits any more. */
+  /** Removes the lease from the window and from the queue. */
   leave(name: LeaseName): void {
     this.#trying.delete(name);
     this.#waiting.delete(name);
     this.#called.delete(name);
   }
 
-  /** Leases for which there is room now. One that has not entered by the next call has lost interest. */
+  /**
+   * Returns the queued leases that now fit in the window. A lease loses its place unless it calls `enter` before the
+   * next call.
+   */
   call(isTrying: (name: LeaseName) => boolean): readonly LeaseName[] {
     this.#called.clear();
     if (this.#waiting.size === 0) return none;
@@ -74,7 +80,7 @@ export class AttemptWindow {
     return this.#called.size === 0 ? none : [...this.#called];
   }
 
-  /** An attempt came to its end. `isLate`: so late that its messages were repeated meanwhile. */
+  /** Adjusts the window after an attempt has finished. `isLate` means that its messages had to be retransmitted. */
   onEnd(name: LeaseName, isLate: boolean, nowMs: number): void {
     this.#trying.delete(name);
     if (!isLate) {

@@ -1,4 +1,4 @@
-/** One attempt of a proposer, and who of the voters has answered it: bits by place in the electorate. */
+/** The state of one attempt by a proposer. The voters' responses are tracked as bit masks indexed by voter position. */
 import type { Accepted, PromiseReply, Reject } from '../wire/messages.ts';
 import { leaseLimits, majorityOf } from '../model.ts';
 import type { Ballot, Epoch, Owner } from '../model.ts';
@@ -14,52 +14,60 @@ export interface Attempt {
   readonly electorate: Electorate;
   readonly isForced: boolean;
   readonly exclusionMs: number;
-  /** End of the authority that it would give. */
+  /** The time at which the lease would expire if this attempt succeeds. */
   readonly untilMs: number;
   giveUpMs: number;
-  /** The attempt is given up at this time, unless only disks are waited for. */
+  /** The attempt is abandoned at this time, unless it is only waiting for the voters' disk writes. */
   readonly attemptEndMs: number;
   isAccepting: boolean;
   epoch: Epoch;
   resendMs: number;
-  /** Bits by place in `electorate.voters`. */
+  /** Bit masks of the voters' responses, indexed by position in `electorate.voters`. */
   open: number;
   closed: number;
   accepted: number;
   rejected: number;
   isFull: boolean;
   isUninterrupted: boolean;
-  /** All that promised have granted us this epoch or a higher one, and hide nobody who came after us; 0: not all. */
+  /**
+   * Every voter that promised has granted this session at least this epoch, and hides no later holder. 0 if that is not
+   * true of all of them.
+   */
   ownLeast: Epoch;
   epochSeen: Epoch;
-  /** Owners of the epoch `epochSeen`: more than one when attempts of several left grants under one number. */
+  /**
+   * The owners of the epoch `epochSeen`. There can be several if competing attempts left grants with the same epoch.
+   */
   lasts: readonly LastOwner[];
-  /** Hosts that have to be fenced before anything runs. */
+  /** The hosts that must be fenced before the workload may run. */
   unfenced: readonly HostId[];
   isGranted: boolean;
   other: Owner | null;
   why: Reject['why'] | 'timeout';
-  /** The times until which voters refuse, on the authority clock. */
+  /** For each voter that rejected the attempt, the time until which it will keep rejecting, on the authority clock. */
   readonly waits: number[];
 }
 
 /** An operator's permission to take a lease from a host that was declared dead. */
 export interface Force {
-  /** The owner whose park may be passed over; null: none, since this attempt is to find out whose park there is. */
+  /** The owner whose parked lease may be overridden, or null if this attempt only finds out who parked it. */
   readonly victim: Owner | null;
-  /** The host that was declared dead: nothing is taken from others. Null: none was known to have the lease. */
+  /** The host that was declared dead, or null if no holder was known. The lease is never taken from any other host. */
   readonly of: HostId | null;
 }
 
 export interface LastOwner {
   readonly owner: Owner;
-  /** The owner gave the lease up itself, as at least one voter knows. */
+  /** True if at least one voter knows that the owner released the lease voluntarily. */
   readonly isReleased: boolean;
-  /** Hosts that this owner had still to fence; null: no voter knows. */
+  /** The hosts that this owner still had to fence, or null if no voter knows. */
   readonly unfenced: readonly HostId[] | null;
 }
 
-/** Takes in what a voter says of the highest epoch that it knows. A voter that names no owner knows that epoch by hearsay. */
+/**
+ * Records the highest epoch that a voter reports in its promise. A voter that names no owner learned that epoch only
+ * indirectly.
+ */
 export function noteLast(attempt: Attempt, said: PromiseReply): void {
   if (said.maxEpoch < attempt.epochSeen) return;
   if (said.maxEpoch > attempt.epochSeen) attempt.lasts = [];
@@ -75,12 +83,15 @@ export function noteLast(attempt: Attempt, said: PromiseReply): void {
   attempt.lasts = [...attempt.lasts.filter((one) => one !== known), last];
 }
 
-/** An owner that is not known to have given the lease up itself. */
+/** Returns a previous owner that is not known to have released the lease voluntarily, or null if there is none. */
 export function victimOf({ lasts }: Pick<Attempt, 'lasts'>): Owner | null {
   return lasts.find(({ isReleased }) => !isReleased)?.owner ?? null;
 }
 
-/** Hosts of such owners, and those whom any owner had not fenced yet. */
+/**
+ * Returns the hosts to fence: previous owners that did not release the lease, and hosts that any previous owner still
+ * had to fence.
+ */
 export function unfencedBefore({ lasts }: Pick<Attempt, 'lasts'>, self: HostId): readonly HostId[] {
   const all = lasts.flatMap(({ owner, isReleased, unfenced }) => [
     ...(unfenced ?? []),
@@ -89,7 +100,7 @@ export function unfencedBefore({ lasts }: Pick<Attempt, 'lasts'>, self: HostId):
   return [...new Set(all)].filter((host) => host !== self).slice(0, leaseLimits.unfencedMax);
 }
 
-/** Combines what two voters know of one owner: a host that one of them has heard to be fenced is. */
+/** Intersects two voters' lists of unfenced hosts. A host counts as fenced if either voter knows that it was. */
 function inBoth(
   a: readonly HostId[] | null,
   b: readonly HostId[] | null,
@@ -98,7 +109,7 @@ function inBoth(
   return a.filter((host) => b.includes(host));
 }
 
-/** An answer to this very attempt, under the voters under which it runs. */
+/** Whether the message responds to this attempt's ballot under the same voter configuration. */
 export function isAnswerTo(
   { ballot, electorate: { ref } }: Attempt,
   message: PromiseReply | Accepted | Reject,
@@ -108,7 +119,7 @@ export function isAnswerTo(
   return message.n === ref.n && message.generation === ref.generation;
 }
 
-/** So many voters have refused that the others are no majority. */
+/** Whether so many voters have rejected the attempt that a majority is no longer possible. */
 export function isHopeless(attempt: Attempt): boolean {
   const count = attempt.electorate.voters.length;
   const lost = bitCount(
@@ -117,11 +128,14 @@ export function isHopeless(attempt: Attempt): boolean {
   return count - lost < majorityOf(count);
 }
 
-/** Until a majority can be open, by the word of the voters that refused; 0: it may be now. */
+/**
+ * Returns how long until a majority could accept, based on the waits that rejecting voters reported, or 0 if it could
+ * now.
+ */
 export function waitMsOf(attempt: Attempt, nowMs: number): number {
   const count = attempt.electorate.voters.length;
   const lost = attempt.waits.length;
-  // Of the voters that refused, so many must come free before a majority can be open.
+  // The number of rejecting voters that must become available for a majority to be possible.
   const needed = majorityOf(count) - (count - lost);
   if (needed <= 0) return 0;
   attempt.waits.sort((a, b) => a - b);

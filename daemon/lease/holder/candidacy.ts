@@ -1,10 +1,10 @@
 /**
- * When a waiting host tries to take a lease.
+ * Schedules a candidate's attempts to acquire a lease.
  *
- * Voters push that a grant lapsed or was given back, so that a takeover waits for neither gossip nor a timer; every candidate
- * then waits by its place, `rank * 60 ms` and some chance, so that the best one usually meets no rival. Without a push it tries
- * a while after the end that it was told of, which also covers lost messages. Duels, and voters that do not answer, are
- * answered with a wait that doubles.
+ * Voters notify candidates when a grant expires or is released, so failover waits for neither gossip nor a timer. Each
+ * candidate then waits `rank * 60 ms` plus jitter, so the preferred one usually meets no competition. Without a
+ * notification, a candidate tries shortly after the reported expiry time, which also covers lost messages. Dueling
+ * proposers and unresponsive voters cause exponential backoff.
  */
 import type { Random } from '../../ports.ts';
 import type { Epoch } from '../model.ts';
@@ -13,27 +13,33 @@ import type { Outcome } from './outcome.ts';
 export const candidacyLimits = Object.freeze({
   rankStepMs: 60,
   rankChanceMs: 40,
-  /** More for all but the best, once, when a lease is new to this guard. */
+  /** An extra one-time delay for all but the preferred candidate when a guard first learns of a lease. */
   startMs: 250,
   duelMsMin: 20,
   duelMsMax: 150,
   duelDoublingsMax: 4,
-  /** Beyond the end that it was told of, a candidate waits for the push that a voter owes it; doubled while none is needed. */
+  /**
+   * How long after the reported expiry a candidate waits for a voter's notification. Doubles while the lease keeps
+   * being renewed.
+   */
   pushGraceMs: 300,
   pushGraceMsMax: 2_000,
-  /** Every voter pushes the same; those of one epoch within this time are one. */
+  /** Notifications for the same epoch within this time are treated as duplicates, since every voter sends one. */
   pushesMs: 500,
-  /** After its turn came, a candidate waits for voters that lag behind by up to this, with no place to wait for. */
+  /**
+   * If some voters lag behind by up to this long, a candidate retries as soon as they catch up, without the delay for
+   * its rank.
+   */
   lagMs: 500,
   lagChanceMs: 10,
   parkRetryMs: 5_000,
 });
 
-/** All times on the authority clock. */
+/** Decides when this host next tries to acquire a lease. All times are on the authority clock. */
 export class Candidacy {
   readonly #random: Random;
   readonly #rank: () => number;
-  /** The next attempt, at the earliest. */
+  /** The earliest time of the next attempt. */
   dueMs = 0;
   #startMs = 0;
   #turnMs = 0;
@@ -43,30 +49,36 @@ export class Candidacy {
   #wasAllowed = false;
   #isUrgent = false;
 
-  /** `rank`: place among the candidates, from 0. */
+  /** `rank` returns this host's zero-based position in the list of candidates. */
   constructor(random: Random, rank: () => number) {
     this.#random = random;
     this.#rank = rank;
   }
 
-  /** Somebody asked for the lease, or left it to this host, and it has not been tried since. */
+  /** Whether the lease was requested by a command or handed over to this host, and no attempt has finished since. */
   get isUrgent(): boolean {
     return this.#isUrgent;
   }
 
-  /** The lease is new here. When all hosts start together the best one should win, though its guard was not the first. */
+  /**
+   * Schedules the first attempt for a new lease. If all hosts start together, the preferred one should win even if its
+   * guard starts slightly later.
+   */
   start(nowMs: number): void {
     this.#startMs = nowMs + (this.#rank() === 0 ? 0 : candidacyLimits.startMs);
     this.dueMs = this.#startMs + this.#stagger();
   }
 
-  /** Whether the lease may be tried. Hosts that waited for the same, such as the end of a freeze, then take their turns. */
+  /**
+   * Sets whether attempts are allowed. When they become allowed, for example after a freeze, candidates are staggered
+   * by rank.
+   */
   allow(isAllowed: boolean, nowMs: number): void {
     if (isAllowed && !this.#wasAllowed) this.afterTurn(nowMs);
     this.#wasAllowed = isAllowed;
   }
 
-  /** The lease may be tried at once: somebody asked for it, or left it to this host. */
+  /** Allows an attempt immediately, because the lease was requested by a command or handed over to this host. */
   now(nowMs: number): void {
     this.#wasAllowed = true;
     this.#isUrgent = true;
@@ -74,18 +86,18 @@ export class Candidacy {
     this.#tries = 0;
   }
 
-  /** The next attempt waits for a turn that begins now. */
+  /** Postpones the next attempt until at least this host's rank delay has passed. */
   afterTurn(nowMs: number): void {
     this.dueMs = Math.max(this.dueMs, nowMs + this.#stagger());
   }
 
-  /** The turn counts from now: the reason for waiting has changed. */
+  /** Reschedules the next attempt to this host's rank delay from now, because the reason for waiting has changed. */
   turn(nowMs: number): void {
     this.#tries = 0;
     this.dueMs = nowMs + this.#stagger();
   }
 
-  /** As `turn`, unless the next attempt would have come sooner. */
+  /** Moves the next attempt forward to this host's rank delay from now, unless it is due sooner. */
   turnAtLatest(nowMs: number): void {
     this.dueMs = Math.min(this.dueMs, nowMs + this.#stagger());
   }
@@ -96,7 +108,7 @@ export class Candidacy {
     this.#graceMs = candidacyLimits.pushGraceMs;
   }
 
-  /** A voter said that a grant under `epoch` lapsed or was given back. */
+  /** Handles a voter's notification that the grant for `epoch` expired or was released. */
   opened(epoch: Epoch, nowMs: number): void {
     this.#graceMs = candidacyLimits.pushGraceMs;
     if (epoch === this.#turnEpoch && nowMs - this.#turnMs < candidacyLimits.pushesMs) return;
@@ -106,7 +118,7 @@ export class Candidacy {
     this.#tries = 0;
   }
 
-  /** Somebody holds it for so much longer. */
+  /** Postpones the next attempt because another host holds the lease for `remainMs` more. */
   held(remainMs: number, nowMs: number): void {
     this.dueMs = Math.max(this.dueMs, nowMs + remainMs + this.#stagger() + this.#graceMs);
   }
@@ -121,7 +133,7 @@ export class Candidacy {
     else this.backOff(waitMs, nowMs);
   }
 
-  /** Duels, and no answers. */
+  /** Backs off exponentially after a conflict with another proposer or a lack of responses. */
   backOff(waitMs: number, nowMs: number): void {
     const { duelMsMin, duelMsMax, duelDoublingsMax } = candidacyLimits;
     const spanMs = duelMsMin + (duelMsMax - duelMsMin) * this.#random.next();
@@ -131,11 +143,11 @@ export class Candidacy {
 
   #waitForEnd(waitMs: number, nowMs: number): void {
     if (waitMs <= 0) {
-      // Reserved for a chosen successor, or lost to a rival in this very round.
+      // The lease is reserved for a handover target, or a competitor won this round.
       this.backOff(0, nowMs);
       return;
     }
-    // Our turn has come already, but some voters lag behind the one that told us.
+    // The rank delay has already passed, but some voters lag behind the one that sent the notification.
     if (nowMs - this.#turnMs < 2 * candidacyLimits.lagMs && waitMs < candidacyLimits.lagMs) {
       this.dueMs = nowMs + waitMs + candidacyLimits.lagChanceMs * this.#random.next();
       return;
