@@ -125,7 +125,7 @@ export class GuardCore {
         'lease.voter-forgot',
         'alarm',
         null,
-        'this voter lost memory, and is silent',
+        'this voter lost part of its stored state and has stopped voting',
       );
       // The stored voter configuration may be outdated, even if the rest of the state is intact.
       this.#reminders.mustAsk();
@@ -422,7 +422,12 @@ export class GuardCore {
     // There are no records to write, but the empty write forces the volatile state to be saved, so that a restart
     // cannot resume the old one.
     turn.persist([]);
-    turn.event('lease.clock-jump', 'alarm', null, 'this host slept: every lease was dropped');
+    turn.event(
+      'lease.clock-jump',
+      'alarm',
+      null,
+      'this host was suspended and has dropped all of its leases',
+    );
   }
 
   #onDaemon(isConnected: boolean): void {
@@ -508,7 +513,12 @@ export class GuardCore {
   #onAdopted(adoption: Adoption): readonly CoreEffect[] {
     if (adoption.endsLoss) {
       this.#acceptor.dropParks(this.#turn);
-      this.#turn.event('lease.voter-restored', 'info', null, 'this voter was let in anew');
+      this.#turn.event(
+        'lease.voter-restored',
+        'info',
+        null,
+        'this voter was readmitted and is voting again',
+      );
     }
     if (!adoption.mustDrop) return [];
     // This host was declared dead in a forced reconfiguration, so all of its leases and grants are invalid.

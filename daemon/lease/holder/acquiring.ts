@@ -61,7 +61,7 @@ export class Acquiring {
     const waiting = this.#waiting;
     if (waiting === null) return false;
     this.#waiting = null;
-    const reason = 'it was given up';
+    const reason = 'the request was canceled';
     turn.refuse(waiting.id, 'LEASE_TIMED_OUT', { name: this.#name, seconds: 0, reason });
     return true;
   }
@@ -80,14 +80,14 @@ export class Acquiring {
     if (holder || this.#rival !== null)
       turn.refuse(waiting.id, 'LEASE_BUSY', {
         name,
-        reason: holder ? `held by ${holder}` : 'another host has it',
+        reason: holder ? `held by ${holder}` : 'another host holds it',
         ...(holder ? { holder } : {}),
       });
     else
       turn.refuse(waiting.id, 'LEASE_TIMED_OUT', {
         name,
         seconds: 0,
-        reason: 'no majority of voters granted it',
+        reason: 'a quorum of voters did not grant it',
       });
   }
 }

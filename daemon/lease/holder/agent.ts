@@ -82,7 +82,7 @@ export class LeaseAgent {
     if (!electorate || !lease.isHolding) return;
     const { giver } = lease.handovers;
     if (lease.desired === null && !giver.isGiving)
-      giver.giveUp('unwanted', lease.newId(), 'nobody wants it any more', null, turn);
+      giver.giveUp('unwanted', lease.newId(), 'the lease is no longer needed', null, turn);
     const isStuck = lease.gate.state === 'failed';
     const isRenewing = proposer.purpose !== 'park' && this.isRenewalDue(turn) && !isStuck;
     if (isRenewing) {
@@ -265,7 +265,12 @@ export class LeaseAgent {
   onFenced(epoch: Epoch, isFenced: boolean, turn: Turn): void {
     const { lease } = this;
     if (lease.contents.onFenced(epoch, isFenced, turn)) return;
-    turn.event('lease.fence-failed', 'alarm', lease.name, 'its fence command failed: not started');
+    turn.event(
+      'lease.fence-failed',
+      'alarm',
+      lease.name,
+      'the workload was not started because the fence command failed',
+    );
     const why = 'the fence command failed';
     lease.handovers.giver.giveUp('start-failed', lease.newId(), why, null, turn);
   }
