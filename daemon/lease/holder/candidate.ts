@@ -1,6 +1,6 @@
 /**
- * How a lease that this host does not hold comes to it: by its turn, by command, or by force. `Candidacy` says when; here is
- * whether, and what is made of an attempt that failed.
+ * Acquires a lease that this host does not hold, whether automatically, by command or by force. `Candidacy` decides
+ * when to try; this module decides whether to try and handles failed attempts.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { Acquiring } from './acquiring.ts';
@@ -18,9 +18,9 @@ import type { Shared } from '../shared.ts';
 import type { Standing } from './standing.ts';
 import type { Turn } from '../turn.ts';
 
-/** The lease, as its candidate sees it. */
+/** The view of a lease that `Candidate` needs. */
 export interface CandidateHost extends ForcingHost {
-  /** Null: nobody wants this lease any more. */
+  /** The lease's desired state, or null if the lease is no longer needed. */
   desired: LeaseDesired | null;
   readonly isHolding: boolean;
   readonly isParked: boolean;
@@ -36,7 +36,7 @@ export class Candidate {
   readonly candidacy: Candidacy;
   readonly #acquiring: Acquiring;
   readonly #forcing: Forcing;
-  /** The last attempt. */
+  /** The start time of the last attempt. */
   #beganMs = -Infinity;
 
   constructor(host: CandidateHost, shared: Shared) {
@@ -49,7 +49,7 @@ export class Candidate {
     this.#forcing = new Forcing(host, this.candidacy);
   }
 
-  /** Somebody waits for the answer of a command. */
+  /** Whether an `acquire` command is waiting for this lease. */
   get isAwaited(): boolean {
     return this.#acquiring.isWaiting;
   }
@@ -58,9 +58,13 @@ export class Candidate {
     return this.#forcing.isOn;
   }
 
-  // ---- Its turn -----------------------------------------------------------------------------------------------------------
+  // ---- Attempts
+  // -----------------------------------------------------------------------------------------------------------
 
-  /** Called while the lease is neither held nor parked: nothing is tried while frozen or held off. */
+  /**
+   * Starts an attempt if one is due. Called while the lease is neither held nor parked. No attempt is made while it is
+   * frozen or backing off.
+   */
   settle(turn: Turn): void {
     const { name, proposer, standing } = this.#host;
     if (turn.authorityMs >= standing.nextMs()) {
@@ -91,18 +95,18 @@ export class Candidate {
     this.candidacy.allow(isAllowed, turn.authorityMs);
     if (turn.authorityMs < this.candidacy.dueMs) return false;
     if (this.#forcing.isOn ? turn.authorityMs < this.#forcing.atMs : !isAllowed) return false;
-    // A gate that is being emptied may still prove that it cannot be.
+    // Wait while the gate's state is unknown, because emptying it may still fail.
     return !gate.hasGate || gate.onLoss === 'keep' || gate.state !== 'unknown';
   }
 
-  /** The time of the next attempt. */
+  /** Returns the time of the next acquisition attempt. */
   nextMs(): number {
     if (this.#shared.attempts.isWaiting(this.#host.name)) return Infinity;
     if (this.#forcing.isOn) return Math.max(this.candidacy.dueMs, this.#forcing.atMs);
     return this.#host.standing.whyNot() === '' ? this.candidacy.dueMs : Infinity;
   }
 
-  /** The time at which a command that waits is refused. */
+  /** Returns the time at which a pending command times out. */
   commandMs(): number {
     return Math.min(this.#acquiring.nextMs(), this.#forcing.nextMs());
   }
@@ -114,7 +118,8 @@ export class Candidate {
     this.#forcing.onFailed(outcome);
     const { electorate } = this.#shared;
     const { gate, proposer } = this.#host;
-    // Where something may lie frozen in a gate they are left to lapse: what was not looked at is not known to be empty.
+    // If the lease has a gate, let partial grants expire instead of releasing them, because the gate has not been
+    // verified empty.
     if (outcome.isGrantOut && electorate && !gate.hasGate) proposer.giveBack(electorate, turn);
     if (mustRefuse) this.#refuse(other, turn);
     else if (this.#forcing.isMistaken(outcome)) this.#forcing.onMistaken(outcome, turn);
@@ -122,7 +127,7 @@ export class Candidate {
     else this.candidacy.failed(outcome, turn.authorityMs);
   }
 
-  /** True: it was taken by force. */
+  /** Records that the lease was acquired. Returns true if it was taken by force. */
   onAcquired(turn: Turn): boolean {
     this.#noteEnd(turn);
     const wasForced = this.#forcing.isOn;
@@ -131,14 +136,14 @@ export class Candidate {
     return wasForced;
   }
 
-  /** An attempt came to its end: how long it took tells how busy everybody is. */
+  /** Reports the duration of a finished attempt to the attempt window, as a measure of load. */
   #noteEnd(turn: Turn): void {
     const tookMs = turn.authorityMs - this.#beganMs;
     const isLate = tookMs >= this.#host.proposer.profile.resendMs;
     this.#shared.attempts.onEnd(this.#host.name, isLate, turn.authorityMs);
   }
 
-  /** The lease is held and its gate is open: commands that waited for that are answered. */
+  /** Replies to the commands that were waiting for the lease to be held and its gate to open. */
   onOpen(epoch: Epoch, turn: Turn): void {
     this.#acquiring.onOpen(epoch, turn);
     this.#forcing.onOpen(epoch, turn);
@@ -146,13 +151,13 @@ export class Candidate {
 
   // ---- Hints --------------------------------------------------------------------------------------------------------------
 
-  /** A grant under `epoch` lapsed or was given back. */
+  /** Handles a notification that the grant for `epoch` expired or was released. */
   onOpening(epoch: Epoch, turn: Turn): void {
     if (this.#isWaiting && !this.#host.hints.isPast(epoch))
       this.candidacy.opened(epoch, turn.authorityMs);
   }
 
-  /** Somebody else has it. */
+  /** Handles a hint that another host holds the lease. */
   onLearn({ state, remainMs }: Learn, turn: Turn): void {
     if (this.#isWaiting && state === 'active') this.candidacy.held(remainMs, turn.authorityMs);
   }
@@ -164,15 +169,15 @@ export class Candidate {
 
   // ---- Commands -----------------------------------------------------------------------------------------------------------
 
-  /** Takes the lease by command, for as long as the daemon stays connected. */
+  /** Acquires the lease on behalf of a client, for as long as the client stays connected. */
   acquire(command: number, wish: AcquireWish, turn: Turn): void {
     this.#acquiring.begin(command, wish, turn);
     this.candidacy.now(turn.authorityMs);
   }
 
   /**
-   * The asker is gone or has changed its mind. Grants that voters may have made are given back, unless something may lie in the
-   * gate. False: no command waits for the lease.
+   * Cancels a pending `acquire` command and releases any grants, unless the gate may still contain processes. Returns
+   * false if no command is pending.
    */
   cancel(turn: Turn): boolean {
     if (!this.#acquiring.cancel(turn)) return false;
@@ -196,7 +201,10 @@ export class Candidate {
     this.#acquiring.refuse(other, this.#host.hints.holder, turn);
   }
 
-  /** An operator declared the owner dead: after the longest authority its park is passed over. */
+  /**
+   * Takes the lease from a holder that an operator has declared dead. Its park is overridden after the maximum lease
+   * duration has passed.
+   */
   force(command: number, of: HostId | null, waitMs: number, turn: Turn): void {
     this.#forcing.begin(command, of, waitMs, turn);
     this.#host.standing.endHoldOff();

@@ -1,4 +1,7 @@
-/** The contents of a lease's gate, and whose they are: whether they may go on, have to stand still, or have to be gone. */
+/**
+ * Tracks which session the processes in a lease's gate belong to, and decides whether they may run, must be frozen or
+ * must be killed.
+ */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Gate, GateWish } from './gate.ts';
 import type { LeaseDesired } from '../guard-api.ts';
@@ -7,10 +10,10 @@ import type { Epoch, LeaseName } from '../model.ts';
 import type { Proposer } from './proposer.ts';
 import type { Turn } from '../turn.ts';
 
-/** After a fence command that failed, while nobody else takes the lease. */
+/** The delay before a failed fence command is retried, if no other host takes the lease. */
 const fenceAgainMs = 5_000;
 
-/** The lease, as its contents see it. */
+/** The view of a lease that `Contents` needs. */
 export interface ContentsHost {
   readonly name: LeaseName;
   readonly desired: LeaseDesired | null;
@@ -24,15 +27,17 @@ export interface ContentsHost {
 export class Contents {
   readonly #host: ContentsHost;
   readonly #gate: Gate;
-  /** The session that took the lease last; '': the contents are of no session that counts. */
+  /** The session that last acquired the lease, or '' if the gate's processes belong to no valid session. */
   #session = '';
-  /** The contents ran under a tenure that is over, and another host may have had the lease since. */
+  /** True if the gate's processes ran under a lease that has ended, and another host may have held the lease since. */
   #mustEmpty = false;
-  /** Acquired by the same session with nobody in between: what is frozen may go on. */
+  /**
+   * True if the same session reacquired the lease with no other holder in between, so that frozen processes may resume.
+   */
   #isResumable = false;
-  /** The wall clock stepped: closed until one renewal is through. */
+  /** True after a wall clock step. The gate then stays closed until a renewal succeeds. */
   #isWallHold = false;
-  /** The host for which the fence command runs; null: it does not run. */
+  /** The host that the fence command is running against, or null if it is not running. */
   #fenced: HostId | null = null;
   #fenceAgainMs = 0;
 
@@ -54,33 +59,33 @@ export class Contents {
     return this.#mustEmpty;
   }
 
-  /** Nothing is left inside, and the gate is closed. */
+  /** Whether the gate is closed and contains no processes. */
   get isGone(): boolean {
     return this.#gate.isEmpty && this.#gate.state === 'closed';
   }
 
-  /** Something of an earlier tenure is, or may be, left inside. */
+  /** Whether the gate may still contain processes from an earlier period of holding the lease. */
   get hasRemains(): boolean {
     return this.#mayBeUsed && !this.#gate.isEmpty;
   }
 
-  /** Something ran in it, or may have before this guard lost its memory. */
+  /** Whether processes have run in the gate, or may have before this guard lost its state. */
   get #mayBeUsed(): boolean {
     const { hasGate, epoch, state } = this.#gate;
     return hasGate && (epoch > 0 || state === 'unknown');
   }
 
-  /** An earlier owner is not known to be off yet. */
+  /** Whether this host holds the lease but a previous holder is not yet known to be off. */
   get isFencing(): boolean {
     return this.#host.isHolding && this.#host.proposer.tenure.unfenced.length > 0;
   }
 
-  /** The contents have no right to run any more, and are not gone yet. */
+  /** Whether the gate still contains processes that are no longer allowed to run. */
   get isOusted(): boolean {
     return this.#mustEmpty && this.#gate.hasGate && !this.isGone;
   }
 
-  /** Keeps: a gate is open only within authority. */
+  /** Brings the gate into the required state. Invariant: the gate is open only while the lease is valid. */
   settle(turn: Turn): void {
     this.#fence(turn);
     const { isHolding, epoch, proposer } = this.#host;
@@ -93,7 +98,7 @@ export class Contents {
       this.#isResumable,
     );
     if (this.#mustEmpty && this.isGone) this.#mustEmpty = false;
-    // Cleared for a new tenure: what runs from here on belongs to it.
+    // The gate is open for the current epoch, so everything that runs in it from now on belongs to that epoch.
     if (isHolding && gate.isOpen && gate.epoch === epoch) {
       this.#isResumable = false;
       this.#mustEmpty = false;
@@ -112,12 +117,16 @@ export class Contents {
     return 'closed';
   }
 
-  // ---- What becomes of the lease --------------------------------------------------------------------------------------------
+  // ---- Lease events
+  // ---------------------------------------------------------------------------------------------------------
 
-  /** `isUninterrupted`: nobody came between. Before the lease counts as not parked any more. */
+  /**
+   * Records an acquisition. `isUninterrupted` means that no other host held the lease in between. Must be called before
+   * `isParked` is cleared.
+   */
   onAcquired(session: string, isUninterrupted: boolean): void {
     const isOurs = isUninterrupted && this.#session === session;
-    // Contents that had to be cleared and were not are no less foreign because we held the lease in between.
+    // Processes that were due to be killed must still be killed, even if this host has held the lease again since.
     this.#isResumable =
       isOurs && !this.#mustEmpty && (this.#gate.onLoss !== 'stop' || this.#host.isParked);
     if (!this.#isResumable && !this.isGone) this.#mustEmpty = true;
@@ -128,23 +137,26 @@ export class Contents {
     this.#isWallHold = false;
   }
 
-  /** The wall clock stepped while the lease is held. */
+  /** Keeps the gate closed until the next renewal, because the wall clock stepped while the lease was held. */
   onWall(): void {
     this.#isWallHold = true;
   }
 
-  /** The lease was given up or lost. A fence command that still runs was for that tenure: the next one begins its own. */
+  /**
+   * Handles the release or loss of the lease. The result of a running fence command is ignored, and the next
+   * acquisition runs its own.
+   */
   onGivenUp(): void {
     this.#fenced = null;
     this.#isWallHold = false;
   }
 
-  /** Somebody else owns it after us. */
+  /** Marks the gate's processes to be killed because another host has acquired the lease. */
   onTaken(): void {
     if (this.#mayBeUsed && !this.isGone) this.#mustEmpty = true;
   }
 
-  /** This host slept or was restored. */
+  /** Handles this host resuming from suspend or from a snapshot. */
   onSlept(): void {
     const { onLoss, state } = this.#gate;
     if (onLoss === 'stop' || state === 'unknown') this.#mustEmpty = true;
@@ -162,14 +174,15 @@ export class Contents {
   // ---- Fence command ------------------------------------------------------------------------------------------------------
 
   /**
-   * Nothing opens before every earlier owner that may be running still is known to be off. Whoever owns the lease next
-   * inherits the rest: the voters have been told of it.
+   * Runs the fence command against each previous holder that may still be running. The gate stays closed until all are
+   * known to be off. The voters store the list, so the next holder inherits any that remain.
    */
   #fence(turn: Turn): void {
     const { name, desired, epoch, isHolding, proposer } = this.#host;
     const victim = proposer.tenure.unfenced[0];
     if (victim === undefined || !isHolding || desired === null) return;
-    // An operator has taken the command away: then it is on the operator's word, whatever comes of one that still runs.
+    // An operator removed the fence command and so takes responsibility. Proceed regardless of any command that is
+    // still running.
     if (desired.fence !== 'command') {
       proposer.tenure.unfenced = [];
       this.#fenced = null;
@@ -180,7 +193,9 @@ export class Contents {
     turn.push({ kind: 'fence', name, how: 'command', victim, epoch });
   }
 
-  /** False: the fence command failed, and nothing may start here. */
+  /**
+   * Handles the result of the fence command. Returns false if it failed, in which case nothing may start on this host.
+   */
   onFenced(epoch: Epoch, isFenced: boolean, turn: Turn): boolean {
     const { proposer } = this.#host;
     const victim = this.#fenced;

@@ -1,7 +1,7 @@
 /**
- * Taking a lease from an owner that an operator declares dead. First an attempt finds out whose park it is, if any; then, after
- * the longest authority, that park is passed over: that one, and no other that is made later. Nothing is taken from anybody but
- * the host that the operator has named: the lease may have moved since it was looked at.
+ * Takes a lease from a holder that an operator has declared dead. The first attempt finds out who parked the lease, if
+ * anyone. After the maximum lease duration, that park is overridden, but never one created later. The lease is taken
+ * only from the host that the operator named, because it may have moved since they checked.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Candidacy } from './candidacy.ts';
@@ -11,12 +11,12 @@ import type { Outcome } from './outcome.ts';
 import { commandMsMax } from '../shared.ts';
 import type { Turn, Waiting } from '../turn.ts';
 
-/** A forced takeover is about the park that is found within so long. */
+/** A forced takeover applies only to a parked lease that is discovered within this time. */
 const forceLearnMs = 1_000;
 
 type Failed = Extract<Outcome, { kind: 'failed' }>;
 
-/** The lease, as a force sees it. */
+/** The view of a lease that `Forcing` needs. */
 export interface ForcingHost {
   readonly self: HostId;
   readonly name: LeaseName;
@@ -34,7 +34,7 @@ export class Forcing {
   #learnMs = 0;
   #victim: Owner | null = null;
   #of: HostId | null = null;
-  /** Has the lease, by what the voters said to the last attempt; null: they did not say. */
+  /** The holder that the voters reported in the last attempt, or null if they reported none. */
   #renewer: HostId | null = null;
 
   constructor(host: ForcingHost, candidacy: Candidacy) {
@@ -42,22 +42,22 @@ export class Forcing {
     this.#candidacy = candidacy;
   }
 
-  /** Attempts are forced. */
+  /** Whether a forced takeover is in progress. */
   get isOn(): boolean {
     return this.#isOn;
   }
 
-  /** No attempt before this, on the authority clock. */
+  /** The earliest time of the next forced attempt, on the authority clock. */
   get atMs(): number {
     return this.#atMs;
   }
 
-  /** The owner whose park the operator declared void: the one that had parked when the force began. */
+  /** The owner whose park is to be overridden: the one that had parked the lease when the forced takeover started. */
   get victim(): Owner | null {
     return this.#victim;
   }
 
-  /** The host that the operator has declared dead; null: none was known to have the lease. */
+  /** The host that the operator declared dead, or null if no holder was known. */
   get of(): HostId | null {
     return this.#of;
   }
@@ -73,19 +73,19 @@ export class Forcing {
     this.#renewer = null;
     this.#waitMs = waitMs;
     this.#learnMs = turn.authorityMs + forceLearnMs;
-    // The first attempt is made at once, to find out whose park there is: a park that is made later is not meant.
+    // Try immediately to find out who parked the lease, since a park created later must not be overridden.
     this.#atMs = turn.authorityMs;
     this.#waiting = { id: command, untilMs: turn.authorityMs + waitMs + 2 * commandMsMax };
     this.#candidacy.dueMs = turn.authorityMs;
   }
 
-  /** Voters that name an owner answer: no majority of them is missing. */
+  /** Remembers the holder that the voters report, so that a timeout is not misreported as a lost quorum. */
   onFailed({ why, other }: Failed): void {
     if (why === 'busy' && other !== null) this.#renewer = other.host;
     else if (why === 'timeout') this.#renewer = null;
   }
 
-  /** An attempt met somebody whom nobody has declared dead. */
+  /** Whether a forced attempt found the lease held or parked by a host that was not declared dead. */
   isMistaken({ why, other }: Failed): boolean {
     if (!this.#isOn || other === null || other.host === this.#host.self) return false;
     return why === 'parked' ? other.host !== this.#of : why === 'busy' && this.#isOther(other);
@@ -103,9 +103,9 @@ export class Forcing {
     return this.#of !== null && host !== this.#of;
   }
 
-  /** An attempt met a park. */
+  /** Handles a forced attempt that found the lease parked. */
   onParked(owner: Owner, turn: Turn): void {
-    // Later on it may be the park of somebody who was never declared dead.
+    // A park that is found later may belong to a host that was never declared dead.
     if (this.#victim === null && turn.authorityMs <= this.#learnMs) {
       this.#victim = owner;
       this.#atMs = turn.authorityMs + this.#waitMs;
@@ -119,7 +119,7 @@ export class Forcing {
     if (waiting) turn.refuse(waiting.id, 'LEASE_BUSY', { name: this.#host.name, reason });
   }
 
-  /** The lease is held, and not open yet. */
+  /** Ends the forced takeover. The reply is sent later, when the gate opens. */
   onAcquired(): void {
     this.#isOn = false;
     this.#atMs = Infinity;
@@ -130,7 +130,7 @@ export class Forcing {
     this.#waiting = null;
   }
 
-  /** Called while the lease is not held. */
+  /** Fails the pending command if it has timed out. Called while the lease is not held. */
   settle(turn: Turn): void {
     if (!this.#waiting || turn.authorityMs < this.#waiting.untilMs) return;
     const { id } = this.#waiting;

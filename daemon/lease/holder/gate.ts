@@ -1,15 +1,19 @@
 /**
- * The gate of one lease: what may run, as the kernel enforces it, driven by the end of our authority.
+ * The state machine for a lease's cgroup gate, which lets the kernel enforce that the workload runs only while the
+ * lease is valid.
  *
- * The gate is closed by default. It opens only when it was verified empty after the lease was acquired (or holds exactly what
- * ran under this session before, with nobody in between), and only while authority has more than the freezing margin left.
- * Everything here is a comparison of stored deadlines with the clock of the event at hand; nothing waits for a timer's turn.
+ * The gate is closed by default. It opens only if it was verified empty after the lease was acquired (or contains
+ * exactly what this session ran before, with no other holder in between), and only while more than the freeze margin
+ * remains before expiry. Every decision compares stored deadlines with the time of the current event, so none depends
+ * on a timer firing.
  *
- * What happens when authority runs out:
- *   stop    frozen `freezeBeforeMs` before the end, killed `killBeforeMs` before it, fenced when not empty `verifiedBeforeMs`
- *           before it
- *   freeze  frozen at the same time, and left so: it goes on if nobody else held the lease meanwhile, else it is killed
- *   keep    nothing, which is not exclusive: an alarm says so, and a higher epoch elsewhere ends it at once
+ * What happens as the lease expires depends on `onLoss`:
+ * - stop: the workload is frozen `freezeBeforeMs` before expiry and killed `killBeforeMs` before it. The host is fenced
+ *   if the gate is not empty `verifiedBeforeMs` before it.
+ * - freeze: the workload is frozen at the same time and stays frozen. It resumes if no other host held the lease in
+ *   between, and is killed otherwise.
+ * - keep: the workload keeps running, which is not exclusive. An alarm is raised, and a higher epoch on another host
+ *   stops it immediately.
  */
 import type { CoreEffect, GateResult } from '../core-api.ts';
 import type { LeaseDesired } from '../guard-api.ts';
@@ -18,20 +22,23 @@ import type { Profile } from '../profiles.ts';
 import type { Turn } from '../turn.ts';
 
 export type GateState =
-  /** This guard has lost its memory and has not looked at the gate since: anything may run in it. */
+  /** The guard lost its state and has not checked the gate since, so anything may be running in it. */
   | 'unknown'
   | 'closed'
   | 'opening'
   | 'open'
   | 'freezing'
   | 'clearing'
-  /** Could not be closed or emptied. */
+  /** The gate could not be closed or emptied. */
   | 'failed';
 
-/** The lease's wish for its gate. `parked`: left open with no deadline. `empty`: nothing may be left inside. */
+/**
+ * The desired state of a gate. `parked` means open with no deadline, and `empty` means that all processes must be
+ * killed.
+ */
 export type GateWish = 'open' | 'closed' | 'empty' | 'parked';
 
-/** As `volatile()` gives it. */
+/** The gate state that `volatile()` returns, from which a restarted guard resumes. */
 export interface GateMemory {
   readonly state: GateState;
   readonly isEmpty: boolean;
@@ -39,23 +46,30 @@ export interface GateMemory {
   readonly untilMs: number;
 }
 
-/** Longest time for which a workload is stopped on request: a busy host needs seconds for what others do in a tenth of one. */
+/**
+ * Maximum duration of a requested workload pause. A busy host can need seconds for a copy that normally takes 100 ms.
+ */
 export const pauseMsMax = 4_000;
-/** Two pauses begin at least so far apart, and the workload runs for as long as the last one could take. */
+/**
+ * Returns the minimum interval between the starts of two pauses, which lets the workload run for at least as long as it
+ * could be paused.
+ */
 export const pauseEveryMs = (maxMs: number): number => Math.max(2_000, 2 * maxMs);
-/** A gate that could not be emptied is tried again after this. */
+/** The delay before retrying a gate that could not be emptied. */
 const retryMs = 5_000;
-/** No deadline, and survives JSON. */
+/** Represents "no deadline". Unlike Infinity, it can be serialized as JSON. */
 export const foreverMs = 1e15;
 
-/** The state in which a paused gate is remembered. */
+/** Maps each stage of a pause to the gate state that is saved for a restart. */
 const passing = { freezing: 'freezing', frozen: 'freezing', thawing: 'opening' } as const;
 
 type Act = Extract<CoreEffect, { kind: 'gate' }>['act'];
 
-/** Frozen on request for a moment. The gate counts as open meanwhile: all that ends an open gate ends a pause. */
+/**
+ * A brief freeze on request. The gate still counts as open, so anything that closes an open gate also ends the pause.
+ */
 interface Pause {
-  /** The command that is answered when everything stands still; null: it was. */
+  /** The command to reply to once all processes are frozen, or null if the reply was sent. */
   id: number | null;
   readonly untilMs: number;
   stage: 'freezing' | 'frozen' | 'thawing';
@@ -66,26 +80,35 @@ export class Gate {
   #profile: Profile;
   onLoss: LeaseDesired['onLoss'] = 'stop';
   fence: LeaseDesired['fence'] = 'none';
-  /** False: nothing runs under this lease, so there is nothing to close. */
+  /** False if the lease has no workload, and therefore no cgroup to close. */
   hasGate = false;
   hasTraffic = false;
   state: GateState = 'unknown';
-  /** Verified since it was last opened. */
+  /** Whether the gate has been verified empty since it was last opened. */
   isEmpty = false;
-  /** The epoch under which the contents were started. */
+  /** The epoch in which the gate's processes were started. */
   epoch: Epoch = 0;
-  /** End of the authority under which it is, or was last, open. */
+  /** The expiry time of the lease under which the gate is, or was last, open. */
   untilMs = 0;
   #token = 0;
-  /** An answer is awaited; false in a passing state: memory of before a restart, ask again. */
+  /**
+   * Whether a gate operation is pending. If this is false in a transitional state, the guard has restarted and must
+   * repeat the operation.
+   */
   #isAsked = false;
   #isFenced = false;
   #isAlarmed = false;
-  /** The file and the traffic gate may not say what we know: killed between remembering and acting, or other margins since. */
+  /**
+   * True if the lease file and traffic rules may be outdated, because the guard was killed between saving state and
+   * acting, or the margins changed.
+   */
   #isFileStale = false;
   #isResuming = false;
   #retryMs = 0;
-  /** The tenure for which it is being, or was, emptied since that began; 0: none. */
+  /**
+   * The epoch for which the gate is being emptied (or, below, was emptied) after that epoch began, or 0 if there is
+   * none.
+   */
   #clearingFor: Epoch = 0;
   #clearedFor: Epoch = 0;
   /** The time at which freezing or emptying began. */
@@ -99,7 +122,7 @@ export class Gate {
     this.#profile = profile;
   }
 
-  /** The profile whose margins count. */
+  /** The timing profile whose safety margins apply to the gate. */
   get profile(): Profile {
     return this.#profile;
   }
@@ -119,7 +142,8 @@ export class Gate {
 
   volatile(): GateMemory {
     const { isEmpty, epoch, untilMs } = this;
-    // A guard that goes on from here freezes what may not be frozen yet, and opens the gate again while the lease is held.
+    // Save a pause as a transitional state, so that a restarted guard completes the freeze and then reopens the gate if
+    // the lease is held.
     const state = this.#pause === null ? this.state : passing[this.#pause.stage];
     return { state, isEmpty, epoch, untilMs };
   }
@@ -128,24 +152,24 @@ export class Gate {
     return this.state === 'open';
   }
 
-  /** Closed, and seen empty since: who is inside now came by himself. */
+  /** Whether the gate is closed and was verified empty, so that any process in it now is unauthorized. */
   get isVacant(): boolean {
     return this.hasGate && this.state === 'closed' && this.isEmpty;
   }
 
-  /** False when something may run here that no authority covers: then a watchdog must not be petted. */
+  /** Returns false if a process may be running without a valid lease. The watchdog must not be fed in that case. */
   isSafe(authorityMs: number): boolean {
     if (!this.hasGate || this.isEmpty || this.onLoss === 'keep') return true;
     if (this.state === 'closed') return true;
     return this.untilMs > 0 && authorityMs < this.untilMs - this.profile.verifiedBeforeMs;
   }
 
-  /** On the authority clock. */
+  /** Returns the gate's next deadline, on the authority clock. */
   nextMs(): number {
     return Math.min(this.pauseEndMs(), this.#nextEndMs());
   }
 
-  /** On the authority clock; Infinity: nothing is paused. */
+  /** Returns the end of the current pause on the authority clock, or Infinity if there is none. */
   pauseEndMs(): number {
     return this.#pause === null || this.#pause.stage === 'thawing' ? Infinity : this.#pause.untilMs;
   }
@@ -164,12 +188,12 @@ export class Gate {
   }
 
   /**
-   * Makes the gate follow the lease. `untilMs` and `epoch` matter with 'open' only; `isResumable`: nobody else held the lease
-   * since the contents were frozen, so that they may go on under a new epoch.
+   * Moves the gate toward the desired state. `untilMs` and `epoch` describe the lease to open it for. `isResumable`
+   * means that no other host has held the lease since the processes were frozen, so they may resume in a new epoch.
    */
   settle(turn: Turn, wish: GateWish, epoch: Epoch, untilMs: number, isResumable: boolean): void {
     this.#follow(turn, wish, epoch, untilMs, isResumable);
-    // Last: nothing is thawed that was to be closed in the same moment.
+    // Thaw last, so that a gate that must close in this same event is never thawed.
     if (this.state === 'opening' && !this.#isAsked) this.#act(turn, 'thaw');
     if (turn.authorityMs >= this.pauseEndMs()) this.#thawPaused(turn, 'it did not freeze in time');
   }
@@ -177,7 +201,7 @@ export class Gate {
   #follow(turn: Turn, wish: GateWish, epoch: Epoch, untilMs: number, isResumable: boolean): void {
     if (!this.#isAsked) this.#closeAgain(turn);
     if (wish === 'parked') {
-      // Without a deadline: only its own end, unparking or force take it from here.
+      // A parked lease has no deadline. The gate stays open until the lease is ended, unparked or taken by force.
       this.#towardsOpen(turn, epoch, foreverMs, isResumable);
       return;
     }
@@ -185,7 +209,7 @@ export class Gate {
       this.#towardsOpen(turn, epoch, untilMs, isResumable);
       return;
     }
-    // Closed on purpose while the lease goes on: what is inside is covered for as long.
+    // The gate is closed deliberately while the lease is still held, so extend the deadline for the processes inside.
     if (!this.isEmpty && epoch === this.epoch && untilMs > this.untilMs) this.untilMs = untilMs;
     if (this.state === 'open' || this.state === 'opening') {
       if (this.onLoss === 'keep' && wish !== 'empty') {
@@ -219,14 +243,17 @@ export class Gate {
       this.untilMs = 0;
       if (hadContents) this.#noticeClosed(turn, true);
     } else if (this.state === 'freezing' || this.state === 'opening') {
-      // The gate does not obey: kill.
+      // Freezing or thawing failed, so kill the processes instead.
       this.clear(turn, `the gate answered ${result}`);
     } else if (this.state === 'clearing') {
       this.#fail(turn, result);
     }
   }
 
-  /** Freezes what is open until `resumePaused`, at most `maxMs`; answers `id` once it stands still. Null, or why not. */
+  /**
+   * Freezes an open gate until `resumePaused` or for at most `maxMs`, and replies to command `id` once it is frozen.
+   * Returns null, or the reason for refusing.
+   */
   pause(turn: Turn, maxMs: number, id: number): string | null {
     if (!this.hasGate) return 'nothing runs under it';
     if (this.state !== 'open') return 'its gate is not open';
@@ -238,14 +265,14 @@ export class Gate {
     return null;
   }
 
-  /** Did it stand still until now? */
+  /** Ends the pause. Returns true if the workload stayed frozen until now. */
   resumePaused(turn: Turn): boolean {
     const isWhole = this.#pause?.stage === 'frozen' && turn.authorityMs < this.#pause.untilMs;
     if (this.pauseEndMs() < Infinity) this.#thawPaused(turn, 'it was resumed before it was frozen');
     return isWhole;
   }
 
-  /** Thaws only within authority; beyond it the next `settle` closes the gate. */
+  /** Thaws a paused workload only while the lease is valid. Otherwise the next `settle` closes the gate. */
   #thawPaused(turn: Turn, why: string): void {
     const isCovered = turn.authorityMs < this.untilMs - this.profile.freezeBeforeMs;
     if (this.#pause === null || (!isCovered && this.onLoss !== 'keep')) return;
@@ -269,20 +296,20 @@ export class Gate {
     pause.id = null;
   }
 
-  /** The gate closes for another reason. */
+  /** Cancels a pause because the gate is closing for another reason. */
   #endPause(turn: Turn): void {
     if (this.#pause !== null) this.#refusePause(turn, this.#pause, 'its gate was closed');
     this.#pause = null;
   }
 
-  /** Kills everything inside and verifies it; leaves the gate closed. */
+  /** Kills all processes in the gate, verifies that it is empty, and leaves it closed. */
   clear(turn: Turn, why: string): void {
     this.#endPause(turn);
     if (this.state === 'open' || this.state === 'opening') this.#cut(turn);
     else if (this.state === 'unknown' && this.hasTraffic)
       turn.push({ kind: 'traffic', name: this.name, untilMs: null });
     this.#why = why;
-    // Killing takes time; closing does not.
+    // Freeze first, because freezing is immediate and killing takes time.
     const isShut = this.state === 'closed' || this.state === 'freezing';
     if (this.hasGate && !isShut) this.#act(turn, 'freeze');
     if (this.state !== 'clearing') this.#endingMs = turn.authorityMs;
@@ -311,7 +338,8 @@ export class Gate {
           this.#open(turn, epoch, untilMs);
           return;
         }
-        // Empty once is not empty now: an engine may have carried out a late start into the closed gate.
+        // Empty the gate again for each new epoch, because the container engine may have completed a late start in the
+        // closed gate.
         if (epoch === this.epoch || epoch === this.#clearedFor || (isResumable && !this.isEmpty))
           this.#open(turn, epoch, untilMs);
         else {
@@ -347,7 +375,10 @@ export class Gate {
     this.#fenceIfLate(turn);
   }
 
-  /** The last resort, once per tenure: what is inside could not be stopped in time. */
+  /**
+   * Fences this host as a last resort if the workload could not be stopped in time. Happens at most once each time the
+   * gate was opened.
+   */
   #fenceIfLate(turn: Turn): void {
     if (this.isEmpty || this.#isFenced || this.untilMs <= 0) return;
     if (turn.authorityMs < this.#fenceMs()) return;
@@ -355,7 +386,10 @@ export class Gate {
     this.#fenceNow(turn, 'its gate was not empty in time');
   }
 
-  /** After a stall of everything freeze and kill come late; they get their time before the host is ended for it. */
+  /**
+   * Returns the time at which to fence this host. After a system-wide stall, a late freeze and kill still get their
+   * normal time to finish first.
+   */
   #fenceMs(): number {
     const { killBeforeMs, verifiedBeforeMs } = this.profile;
     return Math.max(
@@ -376,7 +410,7 @@ export class Gate {
     this.state = 'failed';
     this.#retryMs = turn.authorityMs + retryMs;
     turn.event('lease.gate-failed', 'alarm', this.name, `its gate could not be emptied: ${result}`);
-    // Before anything was opened here there is nothing that a panic would end sooner than the lapse of the lease does.
+    // If the gate was never opened on this host, a kernel panic would stop nothing sooner than the lease's expiry does.
     if (this.epoch > 0) this.#fenceNow(turn, 'its gate could not be emptied');
   }
 
@@ -447,11 +481,14 @@ export class Gate {
     turn.notice({ kind: 'closed', name, epoch, isKilled, why: this.#why });
   }
 
-  /** After a restart. What was being opened is not opened before it is clear that it still may be. */
+  /**
+   * Repeats an interrupted freeze or kill after a guard restart. An interrupted opening is not repeated until the lease
+   * is confirmed valid.
+   */
   #closeAgain(turn: Turn): void {
     const isClearing = this.state === 'clearing';
     if (this.state !== 'freezing' && !isClearing) return;
-    // Killed between remembering and acting: what was to be cut may not have been.
+    // The guard may have been killed between saving its state and blocking the traffic.
     if (this.hasTraffic) turn.push({ kind: 'traffic', name: this.name, untilMs: null });
     this.#endingMs = turn.authorityMs;
     this.#act(turn, 'freeze');

@@ -1,6 +1,6 @@
 /**
- * The end of a handover that holds the lease. It renews all the time until the target has everything and its own gate is verified
- * empty; then it releases, which is the one step that cannot be taken back.
+ * The source side of a lease handover. It keeps renewing the lease until the target has all data and the local gate is
+ * verified empty. It then releases the lease, which is the only irreversible step.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeaseMoving } from '../guard-api.ts';
@@ -26,7 +26,7 @@ export class Giver {
     return this.#giving !== null;
   }
 
-  /** The target, as far as there is one yet, and how far the handover is. */
+  /** The current step of the handover and its target, if one has been chosen. */
   get moving(): LeaseMoving | null {
     const giving = this.#giving;
     if (giving?.kind !== 'handover') return null;
@@ -34,7 +34,7 @@ export class Giver {
     return { to: giving.to ?? (more.length === 0 ? only : null), step: giving.step };
   }
 
-  /** The workload is being, or was, stopped for it. */
+  /** Whether the workload is being stopped, or was stopped, for a handover or release. */
   get isStopping(): boolean {
     return this.#giving !== null && this.#giving.step !== 'preparing';
   }
@@ -43,12 +43,12 @@ export class Giver {
     return this.#awaiting !== null;
   }
 
-  /** The gate has to be closed and emptied now. */
+  /** Whether the gate must be closed and emptied now. */
   get wantsEmpty(): boolean {
     return this.#giving?.step === 'clearing' || this.#giving?.step === 'settling';
   }
 
-  /** The daemon has to stop the workload. */
+  /** Whether the handover is waiting for the daemon to stop the workload. */
   get isDaemonAsked(): boolean {
     return this.#giving?.step === 'stopping';
   }
@@ -61,7 +61,10 @@ export class Giver {
     return next;
   }
 
-  /** `to` null: the best that becomes ready. `command` null: nobody waits for the answer. */
+  /**
+   * Starts a handover to `to`, or to the best candidate that becomes ready if it is null. `command` is the command to
+   * reply to, if any.
+   */
   give(id: string, to: HostId | null, why: string, command: number | null, turn: Turn): void {
     const targets = to === null ? [...this.#host.others()] : [to];
     this.#giving = {
@@ -81,7 +84,10 @@ export class Giver {
     for (const target of targets) this.#send(target, 'prepare', turn);
   }
 
-  /** Stops (in order where a daemon can), empties, gives back. */
+  /**
+   * Gives up the lease without a target: stops the workload (gracefully if the daemon can), empties the gate and
+   * releases the lease.
+   */
   giveUp(kind: GivingKind, id: string, why: string, command: number | null, turn: Turn): void {
     if (this.#giving) this.#abort('something more urgent came up', turn);
     this.#giving = {
@@ -103,7 +109,7 @@ export class Giver {
     else this.#toClearing(turn);
   }
 
-  /** Authority ended while giving: there is nothing to give any more. */
+  /** Fails the handover or release because the lease expired while it was in progress. */
   lost(turn: Turn): void {
     const giving = this.#giving;
     if (!giving) return;
@@ -121,7 +127,7 @@ export class Giver {
     return true;
   }
 
-  /** The gate may have become empty, or time may have run out. */
+  /** Advances the handover if the gate has become empty or a deadline has passed. */
   settle(turn: Turn): void {
     this.#settleGiving(turn);
     this.#settleAwaiting(turn);
@@ -164,7 +170,7 @@ export class Giver {
         if (!giving.ready.includes(target)) this.#send(target, 'prepare', turn);
   }
 
-  /** Targets that say nothing are left out; when none is left, it is given up. */
+  /** Drops unresponsive targets. Aborts the handover and returns true if none are left. */
   #hasOnlySilent(giving: Giving, turn: Turn): boolean {
     const { silentMsMax } = handoverLimits;
     const isReady = (target: HostId): boolean =>
@@ -199,13 +205,13 @@ export class Giver {
   #toClearing(turn: Turn): void {
     const giving = this.#giving!;
     giving.step = 'clearing';
-    // A lease that is given up stays so, however long its gate takes to empty: the lease runs out meanwhile.
+    // Unlike a handover, a release never times out. If emptying the gate takes too long, the lease simply expires.
     giving.untilMs =
       giving.kind === 'handover' ? turn.authorityMs + handoverLimits.clearMsMax : Infinity;
     giving.resendMs = Infinity;
   }
 
-  /** The point of no return. */
+  /** Releases the lease. The handover cannot be aborted after this point. */
   #finish(turn: Turn): void {
     const giving = this.#giving!;
     const { epoch } = this.#host;
@@ -246,7 +252,7 @@ export class Giver {
     }
   }
 
-  /** Somebody is active under a later epoch. */
+  /** Completes a pending handover once some host is known to hold the lease in a later epoch. */
   onHolder(host: HostId, epoch: Epoch, turn: Turn): void {
     const awaiting = this.#awaiting;
     if (!awaiting || epoch <= awaiting.epoch) return;
@@ -283,7 +289,7 @@ export class Giver {
       say(this.#host, to, { step: 'abort', id: giving.id, epoch, to, reason: why }, turn);
   }
 
-  /** Repeated, since the daemon may have forgotten what it was asked. */
+  /** Asks the daemon to stop the workload. The request is repeated because the daemon may have lost it. */
   tellDaemon(turn: Turn): void {
     const giving = this.#giving;
     if (giving?.step !== 'stopping') return;
@@ -291,9 +297,13 @@ export class Giver {
     turn.notice({ kind: 'stop', name: this.#host.name, id: giving.id, to });
   }
 
-  // ---- Messages of targets ------------------------------------------------------------------------------------------------
+  // ---- Messages from targets
+  // ----------------------------------------------------------------------------------------------
 
-  /** Anybody may ask; the holder gives it to candidates, one at a time. */
+  /**
+   * Handles a handover request, which any host may send. The target must be a candidate, and only one handover runs at
+   * a time.
+   */
   onAsk(message: Handover, turn: Turn): void {
     const host = this.#host;
     const isCandidate = host.desired?.candidates.includes(message.to) === true;

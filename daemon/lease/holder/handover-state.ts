@@ -1,4 +1,4 @@
-/** How far a lease is on its way from one host to another, as each end remembers it. */
+/** The state that the source and the target each keep during a lease handover. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeaseMoving } from '../guard-api.ts';
 import type { Epoch } from '../model.ts';
@@ -10,10 +10,10 @@ export interface Giving {
   readonly id: string;
   readonly why: string;
   step: LeaseMoving['step'];
-  /** Asked; with more than one the best that is ready gets it. */
+  /** The hosts that were asked to prepare. If there are several, the best one that becomes ready gets the lease. */
   targets: HostId[];
   readonly ready: HostId[];
-  /** The last word of each target, or the first question to it. */
+  /** The time of each target's last message, or of the first request to it if it has not responded. */
   readonly heardMs: Map<HostId, number>;
   to: HostId | null;
   chooseMs: number;
@@ -25,20 +25,20 @@ export interface Giving {
 /** A lease that was handed over to this host. */
 export interface Given {
   readonly from: HostId;
-  /** '': its holder did not say. */
+  /** The previous holder's reason for the handover, or '' if it gave none. */
   readonly why: string;
 }
 
 export interface Taking {
   readonly id: string;
   readonly from: HostId;
-  /** The holder's reason for giving the lease away; '': not said. */
+  /** The holder's reason for the handover, or '' if it gave none. */
   readonly why: string;
   step: 'preparing' | 'ready' | 'settling' | 'settled' | 'going';
   untilMs: number;
 }
 
-/** After the release: until the target says that it is active. */
+/** The source's state after releasing the lease, while it waits for the target to confirm that it is active. */
 export interface Awaiting {
   readonly id: string;
   readonly to: HostId;

@@ -1,4 +1,4 @@
-/** The talk between the two ends of a handover: how long each waits, and how it is worded. */
+/** Timeouts and message helpers shared by the source and the target of a lease handover. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeaseDesired } from '../guard-api.ts';
 import type { GivingKind } from './handover-state.ts';
@@ -6,7 +6,7 @@ import type { Epoch, LeaseName } from '../model.ts';
 import type { Turn } from '../turn.ts';
 import type { Handover } from '../wire/messages.ts';
 
-/** Longest waits for the other side and for the daemons; after them the handover is given up. */
+/** Timeouts for the other host and for the daemons. The handover is aborted when one expires. */
 export const handoverLimits = Object.freeze({
   prepareMsMax: 180_000,
   stopMsMax: 600_000,
@@ -14,39 +14,42 @@ export const handoverLimits = Object.freeze({
   clearMsMax: 5_000,
   doneMsMax: 10_000,
   resendMs: 500,
-  /** A target that says nothing for so long, asked every `resendMs`, is not there. */
+  /** A target that is polled every `resendMs` counts as unreachable after this long without a response. */
   silentMsMax: 3_000,
-  /** A daemon that has not answered is asked again: what it is asked for may be done twice. */
+  /** The interval for repeating an unanswered request to the daemon. These requests are idempotent. */
   askAgainMs: 10_000,
-  /** With several targets: a better one may become ready within this time after the first. */
+  /** With several targets, how long to wait for a preferred one after the first becomes ready. */
   chooseMs: 300,
 });
 
-/** The lease that is moved, as its two ends see it. */
+/** The view of a lease that both sides of a handover need. */
 export interface HandoverHost {
   readonly name: LeaseName;
   readonly env: string;
   readonly epoch: Epoch;
   readonly isHolding: boolean;
   readonly desired: LeaseDesired | null;
-  /** Nothing moves by itself. */
+  /** Whether the lease is frozen, which prevents it from moving. */
   readonly isFrozen: boolean;
-  /** Nothing runs under it: no daemon has to stop or prepare anything. */
+  /** False if the lease has no workload, in which case the daemons have nothing to stop or prepare. */
   readonly hasGate: boolean;
   readonly isDaemonHere: boolean;
   readonly isGateEmpty: boolean;
   readonly isGateFailed: boolean;
-  /** Other hosts that may take it, best first. */
+  /** Returns the other candidate hosts in order of preference. */
   others(): readonly HostId[];
-  /** May this host take it? '' when it may. */
+  /** Returns the reason why this host may not acquire the lease, or '' if it may. */
   whyNotHere(): string;
-  /** The gate is empty and everything is in order: the lease is given back. */
+  /** Releases the lease. Called once the gate is empty and the handover or release is ready to complete. */
   released(kind: GivingKind, successor: HostId | null, why: string, turn: Turn): void;
-  /** The reserved successor tries now. */
+  /** Makes the handover target, for which the lease is reserved, try to acquire it immediately. */
   tryNow(turn: Turn): void;
 }
 
-/** `said.to`: the host that is to have the lease. */
+/**
+ * Sends a handover message to the host `to`. The `to` field inside the message names the host that is to receive the
+ * lease.
+ */
 export function say(
   { name, env }: HandoverHost,
   to: HostId,

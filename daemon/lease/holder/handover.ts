@@ -1,21 +1,21 @@
 /**
- * Giving a lease away in order, and taking one over: both ends of the talk between holder and candidate.
+ * The protocol for gracefully handing a lease over from its holder to another candidate.
  *
- * Only the holder gives. It renews all the time until the target has everything and its own gate is verified empty; then it
- * releases, which is the one step that cannot be taken back. Until then either side aborts, and the holder goes on under its
- * unbroken lease. The same path, without a target, gives a lease up (`release`, a failed start, a lease nobody wants any more).
+ * Only the holder can hand a lease over. It keeps renewing until the target has all data and its own gate is verified
+ * empty. It then releases the lease, which is the only irreversible step. Until then either side can abort, and the
+ * holder continues without interruption of its lease. The same code path, without a target, gives up a lease (on
+ * `release`, after a failed start, or when the lease is no longer needed).
  *
- *   holder                                          target
- *   prepare  ------------------------------------>  pull, create, come near           (the daemon there)
- *            <------------------------------------  here, ... ready
- *   stop the workload (the daemon here), empty the gate
- *   stopped  ------------------------------------>  take the last of the storage      (the daemon there)
- *            <------------------------------------  here, ... settled
- *   release to the voters, go  ------------------>  acquire at once
- *            <------------------------------------  done
+ * 1. The holder sends `prepare`. The target's daemon pulls the image, creates the container and catches up on storage.
+ *    The target responds with `here` until it can send `ready`.
+ * 2. The holder's daemon stops the workload, and the guard empties the gate.
+ * 3. The holder sends `stopped`. The target's daemon receives the final storage changes. The target responds with
+ *    `here` until it can send `settled`.
+ * 4. The holder releases the lease at the voters and sends `go`. The target acquires the lease immediately and sends
+ *    `done`.
  *
- * A target may take long to get ready and to settle, but it answers whenever it is asked how far it is: one that does not is
- * dead, cut off or without its daemon, and is waited for no longer.
+ * A target may take a long time in steps 1 and 3, but must respond to every poll. One that does not is assumed to be
+ * dead, unreachable or without its daemon, and is dropped.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { Giver } from './giver.ts';
@@ -54,7 +54,7 @@ export class Handovers {
     return this.#host.hasGate && (this.giver.isDaemonAsked || this.taker.isDaemonAsked);
   }
 
-  /** Asks the daemon for all that either end waits for. Repeated, since the daemon may have forgotten it. */
+  /** Sends the daemon all pending handover requests. They are repeated because the daemon may have lost them. */
   askDaemon(turn: Turn): void {
     this.#askAgainMs = turn.authorityMs + handoverLimits.askAgainMs;
     if (!this.#host.hasGate) return;
@@ -62,9 +62,9 @@ export class Handovers {
     this.taker.tellDaemon(turn);
   }
 
-  /** This host holds the lease now. */
+  /** Notifies both sides of a handover that this host now holds the lease. */
   active(epoch: Epoch, turn: Turn): void {
-    // A lease that was given away came back: no target will report.
+    // If this host reacquired a lease that it had handed over, the target will never confirm the handover.
     this.giver.onHolder(turn.self, epoch, turn);
     this.taker.onActive(epoch, turn);
   }

@@ -1,8 +1,9 @@
 /**
- * One lease as this host has it: whether it is wanted, held or parked, with the parts that see to it, and every way in which it ends.
+ * The state of one lease on this host (desired, held or parked), its components, and all the ways in which it can end.
  *
- * Each part declares what it needs to know of the lease and decides its own matter: the candidate how the lease comes here, the
- * proposer what the voters grant, the contents what may run, parking, handovers and moves how it ends. `agent.ts` drives them.
+ * Each component declares the view of the lease that it needs and has one responsibility. The candidate acquires the
+ * lease, the proposer talks to the voters, the contents decide what may run, and parking, handovers and moves give it
+ * up. `agent.ts` drives them.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Candidacy } from './candidacy.ts';
@@ -37,7 +38,7 @@ import { leaseStatus } from '../status.ts';
 import type { Seen } from '../status.ts';
 import type { Turn } from '../turn.ts';
 
-/** As `volatile()` gives it. */
+/** The lease state that `volatile()` returns, from which a restarted guard resumes. */
 export interface LeaseMemory {
   readonly name: LeaseName;
   readonly proposer: TenureState;
@@ -47,7 +48,10 @@ export interface LeaseMemory {
   readonly heldBySession: string;
   readonly mustEmpty: boolean;
   readonly isByCommand: boolean;
-  /** The wish, while anything depends on it: deadlines are kept from the first event on, before the daemon tells it again. */
+  /**
+   * The desired state, saved unless the lease is idle, so that a restarted guard enforces deadlines before the daemon
+   * reconnects.
+   */
   readonly desired: LeaseDesired | null;
 }
 
@@ -76,9 +80,9 @@ export class Lease
   readonly parking: Parking;
   readonly moves: Moves;
   readonly renewal: Renewal;
-  /** Null: nobody wants this lease any more. */
+  /** The lease's desired state, or null if the lease is no longer needed. */
   desired: LeaseDesired | null = null;
-  /** Taken by command (`lock`, `job`): given up with the daemon's connection. */
+  /** True if a client acquired the lease by command (for a lock or job). It is released when the client disconnects. */
   isByCommand = false;
   isHolding = false;
   isParked = false;
@@ -125,7 +129,8 @@ export class Lease
     };
   }
 
-  // ---- The wish -----------------------------------------------------------------------------------------------------------
+  // ---- Desired state
+  // ------------------------------------------------------------------------------------------------------
 
   take(desired: LeaseDesired): void {
     this.desired = desired;
@@ -145,13 +150,17 @@ export class Lease
     this.takeMargins();
   }
 
-  /** A held lease keeps the margins of the profile under which it was granted, to its end or the next renewal. */
+  /**
+   * Updates the gate's safety margins. A held lease keeps those of the profile it was granted with until it ends or is
+   * renewed.
+   */
   takeMargins(): void {
     const { profile, granted } = this.proposer;
     this.gate.profile = this.isHolding ? granted : profile;
   }
 
-  // ---- Facts --------------------------------------------------------------------------------------------------------------
+  // ---- Accessors
+  // ----------------------------------------------------------------------------------------------------------
 
   get env(): string {
     return this.#shared.desired?.env ?? this.#shared.electorate?.ref.env ?? '';
@@ -189,12 +198,12 @@ export class Lease
     return this.gate.state === 'failed';
   }
 
-  /** The contents of the gate have no right to run any more, and are not gone yet. */
+  /** Whether the gate still contains processes that are no longer allowed to run. */
   get isOusted(): boolean {
     return this.contents.isOusted;
   }
 
-  /** Nothing of it may run before its last owner is off. */
+  /** Whether the workload must wait until the previous holder has been fenced. */
   get isFencing(): boolean {
     return this.contents.isFencing;
   }
@@ -207,7 +216,7 @@ export class Lease
     return this.standing.isFrozen;
   }
 
-  /** Nothing is known or held here that anybody would miss. */
+  /** Whether the lease has no state on this host that needs to be kept. */
   get isIdle(): boolean {
     return (
       !this.isHolding &&
@@ -218,17 +227,20 @@ export class Lease
     );
   }
 
-  /** This host waits for its turn, or has to hear whether what is left inside its gate belongs to somebody else by now. */
+  /**
+   * Whether this host needs updates from the voters, either to acquire the lease or to learn whether processes left in
+   * its gate must be killed.
+   */
   get hasToHear(): boolean {
     if (this.isHolding || this.isParked) return false;
     if (this.contents.hasRemains) return true;
-    // A lease that is tried as soon as there is room needs no word that it may be.
+    // A lease queued in the attempt window needs no notification, because it is tried as soon as there is capacity.
     return !this.#shared.attempts.isWaiting(this.name) && this.whyNotHere() === '';
   }
 
   /**
-   * True when nobody has the lease by the last word that was heard, when that word is so old that a holder would have repeated
-   * it, or when there was none.
+   * Whether the lease may be free: there is no hint, the last hint reports no holder, or it is so old that a holder
+   * would have sent another.
    */
   isDoubtful(turn: Turn): boolean {
     const { last } = this.hints;
@@ -250,7 +262,7 @@ export class Lease
     return id;
   }
 
-  /** `seen`: what our own acceptor knows of it. */
+  /** Returns the lease's status. `seen` is what the local acceptor knows about the lease. */
   status(now: Instant, wallMs: number, seen: Seen | null): LeaseStatus {
     return leaseStatus({
       name: this.name,
@@ -273,7 +285,8 @@ export class Lease
     });
   }
 
-  // ---- Ends ---------------------------------------------------------------------------------------------------------------
+  // ---- Losing and releasing the lease
+  // -------------------------------------------------------------------------------------
 
   lose(turn: Turn): void {
     this.isHolding = false;
@@ -299,7 +312,7 @@ export class Lease
     if (this.isByCommand) this.desired = null;
   }
 
-  /** Somebody else owns it after us: what is left here of our tenure ends. */
+  /** Handles another host acquiring the lease after this one, by stopping whatever is left of the local workload. */
   taken(owner: Owner, epoch: Epoch, turn: Turn): void {
     if (this.isParked) {
       this.isParked = false;
@@ -311,7 +324,7 @@ export class Lease
     this.contents.onTaken();
   }
 
-  /** Every lease of a host that slept or was restored: gone at once. */
+  /** Drops the lease immediately because this host was suspended or restored from a snapshot. */
   dropAll(turn: Turn): void {
     if (this.isHolding) {
       this.proposer.tenure.untilMs = 0;
@@ -321,7 +334,7 @@ export class Lease
     if (!this.isParked) this.contents.onSlept();
   }
 
-  /** New voters were forced while this host was taken for dead: not even a park counts. */
+  /** Drops the lease, even if it is parked, because this host was declared dead in a forced reconfiguration. */
   forcedOut(turn: Turn): void {
     this.isParked = false;
     this.parking.onForcedOut(turn);
@@ -333,7 +346,8 @@ export class Lease
     this.contents.onForcedOut();
   }
 
-  // ---- Asked for by parts -------------------------------------------------------------------------------------------------
+  // ---- Callbacks for components
+  // -------------------------------------------------------------------------------------------
 
   tryNow(turn: Turn): void {
     this.candidacy.now(turn.authorityMs);

@@ -1,7 +1,8 @@
 /**
- * Handing a lease over unasked: for failing probes, or a daemon that stays away, where the lease says so. Only ever a handover,
- * only to who is ready, and only so often within an hour, see `ownMoves`; what was changed since begins anew. A lease that nothing runs under is of
- * no use to a guard without its daemon, however that went away.
+ * Moves a lease automatically when health probes fail or, if the lease is configured for it, when the daemon stays
+ * down. A move is always a handover to a ready candidate. Moves per hour are limited (see `ownMoves`), and a
+ * configuration change resets the count. A lease without a workload is useless without the daemon, so it moves even
+ * after a clean daemon stop.
  */
 import type { LeaseDesired } from '../guard-api.ts';
 import { foreverMs } from './gate.ts';
@@ -13,7 +14,7 @@ import type { History } from '../history.ts';
 import type { Turn } from '../turn.ts';
 
 export const moveLimits = Object.freeze({
-  /** Tried so often. */
+  /** The interval between attempts to move a lease. */
   everyMs: 10_000,
   perHourMax: 3,
   daemonGoneMs: 30_000,
@@ -21,7 +22,7 @@ export const moveLimits = Object.freeze({
 
 const hourMs = 3_600_000;
 
-/** The lease, as its moves see it. */
+/** The view of a lease that `Moves` needs. */
 export interface MovingHost {
   readonly name: LeaseName;
   readonly desired: LeaseDesired | null;
@@ -36,7 +37,7 @@ export class Moves {
   readonly #host: MovingHost;
   readonly #shared: Shared;
   #dueMs = 0;
-  /** Moves of before say nothing about what runs under it now. */
+  /** The time of the last change to the workload's configuration. Earlier moves do not count toward the limit. */
   #changedMs = -Infinity;
 
   constructor(host: MovingHost, shared: Shared) {
@@ -52,7 +53,7 @@ export class Moves {
     if (this.#isWanted() && turn.authorityMs >= this.#dueMs) this.#move(turn);
   }
 
-  /** This host holds it from now on. */
+  /** Delays the first automatic move after this host acquires the lease. */
   onAcquired(turn: Turn): void {
     this.#dueMs = turn.authorityMs + moveLimits.everyMs;
   }
@@ -71,12 +72,15 @@ export class Moves {
     return this.#failingProbes(desired).length > 0 || this.#goneMs(desired) < foreverMs;
   }
 
-  /** Nothing that runs is hurt by them where nothing runs. */
+  /** Returns the failing probes that affect this lease. A lease without a workload is not affected by any. */
   #failingProbes(desired: LeaseDesired): readonly string[] {
     return desired.gate === null ? [] : (this.#shared.desired?.failingProbes ?? []);
   }
 
-  /** The time since which a daemon is missing here that the lease needs; Infinity: none is missing. */
+  /**
+   * Returns the time since which the daemon has been down, or Infinity if it is running or the lease does not move for
+   * that reason.
+   */
   #goneMs(desired: LeaseDesired): number {
     if (desired.onDaemonDown !== 'move') return Infinity;
     const { daemonAwayMs, daemonGoneMs } = this.#shared;
@@ -94,7 +98,7 @@ export class Moves {
     this.#dueMs = turn.authorityMs + moveLimits.everyMs;
     const sinceMs = Math.max(this.#changedMs, turn.authorityMs - hourMs);
     const moves = ownMoves(this.#host.history.entries).filter(({ atMs }) => atMs > sinceMs);
-    // Where nothing runs a move interrupts nothing.
+    // Leases without a workload are exempt from the limit, because moving them interrupts nothing.
     if (desired.gate !== null && moves.length >= moveLimits.perHourMax) {
       const text = `it moved ${moves.length} times within an hour and stays`;
       turn.event('lease.flapping', 'alarm', this.#host.name, text);

@@ -1,4 +1,4 @@
-/** The end of an attempt at the voters: for what it was made, and whether they granted it. */
+/** The outcome of a proposer's attempt: its purpose, and whether the voters granted it. */
 import type { Owner } from '../model.ts';
 import type { Accept, Reject } from '../wire/messages.ts';
 
@@ -8,19 +8,22 @@ export type Outcome =
   | {
       readonly kind: 'granted';
       readonly purpose: Purpose;
-      /** Every voter of the quorum that promised had this session as its last owner: nobody came between. */
+      /**
+       * True if every voter in the promising quorum had this session as the last owner, so no other host held the lease
+       * in between.
+       */
       readonly isUninterrupted: boolean;
-      /** The last owner, when it is not known to have given up itself; null: nobody has to be fenced. */
+      /** The previous owner if it is not known to have released the lease, or null if no host needs to be fenced. */
       readonly victim: Owner | null;
     }
   | {
       readonly kind: 'failed';
       readonly purpose: Purpose;
       readonly why: Reject['why'] | 'timeout' | 'config' | 'late';
-      /** A further attempt has no chance before this time, as far as the voters said. */
+      /** How long until another attempt can succeed, according to the voters. */
       readonly waitMs: number;
-      /** A voter showed that somebody else owned the lease after us, or does now. */
+      /** Another owner that, according to a voter, holds the lease or held it after this host. */
       readonly other: Owner | null;
-      /** Grants of this attempt may be out: giving them back frees the others. */
+      /** True if some voters may have granted this attempt. Releasing those grants unblocks other candidates. */
       readonly isGrantOut: boolean;
     };

@@ -1,31 +1,34 @@
 /**
- * Which changes of host say that a lease does not come to rest: those that it made because something was wrong with its holder, or
- * another host was better. What operators asked for is none of them, and neither is a first start that failed: that says
- * something about what runs, and each host leaves it alone for a while by itself. Pure.
+ * Identifies the automatic moves in a lease's history, which indicate flapping: those caused by a problem on the holder
+ * or by a better candidate. Moves requested by an operator do not count. Neither do failed first starts, which point to
+ * the workload and already make each host back off. These are pure functions.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeaseHistory } from '../guard-api.ts';
 
-/** Reasons as the history has them. */
+/**
+ * The reasons recorded in the lease history. They are stored, sent to other hosts and matched, so the text must not
+ * change.
+ */
 export const ownReasons = Object.freeze({
   probes: 'failing: ',
   daemon: 'the daemon is gone',
   better: 'a better candidate is there',
-  /** In the history of the host that took the lease. */
+  /** Recorded by the host that took over an expired lease. */
   silent: 'did not renew it',
-  /** In the history of the host that had it. */
+  /** Recorded by the host whose lease expired. */
   late: 'not renewed in time',
 });
 const handedOver = ' handed it over: ';
 
-/** The reason in the history of the host that takes the lease. */
+/** Formats the reason that the target of a handover records in the lease history. */
 export function handedOverBy(from: HostId, why: string): string {
   return `${from}${why === '' ? handedOver.slice(0, -2) : `${handedOver}${why}`}`;
 }
 
 /**
- * The entries with which another host took it, oldest first. A guard that only heard of a move does not know its reason: those
- * two count it that made it.
+ * Returns the history entries for automatic moves to another host, oldest first. Only the two hosts involved in a move
+ * count it, because other guards do not know its reason.
  */
 export function ownMoves<Entry extends Pick<LeaseHistory, 'host' | 'what' | 'why'>>(
   history: readonly Entry[],

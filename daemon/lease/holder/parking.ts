@@ -1,6 +1,7 @@
 /**
- * Keeping a lease through a stop of everything, and going on after it: both by command, answered when a majority of voters has
- * made it durable. While a park is being asked for the lease is held as ever; what comes of it changes the lease, not this.
+ * Implements the park and unpark commands, which keep a lease through a shutdown of all hosts and resume it afterward.
+ * Each replies once a majority of voters has stored the change durably. The lease is held as usual while a park is
+ * pending. The outcome is applied by the lease, not by this module.
  */
 import type { Candidacy } from './candidacy.ts';
 import type { Ballot, Epoch, LeaseName } from '../model.ts';
@@ -10,13 +11,13 @@ import { commandMsMax } from '../shared.ts';
 import type { Shared } from '../shared.ts';
 import type { Turn, Waiting } from '../turn.ts';
 
-/** The lease, as its parks see it. */
+/** The view of a lease that `Parking` needs. */
 export interface ParkingHost {
   readonly name: LeaseName;
   readonly env: string;
   readonly epoch: Epoch;
   readonly isHolding: boolean;
-  /** The session that took the lease last. */
+  /** The session that last acquired the lease. */
   readonly heldBySession: string;
   renewNow(turn: Turn): void;
 }
@@ -28,9 +29,9 @@ export class Parking {
   readonly #candidacy: Candidacy;
   #parking: Waiting | null = null;
   #unparking: Waiting | null = null;
-  /** The ballot of the grant that was held when the next attempt to park was decided on. */
+  /** The ballot that was current when parking was requested. The attempt waits for a renewal to replace it. */
   #before: Ballot | null = null;
-  /** The voters do not just go on: the lease is acquired anew. */
+  /** True if the voters rejected a simple unpark, so the lease must be acquired from scratch. */
   #isUnparkFull = false;
 
   constructor(host: ParkingHost, shared: Shared, proposer: Proposer, candidacy: Candidacy) {
@@ -58,13 +59,16 @@ export class Parking {
     this.#renewFirst(turn);
   }
 
-  /** Nothing is renewed while it is parked, which may take the disks of the voters as long as all of what is held lasts. */
+  /**
+   * Renews the lease before parking it. Renewals are suspended during the attempt, and the voters' disk writes may take
+   * the whole remaining lease time.
+   */
   #renewFirst(turn: Turn): void {
     this.#before = this.#proposer.tenure.ballot;
     this.#host.renewNow(turn);
   }
 
-  /** The time of the next attempt to park; infinite while an answer is awaited. */
+  /** Returns the time of the next attempt to park, or Infinity while a response is pending. */
   nextParkMs(): number {
     return this.#mayPark ? this.#candidacy.dueMs : Infinity;
   }
@@ -111,9 +115,10 @@ export class Parking {
     }
   }
 
-  // ---- What came of it ----------------------------------------------------------------------------------------------------
+  // ---- Outcomes
+  // -----------------------------------------------------------------------------------------------------------
 
-  /** The voters keep it. */
+  /** Replies to the park command once the voters have stored the parked lease. */
   onParked(turn: Turn): void {
     if (this.#parking) turn.reply(this.#parking.id, { isOk: true, epoch: this.#host.epoch });
     this.#parking = null;
@@ -126,7 +131,7 @@ export class Parking {
     this.#renewFirst(turn);
   }
 
-  /** The lease ran out before it was parked. */
+  /** Fails the park command because the lease expired first. */
   onLost(turn: Turn): void {
     if (this.#parking) this.#refusePark('it ran out meanwhile', turn);
   }
@@ -139,7 +144,9 @@ export class Parking {
     if (parking) turn.refuse(parking.id, 'NO_QUORUM', { env: this.#host.env, reason });
   }
 
-  /** The lease is not parked any more: held again, or somebody else's. */
+  /**
+   * Replies to the unpark command once the lease is no longer parked, whether this host or another one now holds it.
+   */
   onUnparked(turn: Turn): void {
     if (this.#unparking) turn.reply(this.#unparking.id, { isOk: true, epoch: this.#host.epoch });
     this.#unparking = null;
@@ -154,7 +161,9 @@ export class Parking {
     }
   }
 
-  /** New voters were forced, which know of no park. */
+  /**
+   * Fails the unpark command after a forced reconfiguration, because the new voters do not know about parked leases.
+   */
   onForcedOut(turn: Turn): void {
     if (!this.#unparking) return;
     const { id } = this.#unparking;
