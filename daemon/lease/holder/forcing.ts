@@ -95,7 +95,7 @@ export class Forcing {
     const waiting = this.#end();
     const { name } = this.#host;
     const holder = other?.host ?? '';
-    const reason = `${holder} has ${why === 'parked' ? 'parked it' : 'it now'}, and was not declared dead`;
+    const reason = `${holder} ${why === 'parked' ? 'has parked it' : 'now holds it'} and was not declared dead`;
     if (waiting) turn.refuse(waiting.id, 'LEASE_BUSY', { name, reason, holder });
   }
 
@@ -115,7 +115,7 @@ export class Forcing {
       return;
     }
     const waiting = this.#end();
-    const reason = `${owner.host} has parked it since`;
+    const reason = `${owner.host} parked it in the meantime`;
     if (waiting) turn.refuse(waiting.id, 'LEASE_BUSY', { name: this.#host.name, reason });
   }
 
@@ -140,8 +140,9 @@ export class Forcing {
     const isRenewed = hint?.state === 'active' && turn.authorityMs < hint.untilMs;
     const holder = isRenewed ? hint.owner.host : this.#renewer;
     if (holder !== null)
-      turn.refuse(id, 'LEASE_BUSY', { name, reason: `${holder} renews it`, holder });
-    else turn.refuse(id, 'NO_QUORUM', { env, reason: 'no majority of voters granted it' });
+      turn.refuse(id, 'LEASE_BUSY', { name, reason: `${holder} is still renewing it`, holder });
+    else
+      turn.refuse(id, 'NO_QUORUM', { env, reason: 'a quorum of voters did not grant the lease' });
   }
 
   #end(): Waiting | null {

@@ -195,7 +195,8 @@ export class Gate {
     this.#follow(turn, wish, epoch, untilMs, isResumable);
     // Thaw last, so that a gate that must close in this same event is never thawed.
     if (this.state === 'opening' && !this.#isAsked) this.#act(turn, 'thaw');
-    if (turn.authorityMs >= this.pauseEndMs()) this.#thawPaused(turn, 'it did not freeze in time');
+    if (turn.authorityMs >= this.pauseEndMs())
+      this.#thawPaused(turn, 'the workload did not freeze in time');
   }
 
   #follow(turn: Turn, wish: GateWish, epoch: Epoch, untilMs: number, isResumable: boolean): void {
@@ -216,7 +217,7 @@ export class Gate {
         this.#alarmKeep(turn);
         return;
       }
-      this.#close(turn, wish === 'open' ? 'authority ends' : 'not held');
+      this.#close(turn, wish === 'open' ? 'the lease is about to expire' : 'the lease is not held');
     }
     this.#towardsEmpty(turn, wish);
   }
@@ -244,7 +245,7 @@ export class Gate {
       if (hadContents) this.#noticeClosed(turn, true);
     } else if (this.state === 'freezing' || this.state === 'opening') {
       // Freezing or thawing failed, so kill the processes instead.
-      this.clear(turn, `the gate answered ${result}`);
+      this.clear(turn, `the gate reported the unexpected state ${result}`);
     } else if (this.state === 'clearing') {
       this.#fail(turn, result);
     }
@@ -255,10 +256,10 @@ export class Gate {
    * Returns null, or the reason for refusing.
    */
   pause(turn: Turn, maxMs: number, id: number): string | null {
-    if (!this.hasGate) return 'nothing runs under it';
+    if (!this.hasGate) return 'it has no workload to pause';
     if (this.state !== 'open') return 'its gate is not open';
-    if (this.#pause !== null) return 'it is paused already';
-    if (turn.authorityMs < this.#pauseAgainMs) return 'it was paused a moment ago';
+    if (this.#pause !== null) return 'its workload is already paused';
+    if (turn.authorityMs < this.#pauseAgainMs) return 'its workload was paused too recently';
     this.#pauseAgainMs = turn.authorityMs + pauseEveryMs(maxMs);
     this.#pause = { id, untilMs: turn.authorityMs + maxMs, stage: 'freezing' };
     this.#act(turn, 'freeze');
@@ -268,7 +269,8 @@ export class Gate {
   /** Ends the pause. Returns true if the workload stayed frozen until now. */
   resumePaused(turn: Turn): boolean {
     const isWhole = this.#pause?.stage === 'frozen' && turn.authorityMs < this.#pause.untilMs;
-    if (this.pauseEndMs() < Infinity) this.#thawPaused(turn, 'it was resumed before it was frozen');
+    if (this.pauseEndMs() < Infinity)
+      this.#thawPaused(turn, 'the workload was resumed before it had frozen');
     return isWhole;
   }
 
@@ -288,7 +290,7 @@ export class Gate {
       pause.id = null;
     } else if (result === 'open' && pause.stage === 'thawing') {
       this.#pause = null;
-    } else this.clear(turn, `the gate answered ${result}`);
+    } else this.clear(turn, `the gate reported the unexpected state ${result}`);
   }
 
   #refusePause(turn: Turn, pause: Pause, reason: string): void {
@@ -330,7 +332,7 @@ export class Gate {
           if (this.state === 'open') this.#noticeOpen(turn);
         } else {
           this.#clearingFor = epoch;
-          this.clear(turn, 'acquired anew');
+          this.clear(turn, 'the lease was reacquired');
         }
         return;
       case 'closed':
@@ -344,12 +346,12 @@ export class Gate {
           this.#open(turn, epoch, untilMs);
         else {
           this.#clearingFor = epoch;
-          this.clear(turn, 'acquired anew');
+          this.clear(turn, 'the lease was reacquired');
         }
         return;
       case 'unknown':
         this.#clearingFor = epoch;
-        this.clear(turn, 'not known what runs inside');
+        this.clear(turn, 'the gate may contain unknown processes');
         return;
       case 'failed':
         this.#retry(turn);
@@ -366,12 +368,12 @@ export class Gate {
       return;
     }
     if (wish === 'empty' && this.state !== 'failed') {
-      this.clear(turn, this.#why || 'not held');
+      this.clear(turn, this.#why || 'the lease is not held');
       return;
     }
     const isOver = this.untilMs > 0 && turn.authorityMs >= this.untilMs - this.profile.killBeforeMs;
     if (this.onLoss === 'stop' && isOver && this.state !== 'failed' && this.state !== 'unknown')
-      this.clear(turn, 'authority ended');
+      this.clear(turn, 'the lease expired');
     this.#fenceIfLate(turn);
   }
 
@@ -383,7 +385,7 @@ export class Gate {
     if (this.isEmpty || this.#isFenced || this.untilMs <= 0) return;
     if (turn.authorityMs < this.#fenceMs()) return;
     if (this.onLoss === 'keep' || (this.onLoss === 'freeze' && this.state !== 'freezing')) return;
-    this.#fenceNow(turn, 'its gate was not empty in time');
+    this.#fenceNow(turn, 'the workload could not be stopped before the lease expired');
   }
 
   /**
@@ -409,13 +411,20 @@ export class Gate {
   #fail(turn: Turn, result: GateResult): void {
     this.state = 'failed';
     this.#retryMs = turn.authorityMs + retryMs;
-    turn.event('lease.gate-failed', 'alarm', this.name, `its gate could not be emptied: ${result}`);
+    turn.event(
+      'lease.gate-failed',
+      'alarm',
+      this.name,
+      `cannot kill the processes in the lease's cgroup: its state is ${result}`,
+    );
     // If the gate was never opened on this host, a kernel panic would stop nothing sooner than the lease's expiry does.
-    if (this.epoch > 0) this.#fenceNow(turn, 'its gate could not be emptied');
+    if (this.epoch > 0)
+      this.#fenceNow(turn, "the processes in the lease's cgroup could not be killed");
   }
 
   #retry(turn: Turn): void {
-    if (turn.authorityMs >= this.#retryMs) this.clear(turn, 'tried again');
+    if (turn.authorityMs >= this.#retryMs)
+      this.clear(turn, 'retrying after a failure to empty the gate');
   }
 
   #open(turn: Turn, epoch: Epoch, untilMs: number): void {
@@ -467,7 +476,7 @@ export class Gate {
       'lease.unsafe-keep',
       'alarm',
       this.name,
-      'authority ended and it runs on, as its onLoss says: another host may run it too',
+      'the lease expired, but the workload keeps running because onLoss is keep: another host may run it at the same time',
     );
   }
 

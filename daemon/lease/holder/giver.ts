@@ -89,7 +89,7 @@ export class Giver {
    * releases the lease.
    */
   giveUp(kind: GivingKind, id: string, why: string, command: number | null, turn: Turn): void {
-    if (this.#giving) this.#abort('something more urgent came up', turn);
+    if (this.#giving) this.#abort('it was interrupted by a release of the lease', turn);
     this.#giving = {
       kind,
       id,
@@ -114,15 +114,19 @@ export class Giver {
     const giving = this.#giving;
     if (!giving) return;
     this.#giving = null;
-    this.#tellAborted(giving, 'the lease ran out', turn);
+    this.#tellAborted(giving, 'the lease expired', turn);
     for (const id of giving.commands)
-      turn.refuse(id, 'LEASE_LOST', { name: this.#host.name, reason: 'it ran out meanwhile' });
+      turn.refuse(id, 'LEASE_LOST', {
+        name: this.#host.name,
+        reason: 'it expired during the operation',
+      });
   }
 
   onStopped(id: string, isStopped: boolean, why: string, turn: Turn): boolean {
     if (this.#giving?.id !== id || this.#giving.step !== 'stopping') return false;
     if (isStopped) this.#toClearing(turn);
-    else if (this.#giving.kind === 'handover') this.#abort(`it could not be stopped: ${why}`, turn);
+    else if (this.#giving.kind === 'handover')
+      this.#abort(`the workload could not be stopped: ${why}`, turn);
     else this.#toClearing(turn);
     return true;
   }
@@ -154,7 +158,7 @@ export class Giver {
     }
     if (turn.authorityMs >= giving.untilMs) {
       if (giving.step === 'stopping' && giving.kind !== 'handover') this.#toClearing(turn);
-      else this.#abort(`it took too long while ${giving.step}`, turn);
+      else this.#abort(`it timed out in the ${giving.step} step`, turn);
       return;
     }
     if (turn.authorityMs < giving.resendMs) return;
@@ -179,7 +183,7 @@ export class Giver {
       !isReady(target) && turn.authorityMs - (giving.heardMs.get(target) ?? 0) >= silentMsMax;
     const silent = giving.targets.filter(isSilent);
     if (silent.length === giving.targets.length) {
-      const why = `no answer from ${silent.join(', ')} for ${silentMsMax / 1000} s (off, cut off, or its guard or daemon hangs)`;
+      const why = `no response from ${silent.join(', ')} for ${silentMsMax / 1000} s (the host is down or unreachable, or its guard or daemon is hung)`;
       this.#abort(why, turn);
       return true;
     }
@@ -243,7 +247,7 @@ export class Giver {
         turn.refuse(id, 'LEASE_TIMED_OUT', {
           name: this.#host.name,
           seconds: handoverLimits.doneMsMax / 1000,
-          reason: 'it was released, and the target has not said that it is active',
+          reason: 'it was released, but the target host has not confirmed that it took over',
         });
     } else if (turn.authorityMs >= awaiting.resendMs) {
       awaiting.resendMs = turn.authorityMs + handoverLimits.resendMs;
@@ -262,7 +266,7 @@ export class Giver {
       else
         turn.refuse(id, 'LEASE_BUSY', {
           name: this.#host.name,
-          reason: `another host took it: ${host}`,
+          reason: `another host acquired it first: ${host}`,
         });
     }
   }
@@ -345,7 +349,7 @@ export class Giver {
       if (giving.ready.length === 0) giving.chooseMs = Infinity;
       return;
     }
-    this.#abort(`${from} cannot take it: ${message.reason}`, turn);
+    this.#abort(`${from} cannot take over the lease: ${message.reason}`, turn);
   }
 
   #send(to: HostId, step: Handover['step'], turn: Turn): void {

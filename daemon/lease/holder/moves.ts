@@ -100,7 +100,7 @@ export class Moves {
     const moves = ownMoves(this.#host.history.entries).filter(({ atMs }) => atMs > sinceMs);
     // Leases without a workload are exempt from the limit, because moving them interrupts nothing.
     if (desired.gate !== null && moves.length >= moveLimits.perHourMax) {
-      const text = `it moved ${moves.length} times within an hour and stays`;
+      const text = `the lease moved ${moves.length} times within an hour, so it will stay on this host for now`;
       turn.event('lease.flapping', 'alarm', this.#host.name, text);
       this.#dueMs = moves.at(-moveLimits.perHourMax)!.atMs + hourMs;
       return;

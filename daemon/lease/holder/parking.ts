@@ -90,9 +90,9 @@ export class Parking {
 
   #settlePark(parking: Waiting, turn: Turn): void {
     const { electorate, session } = this.#shared;
-    if (!this.#host.isHolding) this.#refusePark('it is not held here', turn);
+    if (!this.#host.isHolding) this.#refusePark('this host does not hold the lease', turn);
     else if (turn.authorityMs >= parking.untilMs)
-      this.#refusePark('no majority of voters answers', turn);
+      this.#refusePark('the request to park the lease timed out', turn);
     else if (electorate && this.#mayPark && turn.authorityMs >= this.#candidacy.dueMs)
       this.#proposer.park(electorate, session, turn);
   }
@@ -102,7 +102,7 @@ export class Parking {
     const proposer = this.#proposer;
     if (turn.authorityMs >= unparking.untilMs) {
       this.#unparking = null;
-      const reason = 'it stays parked and runs on';
+      const reason = 'the lease stays parked and its workload keeps running';
       turn.refuse(unparking.id, 'NO_QUORUM', { env: this.#host.env, reason });
     } else if (
       electorate &&
@@ -126,14 +126,14 @@ export class Parking {
 
   onParkFailed(why: string, turn: Turn): void {
     if (this.#parking && turn.authorityMs >= this.#parking.untilMs)
-      this.#refusePark(`the voters answered: ${why}`, turn);
+      this.#refusePark(`the voters did not park the lease (${why})`, turn);
     this.#candidacy.backOff(0, turn.authorityMs);
     this.#renewFirst(turn);
   }
 
   /** Fails the park command because the lease expired first. */
   onLost(turn: Turn): void {
-    if (this.#parking) this.#refusePark('it ran out meanwhile', turn);
+    if (this.#parking) this.#refusePark('the lease expired before it could be parked', turn);
   }
 
   #refusePark(reason: string, turn: Turn): void {
@@ -168,7 +168,7 @@ export class Parking {
     if (!this.#unparking) return;
     const { id } = this.#unparking;
     this.#unparking = null;
-    const reason = 'voters were forced meanwhile';
+    const reason = 'new voters were forced in the meantime';
     turn.refuse(id, 'LEASE_LOST', { name: this.#host.name, reason });
   }
 }
