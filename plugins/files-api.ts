@@ -1,49 +1,52 @@
-/** The parts of a host's desired view that are about rendered files. A leaf, like `api.ts`. */
+/**
+ * The part of a host's desired state that describes rendered configuration files. Like `api.ts`, this file imports only
+ * types.
+ */
 import type { Hash } from '../crdt/ids.ts';
 
 export interface DesiredFile {
   readonly name: string;
   readonly content: { readonly text: string } | { readonly blob: Hash };
-  /** Of content, mode and owner. */
+  /** A hash of the file's content, mode and owner. */
   readonly hash: string;
   readonly mode: number;
-  /** USER or USER:GROUP. */
+  /** The file's owner, as USER or USER:GROUP. */
   readonly owner: string;
-  /** Changes by hand stay until `hash` is another one. */
+  /** If true, manual changes are kept until `hash` changes. */
   readonly isKept: boolean;
 }
 
 export interface MountedFile extends DesiredFile {
-  /** Path in the container; with a slash at its end, of a directory that has the file under its name. */
+  /** The path in the container. A trailing slash means a directory, in which the file appears under its own name. */
   readonly mount: string;
-  /** With `restart` the hash is part of the instance's spec. */
+  /** What happens when the file changes. With `restart`, its hash is part of the instance's spec hash. */
   readonly onChange: 'restart' | 'reload' | 'none';
 }
 
 export interface ContainerFiles {
   readonly files: readonly MountedFile[];
-  /** Of all of them. A container that was given another one is due, although its spec fits. */
+  /** A hash of all the files. A container with a different hash is outdated, even if its spec matches. */
   readonly hash: string;
-  /** A signal such as 'HUP', or a command. */
+  /** How to reload the process: a signal such as 'HUP', or a command. */
   readonly reload: string | readonly string[];
-  /** Why no container can be made on this host, for people; `files` is empty then. */
+  /** Why the files cannot be rendered on this host, which prevents creating the container. `files` is then empty. */
   readonly fault?: string;
 }
 
 export interface InstanceFiles {
-  /** Absent: its service has none. */
+  /** The instance's files. Omitted if its service has none. */
   readonly files?: ContainerFiles;
 }
 
-/** With `fault`, whatever lies under the path stays as it is. */
+/** A file on the host. If `fault` is set, any existing file at the path is left unchanged. */
 export type HostFile = { readonly path: string } & (
   | DesiredFile
   | { readonly name: string; readonly fault: string }
 );
 
 export interface ViewFiles {
-  /** Files of this host's roles. Absent: none. */
+  /** The files for this host's roles. Omitted if there are none. */
   readonly hostFiles?: readonly HostFile[];
-  /** With `hostFiles`: hash of the plan that they are from. */
+  /** The hash of the plan that `hostFiles` came from. */
   readonly hostFilesPlan?: string;
 }

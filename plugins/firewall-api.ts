@@ -1,29 +1,31 @@
-/** The part of a host's desired view that says who may come in. A leaf, like `api.ts`. */
+/**
+ * The part of a host's desired state that defines who may connect to it. Like `api.ts`, this file imports only types.
+ */
 import type { FirewallPolicy, PortRange } from '../crdt/firewall-settings.ts';
 import type { HostId } from '../crdt/ids.ts';
 
 export interface DesiredFirewall {
   readonly policy: FirewallPolicy;
-  /** Where members reach this host. */
+  /** The address at which other cluster members reach this host. */
   readonly advertise: string;
-  /** Of the whole cluster, this host too. Sorted by id. */
+  /** All members of the cluster, including this host, sorted by ID. */
   readonly members: readonly FirewallMember[];
-  /** Lists of hosts that rules name by their place here. The first has all members. */
+  /** Groups of hosts that rules refer to by index. The first group contains all members. */
   readonly groups: readonly (readonly HostId[])[];
-  /** Ports that Trellis has opened on this host. Of two for one port at one address the first counts. */
+  /** The ports that Trellis has opened on this host. If two rules have the same port and address, the first wins. */
   readonly rules: readonly DesiredRule[];
-  /** Addresses to which the names of services lead: they are for this host and its containers alone. */
+  /** The addresses that service names resolve to. Only this host and its containers may use them. */
   readonly serviceAddresses: readonly string[];
-  /** Absent: every container reaches every service. */
+  /** Restrictions on traffic between services. If omitted, every container can reach every service. */
   readonly inside?: DesiredInside;
-  /** Operators' words on other ports of this host, one for each range. They count under `closed`. */
+  /** Operator rules for this host's other ports, one per port range. They apply under the `closed` policy. */
   readonly hostPorts: readonly DesiredHostPort[];
 }
 
 export interface FirewallMember {
   readonly host: HostId;
   readonly name: string;
-  /** By its own word; none: it has not been heard in this run of the daemon. */
+  /** The addresses that the member reports for itself. Empty if it has not been heard from since the daemon started. */
   readonly addresses: readonly string[];
 }
 
@@ -31,17 +33,19 @@ export interface DesiredRule {
   readonly kind: 'number' | 'fixed' | 'site';
   readonly protocol: 'tcp' | 'udp';
   readonly port: number;
-  /** The only address at which it is open. Absent: all of the host. */
+  /** The only address on which the port is open. If omitted, it is open on all of the host's addresses. */
   readonly at?: string;
-  /** Absent: everybody is let in. */
+  /** The hosts and networks that may connect. If omitted, anyone may. */
   readonly from?: { readonly group: number; readonly networks: readonly string[] };
-  /** For people: 'shop/http, for balancers h1, h2'. Never part of a rule's text. */
+  /**
+   * Why the rule exists, for display, such as 'shop/http, for balancers h1, h2'. It is never part of the nftables text.
+   */
   readonly askedBy: string;
 }
 
-/** The caller's end: which containers of this host may reach which service. */
+/** Which containers on this host may reach which service. This is enforced on the caller's host. */
 export interface DesiredInside {
-  /** Services of the instances on this host, by instance. */
+  /** The service of each instance on this host. */
   readonly instances: Readonly<Record<string, string>>;
   readonly callees: readonly DesiredCallee[];
 }
@@ -50,19 +54,22 @@ export interface DesiredCallee {
   readonly service: string;
   readonly portName: string;
   readonly protocol: 'tcp' | 'udp';
-  /** Absent: the number is also its fixed port, which is open as the service says. */
+  /** The cluster-wide port number. Omitted if it is also the service's fixed port, whose access the service defines. */
   readonly number?: number;
-  /** Port inside its containers, and at `address`. */
+  /** The port inside the service's containers, which is also the port at `address`. */
   readonly container: number;
-  /** The service's own. Absent: it has none. */
+  /** The service's dedicated address, if it has one. */
   readonly address?: string;
-  /** Services on this host that may use the port. */
+  /** The services on this host that may connect to the port. */
   readonly callers: readonly string[];
 }
 
 export interface DesiredHostPort extends PortRange {
-  /** True: everybody. False: struck out. */
+  /**
+   * Who may connect: true for anyone, false if the port was closed with `trellis firewall close`, or a list of
+   * networks.
+   */
   readonly from: boolean | readonly string[];
-  /** For people: 'allowed for role web'. */
+  /** Why the rule exists, for display, such as 'allowed for role web'. */
   readonly askedBy: string;
 }

@@ -1,17 +1,23 @@
-/** The kernel's list of TCP connections in a container's network: who listens there, and who is connected. */
+/**
+ * Reads the kernel's TCP socket table for a container's network namespace, to find its listening ports and connected
+ * clients.
+ */
 import { open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-/** The kernel lists those that listen first. */
+/** Reading the start of the table is enough, because the kernel lists listening sockets first. */
 const listBytesMax = 64 << 10;
 
 export interface Listener {
   readonly port: number;
-  /** Reached from inside the container alone. */
+  /** True if the socket is bound to loopback and only reachable from inside the container. */
   readonly isLocal: boolean;
 }
 
-/** Null: nobody can tell, since the process is not seen from here, is another one, or has too many connections. */
+/**
+ * Returns a container's listening sockets. Null if the process is not visible, no longer belongs to the container, or
+ * has too many sockets.
+ */
 export async function listenersOf(
   procDir: string,
   pid: number,
@@ -21,20 +27,22 @@ export async function listenersOf(
   try {
     const [tcp, tcp6] = await Promise.all([
       readList(join(dir, 'net/tcp')),
-      // A kernel without IPv6 has no such file.
+      // This file does not exist on a kernel without IPv6.
       readList(join(dir, 'net/tcp6')).catch(() => ''),
     ]);
-    // Looked at last: a number that was given to another process meanwhile is found out.
+    // Check the cgroup last, to detect a PID that was reused in the meantime.
     const groups = await readFile(join(dir, 'cgroup'), 'utf8');
     if (!groups.includes(containerId) || tcp === null || tcp6 === null) return null;
     return [...listenersIn(tcp), ...listenersIn(tcp6)];
   } catch {
-    // An engine elsewhere, or a program that has just ended.
+    // The engine runs on another machine, or the process has just exited.
     return null;
   }
 }
 
-/** Null: it is longer than what is read of it, and those that listen may go on behind that. */
+/**
+ * Reads the start of a socket table. Returns null if the listening sockets may continue beyond the part that was read.
+ */
 async function readList(path: string): Promise<string | null> {
   const file = await open(path, 'r');
   try {
@@ -51,7 +59,7 @@ async function readList(path: string): Promise<string | null> {
   }
 }
 
-/** A connection stands behind all that listen. */
+/** Whether the table contains a non-listening socket, which means that all listening ones came before it. */
 function hasOthers(buffer: Buffer): boolean {
   return [...entriesOf(buffer.toString('latin1'))].some(({ state }) => state !== listening);
 }
@@ -70,17 +78,20 @@ export function listenersIn(text: string): readonly Listener[] {
     .map(({ address, port }) => ({ port: Number.parseInt(port, 16), isLocal: isLocal(address) }));
 }
 
-/** Each four bytes of an address are written as one number of this machine, the lowest byte last. */
+/**
+ * Whether a hex address from the socket table is a loopback address. Each group of four bytes is printed as a number in
+ * host byte order, so the first octet comes last.
+ */
 function isLocal(address: string): boolean {
   if (address.length === 8) return address.endsWith('7F');
   const isMapped = address.startsWith('0000000000000000FFFF0000');
   return isMapped ? address.endsWith('7F') : address === '00000000000000000000000001000000';
 }
 
-/** Established, and what may still have bytes to send or an answer to give: SYN_RECV, FIN_WAIT1, CLOSE_WAIT, LAST_ACK, CLOSING. */
+/** TCP states in which data may still be sent: ESTABLISHED, SYN_RECV, FIN_WAIT1, CLOSE_WAIT, LAST_ACK and CLOSING. */
 const busyStates: ReadonlySet<string> = new Set(['01', '03', '04', '08', '09', '0B']);
 
-/** Is anybody connected to a port on which a container listens? Null: nobody can tell. */
+/** Whether any client is connected to one of a container's listening ports, or null if that cannot be determined. */
 export async function hasClients(
   procDir: string,
   pid: number,
@@ -98,7 +109,7 @@ export async function hasClients(
   }
 }
 
-/** Reads no further than to the first one: a busy server has a list of megabytes. */
+/** Stops reading at the first client, because a busy server's socket table can be megabytes long. */
 async function hasClientIn(path: string): Promise<boolean> {
   const file = await open(path, 'r');
   try {
@@ -117,7 +128,10 @@ async function hasClientIn(path: string): Promise<boolean> {
   }
 }
 
-/** `ports`: on which somebody listens, by the part of the list before this one. Those of this part are added. */
+/**
+ * Whether this chunk of the socket table contains a client connection. `ports` has the listening ports from earlier
+ * chunks, and this chunk's are added to it.
+ */
 export function findsClient(text: string, ports: Set<string>): boolean {
   for (const { address, port, state } of entriesOf(text)) {
     if (state === listening) ports.add(port);

@@ -1,4 +1,6 @@
-/** Waits until nobody needs a container any more: no rule of this host leads to it, and those who were connected are gone. */
+/**
+ * Waits until a container has drained: no forwarding rule on this host points to it, and its clients have disconnected.
+ */
 import type { PluginContext, PortForwarding } from '../api.ts';
 import type { Observed } from './diff.ts';
 import { type Engine, pause } from './engine.ts';
@@ -10,18 +12,21 @@ const lookMs = 250;
 const procDir = '/proc';
 
 export interface Limits {
-  /** At least so long after the last rule has gone: others learn of it later, and a packet may have been on its way. */
+  /**
+   * The minimum wait after the last rule is removed, because other hosts learn of it later and packets may be in
+   * flight.
+   */
   readonly leastMs: number;
-  /** Rules that still lead there after so long will not change. */
+  /** The longest wait for the forwarding rules to change. After that, they are assumed not to. */
   readonly rulesMsMax: number;
-  /** Connections may last so long after that. */
+  /** How long existing connections may continue after the rules have changed. */
   readonly drainMs: number;
 }
 
 export interface TrafficOptions {
   readonly engine: Engine;
   readonly context: Pick<PluginContext, 'clock'>;
-  /** Null: nobody knows what leads where. */
+  /** Returns the port forwarding provider, or null if the forwarding rules are unknown. */
   readonly forwarding: () => Pick<PortForwarding, 'leadsTo' | 'forgetClosed'> | null;
 }
 
@@ -32,7 +37,9 @@ export class Traffic {
     this.#options = options;
   }
 
-  /** Resolves when the container may end. Rejects with the signal, and as the engine does. */
+  /**
+   * Resolves when the container has drained and may be stopped. Rejects if the signal aborts or an engine call fails.
+   */
   async isGone(container: Observed, limits: Limits, signal: AbortSignal): Promise<void> {
     await this.untilNobodyIsSent(container, limits, signal);
     await this.#untilAlone(container.id, limits.drainMs, signal);
@@ -41,7 +48,7 @@ export class Traffic {
     signal.throwIfAborted();
   }
 
-  /** Resolves when no rule of this host leads to the container any more. Rejects with the signal. */
+  /** Resolves when no forwarding rule on this host points to the container. Rejects if the signal aborts. */
   async untilNobodyIsSent(
     container: Observed,
     { leastMs, rulesMsMax }: Omit<Limits, 'drainMs'>,
@@ -64,7 +71,7 @@ export class Traffic {
     const untilMs = this.#nowMs() + drainMs;
     while (this.#nowMs() < untilMs) {
       const { Pid: pid = 0 } = (await inspected(this.#options.engine, id))?.State ?? {};
-      // Without a process it does not run.
+      // A PID of 0 means that the container is not running.
       if (pid === 0 || (await hasClients(procDir, pid, id)) === false) return;
       await rest(signal);
     }

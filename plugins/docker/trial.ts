@@ -1,9 +1,15 @@
-/** Judges a new container by how it was found, look by look: has it served for long enough, or is it to be given up? Pure. */
+/**
+ * Evaluates a new container from successive readiness checks, and decides whether it has been ready for long enough or
+ * has failed. No side effects.
+ */
 import type { Look } from './serving.ts';
 
-/** Ends of a program after which it is given up. */
+/** The trial fails after the process has exited this many times. */
 const endsMax = 3;
-/** Bad answers in a row with which one that has served is given up, and the least time between two that count. */
+/**
+ * A container that was ready fails after this many consecutive failed checks, which only count if they are at least
+ * `badLookMs` apart.
+ */
 const badLooksMax = 3;
 const badLookMs = 1_000;
 
@@ -12,16 +18,16 @@ export type Verdict = 'starting' | 'watched' | 'serves' | { readonly refusal: st
 export class Trial {
   readonly #watchMs: number;
   readonly #untilMs: number;
-  /** Null: it does not serve now. */
+  /** When the container became ready, or null if it is currently not ready. */
   #sinceMs: number | null = null;
   #hasServed = false;
   #bad = { count: 0, atMs: Number.NEGATIVE_INFINITY };
-  /** Starts that were seen: an engine counts only what it starts again itself. */
+  /** The start times observed so far. The engine only counts the restarts that it performs itself. */
   readonly #starts = new Set<string>();
   #ends = 0;
   #lastEnd = 'its program ends again and again';
 
-  /** `untilMs`: in the clock of `judge`; by then it must serve. */
+  /** `untilMs` is the deadline for becoming ready, on the same clock that is passed to `judge`. */
   constructor({ watchMs, untilMs }: { watchMs: number; untilMs: number }) {
     this.#watchMs = watchMs;
     this.#untilMs = untilMs;
@@ -40,11 +46,11 @@ export class Trial {
     const limitMs = this.#untilMs + (this.#hasServed ? this.#watchMs : 0);
     if (this.#bad.count >= badLooksMax) return { refusal: fault };
     if (nowMs < limitMs) return 'starting';
-    // Between two of its starts nobody answers, and that is not the reason.
+    // Report the last exit if there was one. A failed check between two restarts is only a symptom.
     return { refusal: this.#ends > 0 ? this.#lastEnd : fault };
   }
 
-  /** Returns whether there was another one. */
+  /** Updates the exit count, and returns whether the process has exited again. */
   #countEnds({ startedAt, isRunning, isDone, restarts }: Look): boolean {
     this.#starts.add(startedAt);
     const over = Math.max(this.#starts.size - 1, restarts) + (isRunning || isDone ? 0 : 1);

@@ -1,6 +1,7 @@
 /**
- * Revisions that are tried on this host, and those that did not serve. Kept on disk: a daemon that is started anew carries on with a try,
- * and does not repeat one by itself. A revision is tried again once its instance has been described in another way in between.
+ * Records which revisions are on trial on this host and which have failed. The record is saved to disk, so a restarted
+ * daemon resumes a trial and does not repeat a failed one. A failed revision is only tried again after the instance has
+ * had a different spec in between.
  */
 import { join } from 'node:path';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
@@ -12,21 +13,24 @@ export type Refusal = NonNullable<InstanceFact['refused']>;
 
 interface Try {
   readonly revision: string;
-  /** See `Replacement`. */
+  /** The rollout number. See `Replacement.change`. */
   readonly change?: number;
-  /** Why it did not serve. Absent: it is being tried. */
+  /** Why the revision failed to become ready. Omitted while it is still on trial. */
   readonly reason?: string;
-  /** Of the container that did not serve, and of its files: with other metadata of its host a revision is another try. */
+  /**
+   * The spec and files hashes of the failed container. If the host's metadata changes them, the same revision is tried
+   * again.
+   */
   readonly spec?: string;
   readonly files?: string;
-  /** The instance is still described as it was then. */
+  /** True while the instance's desired revision is still the one that was tried. */
   readonly isCurrent: boolean;
 }
 
 export class Tries {
   readonly #path: string;
   readonly #log: PluginContext['log'];
-  /** The last one of each instance, unless it went well. */
+  /** Each instance's most recent trial, unless it succeeded. */
   readonly #known: Map<string, Try>;
   #writing = Promise.resolve();
 
@@ -37,26 +41,26 @@ export class Tries {
     this.#known = new Map(Object.entries(tries ?? {}));
   }
 
-  /** Revision of an instance that was tried last and did not serve; null: none. */
+  /** Returns the instance's last revision that failed its trial, or null if there is none. */
   refusalOf(instance: string): Refusal | null {
     const { revision = '', reason, change } = this.#known.get(instance) ?? {};
     if (reason === undefined) return null;
     return { revision, reason, ...(change === undefined ? {} : { change }) };
   }
 
-  /** Has the instance been tried as it is described now, and did not serve? */
+  /** Whether the instance's current spec has already failed a trial. */
   isRefused(instance: DesiredInstance): boolean {
     return this.#currentOf(instance)?.reason !== undefined;
   }
 
-  /** Was the container with these labels made from what was tried last and did not serve? */
+  /** Whether the container with these labels was created from the last failed revision. */
   isOfRefused(labels: Readonly<Record<string, string>>): boolean {
     const { reason, revision, spec } = this.#known.get(labels[label.instance] ?? '') ?? {};
     if (reason === undefined || (spec !== undefined && spec !== labels[label.spec])) return false;
     return (labels[label.revision] ?? labels[label.spec]) === revision;
   }
 
-  /** Is the instance being tried as it is described now, in the place of the container before it? */
+  /** Whether the instance's current spec is on trial in place of its previous container. */
   isOn(instance: DesiredInstance): boolean {
     const current = this.#currentOf(instance);
     return current !== null && current.reason === undefined;
@@ -67,7 +71,7 @@ export class Tries {
     return known?.isCurrent === true && isSameTry(known, tryOf(instance)) ? known : null;
   }
 
-  /** Takes in how instances are described now. */
+  /** Updates the records from the instances' current specs. */
   follow(instances: readonly DesiredInstance[]): void {
     const wanted = new Map(instances.map((one) => [one.instance, one]));
     let isNews = false;
@@ -84,7 +88,10 @@ export class Tries {
     if (isNews) void this.#write();
   }
 
-  /** Call before the container of another revision is touched. Resolves when it is on disk, or could not be written. */
+  /**
+   * Records the start of a trial. Call this before touching the previous revision's container. Resolves when the write
+   * has finished or failed.
+   */
   async begin(instance: DesiredInstance): Promise<void> {
     this.#known.set(instance.instance, { ...tryOf(instance), isCurrent: true });
     await this.#write();
@@ -101,12 +108,12 @@ export class Tries {
     await this.#write();
   }
 
-  /** The try went well, or is over for another reason. */
+  /** Removes the record of a trial that succeeded or was canceled. */
   async forget({ instance }: DesiredInstance): Promise<void> {
     if (this.#known.delete(instance)) await this.#write();
   }
 
-  /** One after the other, so that the newest is what stays. */
+  /** Saves the records. Writes run in order, so the newest state wins. */
   #write(): Promise<void> {
     this.#writing = this.#writing
       .then(() =>

@@ -1,9 +1,10 @@
 /**
- * Decides whose turn it is to start. Containers wait for others of their project before they run for the first time; one whose
- * program has ended for good is not started again. At a takeover or a boot everything else starts at once, and what is too early tries again.
+ * Decides when containers may start. Before its first run, a container waits for its dependencies in the project, and
+ * one that has finished permanently is not restarted. After a failover or a boot, everything else starts at once and
+ * retries if it was too early.
  *
- * A job that runs only once (`restart: never`, or others wait for it to be done) is known by its work, wherever that was done: it
- * runs again when its service changes, and not for a boot or on another host.
+ * A run-once job (`restart: never`, or one that others wait on to finish) is identified by its spec hash, on whichever
+ * host it ran. It runs again when its service changes, but not after a boot or on another host.
  */
 import { uptime } from 'node:os';
 import { join } from 'node:path';
@@ -16,23 +17,26 @@ import type { PastJob } from './past-jobs.ts';
 
 type View = Pick<DesiredView, 'instances' | 'storage'>;
 
-/** Under which lease it ran, or since which boot, and from which description. */
+/** Identifies a run by its spec hash and its lease epoch or boot. */
 interface Run {
   readonly spec: string;
   readonly run: string;
 }
 
-/** Absent: of a job that may run again, or of an earlier release. */
+/** A finished run. The job fields are missing for a job that may run again, and in records of earlier releases. */
 type Past = Run & Partial<PastJob>;
 
 export class Turns {
   readonly #context: PluginContext;
   readonly #path: string;
   readonly #factOf: (instance: string) => InstanceFact | null;
-  /** Ended for good, by instance. Kept on disk: a daemon that is started anew must not run a job again. */
+  /**
+   * The instances that have finished permanently. This is saved to disk, so that a restarted daemon does not run a job
+   * again.
+   */
   readonly #over: Map<string, Past>;
   #writing = Promise.resolve();
-  /** Ends with an error in this run, by instance: when each was. */
+  /** The times of each instance's failed exits under its current lease epoch or boot. */
   readonly #errors = new Map<string, Run & { readonly atMs: Set<number> }>();
 
   constructor(parts: {
@@ -46,7 +50,10 @@ export class Turns {
     this.#over = new Map(Object.entries((known ?? {}) as Record<string, Past>));
   }
 
-  /** Reason why an instance waits, for people; null: none. `container`: its own; null: there is none yet. */
+  /**
+   * Returns what an instance is waiting for, or null if nothing. `container` is the instance's container, or null if it
+   * has none yet.
+   */
   waitsFor(
     instance: DesiredInstance,
     container: Pick<Observed, 'state'> | null,
@@ -62,8 +69,8 @@ export class Turns {
   }
 
   /**
-   * Has its program ended for good? `run`: of the lease that it was started under; null: it has not run under that one. Undefined:
-   * it has ended, and how is not known yet.
+   * Whether an instance has finished permanently, or undefined if it has exited and the result is not known yet. `run`
+   * is the lease epoch that it was started under, or null if it has not run under the current one.
    */
   isOver(instance: DesiredInstance, run: string | null, view: View): boolean | undefined {
     const { whenEnded, spec } = instance;
@@ -71,7 +78,7 @@ export class Turns {
     if (this.endOf(instance, view) !== null) return true;
     const end = this.#factOf(instance.instance)?.lastEnd;
     if (run !== null && this.hasEndedIn(run, instance)) {
-      // An earlier release did not say which work it was.
+      // Record it again, because earlier releases did not store the job's hash.
       if (end !== undefined) this.#remember(instance, { spec, run }, { end, view });
       return true;
     }
@@ -85,7 +92,10 @@ export class Turns {
     return isOver;
   }
 
-  /** How a job has ended that is not to run again, here or where its project was before. Null: it is to run. */
+  /**
+   * Returns the result of a run-once job, from this host or the project's previous host. Null if the job still has to
+   * run.
+   */
   endOf(instance: DesiredInstance, view: View): InstanceEnd | null {
     const { instance: name, work, endedElsewhere } = instance;
     if (work === undefined || !isOnce(instance, view)) return null;
@@ -93,7 +103,7 @@ export class Turns {
     const past = storage === null ? this.#over.get(name) : pastJobs(storage)[name];
     if (past?.work === work && past.end !== undefined) return past.end;
     if (storage !== null || endedElsewhere === undefined) return null;
-    // The other host tells of it no more once its container is gone.
+    // Save the result, because the other host stops reporting it once its container is removed.
     this.#remember(
       instance,
       { spec: instance.spec, run: 'elsewhere' },
@@ -102,19 +112,22 @@ export class Turns {
     return endedElsewhere;
   }
 
-  /** Is it known to have ended for good under this lease, or since this boot? */
+  /** Whether the instance is known to have finished permanently under this lease epoch, or since this boot. */
   hasEndedIn(run: string, { instance, spec }: DesiredInstance): boolean {
     const known = this.#over.get(instance);
     return known?.spec === spec && known.run === run;
   }
 
-  /** Is it known to have ended for good, as it is described now? */
+  /** Whether the instance is known to have finished permanently with its current spec. */
   hasEnded(instance: DesiredInstance, view: View): boolean {
     const isKnown = this.#over.get(instance.instance)?.spec === instance.spec;
     return isKnown || this.endOf(instance, view) !== null;
   }
 
-  /** The project has moved before a job that the instance waits for has ended even once: the instance has never run either, and waits on. */
+  /**
+   * Whether the project moved here before a job that this instance waits for had ever finished. The instance has then
+   * never run either, and must keep waiting.
+   */
   isBeforeItsJobs(instance: DesiredInstance, view: View): boolean {
     const storage = travellingStorage(instance, view);
     const jobs = Object.entries(instance.waitFor ?? {}).filter(
@@ -128,7 +141,7 @@ export class Turns {
     );
   }
 
-  /** The same for one that needs no lease: it ended since the host was booted. */
+  /** Like `isOver`, for an instance without a lease: whether it has finished permanently since the host booted. */
   isOverHere(
     instance: DesiredInstance,
     container: Pick<Observed, 'state'> | null,
@@ -166,12 +179,12 @@ export class Turns {
     this.#write(() => writeFileAtomic(this.#path, JSON.stringify(Object.fromEntries(this.#over))));
   }
 
-  /** All that was to be kept is, or could not be. */
+  /** Resolves when all queued writes have finished or failed. */
   written(): Promise<void> {
     return this.#writing;
   }
 
-  /** One after the other, so that the newest is what stays. */
+  /** Queues a write. Writes run in order, so the newest state wins. */
   #write(write: () => Promise<void>): void {
     this.#writing = this.#writing
       .then(write)
@@ -181,19 +194,19 @@ export class Turns {
   }
 }
 
-/** By what its file says, or because others were started on the word that it is done. */
+/** Whether a job runs only once, either by its restart policy or because other services wait for it to finish. */
 function isOnce({ service, whenEnded }: DesiredInstance, { instances }: View): boolean {
   if (whenEnded === undefined) return false;
   return whenEnded === 'never' || instances.some(({ waitFor }) => waitFor?.[service] === 'done');
 }
 
-/** One that was waited for as healthy may be a job that is done already. */
+/** Whether a dependency has reached the required state. A finished job also satisfies a wait for 'healthy'. */
 function isSoFar(
   fact: InstanceFact | null,
   { spec }: Pick<DesiredInstance, 'spec'>,
   progress: string,
 ): boolean {
-  // The container that the fact describes may be on its way out: a former migration says nothing of the one that is to come.
+  // Ignore an outdated container. A previous migration says nothing about the upcoming one.
   if (fact?.spec !== spec) return false;
   const isDone = fact.state === 'exited' && fact.lastEnd?.exitCode === 0;
   if (progress === 'done') return isDone;
@@ -201,7 +214,7 @@ function isSoFar(
   return progress === 'started' || fact.health === 'healthy' || fact.health === 'none';
 }
 
-/** 'on-error:3' is started again three times. */
+/** Returns the restart limit of a policy. For example, 'on-error:3' restarts three times. */
 function errorsMaxOf(whenEnded: string): number {
   const [, times] = whenEnded.split(':');
   return times === undefined ? Number.POSITIVE_INFINITY : Number(times);

@@ -1,4 +1,4 @@
-/** Networks of this host that a new one must not overlap. */
+/** Lists the subnets in use on this host, which a new network must not overlap. */
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import type { Engine } from './engine.ts';
@@ -19,7 +19,10 @@ async function networks(engine: Engine): Promise<Subnet[]> {
   );
 }
 
-/** Routes of this network namespace; /proc is there on every Linux, and elsewhere there is nothing to collide with. */
+/**
+ * Returns the routes of this network namespace. Every Linux system has /proc, and elsewhere there is nothing to overlap
+ * with.
+ */
 async function routes(): Promise<Subnet[]> {
   try {
     return parseRoutes(await readFile('/proc/net/route', 'utf8'));

@@ -1,10 +1,10 @@
 /**
- * Does a volume hold anything that its image did not put there? Work whose volumes hold nothing may begin on any host; all other
- * work has its data here.
+ * Detects whether a volume contains data that did not come from its image. A service whose volumes have no such data
+ * can start on any host; otherwise it is tied to this one.
  *
- * The engine fills an empty volume with what the image has at that place when it makes a container. What lies there before that
- * container is started is remembered, so that a later look tells whether a program has written since. What cannot be looked
- * into counts as data.
+ * The engine fills an empty volume from the image when it creates a container. That content is recorded before the
+ * container starts, so a later scan can tell whether anything has been written since. An unreadable volume counts as
+ * having data.
  */
 import { createHash } from 'node:crypto';
 import { lstat, readdir } from 'node:fs/promises';
@@ -13,15 +13,18 @@ import type { PluginContext } from '../api.ts';
 import { reasonOf } from './errors.ts';
 import { readJson, writeFileAtomic } from './files.ts';
 
-/** Files and directories of one volume that are looked at. More than that, no image brings along. */
+/** The maximum number of files and directories scanned per volume. No image provides more than this. */
 const entriesMax = 5_000;
-/** Volumes whose beginnings are remembered; the oldest are forgotten first, and count as data. */
+/**
+ * The maximum number of volumes whose initial content is recorded. The oldest records are dropped first, and those
+ * volumes count as having data.
+ */
 const beginningsMax = 1_000;
 
-/** Directories alone hold nothing. */
+/** A fingerprint of a volume's files. Empty directories do not count as content. */
 interface Content {
   readonly files: number;
-  /** Of names, sizes and times. */
+  /** A hash of the files' names, sizes and modification times. */
   readonly hash: string;
 }
 
@@ -30,11 +33,11 @@ const nothing: Content = { files: 0, hash: createHash('sha256').digest('hex') };
 export class VolumeData {
   readonly #log: PluginContext['log'];
   readonly #file: string;
-  /** Content that the image put there, by name of the volume. */
+  /** The initial content that the image provided, by volume name. */
   readonly #beginnings: Map<string, Content>;
-  /** Empty when their container was about to be made. */
+  /** Volumes that were empty just before their container was created. */
   readonly #empty = new Set<string>();
-  /** Known to hold data: that is not asked again. */
+  /** Volumes that are known to contain data and are not scanned again. */
   readonly #full = new Set<string>();
 
   constructor({ log, stateDir }: Pick<PluginContext, 'log' | 'stateDir'>) {
@@ -43,7 +46,7 @@ export class VolumeData {
     this.#beginnings = readBeginnings(readJson(this.#file));
   }
 
-  /** A container with it is about to be made. `directory` null: the volume is not there yet. */
+  /** Call this before creating a container with the volume. `directory` is null if the volume does not exist yet. */
   async expect(name: string, directory: string | null): Promise<void> {
     const isEmpty = directory === null || (await this.#contentOf(directory, 0)) !== null;
     if (!isEmpty) return;
@@ -55,7 +58,7 @@ export class VolumeData {
     return this.#empty.has(name);
   }
 
-  /** The container is made, and has not been started. */
+  /** Records a volume's initial content. Call this after the container is created and before it starts. */
   async begin(name: string, directory: string): Promise<void> {
     this.#empty.delete(name);
     const content = await this.#contentOf(directory, entriesMax);
@@ -77,7 +80,7 @@ export class VolumeData {
     return true;
   }
 
-  /** Call when volumes were deleted: one of the same name begins anew. */
+  /** Call this after deleting volumes, so that a new volume with the same name starts fresh. */
   forget(names: readonly string[]): void {
     for (const name of names) {
       this.#full.delete(name);
@@ -85,7 +88,7 @@ export class VolumeData {
     }
   }
 
-  /** Null: it has more files than that, or cannot be looked into. */
+  /** Fingerprints a directory. Returns null if it has more than `filesMax` files or cannot be read. */
   async #contentOf(directory: string, filesMax: number): Promise<Content | null> {
     try {
       return await contentOf(directory, filesMax);

@@ -1,10 +1,11 @@
-/** Where in a service's storage the directories lie that its image declares as data. Pure. */
+/** Maps the volumes that an image declares to directories in the service's storage. No side effects. */
 import { posix } from 'node:path';
 import type { DesiredInstance, DesiredMount } from '../api.ts';
 
 /**
- * Places the volumes that an image declares. A volume below a mounted storage belongs to that storage; the others go into the
- * storage's part for such directories, if it has one. Volumes that are left stay with the engine: see `volumes.ts`.
+ * Returns storage mounts for an image's declared volumes. A volume below a mounted storage goes into that storage, and
+ * the others go into the storage's directory for image volumes, if it has one. The engine manages any that remain (see
+ * `volumes.ts`).
  */
 export function volumeParts(
   instance: Pick<DesiredInstance, 'mounts' | 'imageVolumes' | 'settings'>,
@@ -32,7 +33,7 @@ export function volumeParts(
   });
 }
 
-/** Declared paths as the engine compares them, without those that something is mounted on. */
+/** Normalizes the declared paths as the engine does, and drops those that already have a mount. */
 export function freePaths(declared: readonly string[], taken: readonly string[]): string[] {
   const plain = (path: string): string => posix.resolve('/', path);
   const mounted = new Set(taken.map(plain));

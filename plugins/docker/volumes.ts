@@ -1,12 +1,12 @@
 /**
- * Volumes of images: directories that an image declares as data and that lie in no storage.
+ * Manages the Docker volumes for an image's VOLUME paths that are not in any storage.
  *
- * Left alone, an engine makes a new one, without a name, for each container, and nobody finds the old one again. Here each has
- * a name that follows from its instance and its place inside, so that whatever container an instance gets next has the same
- * data. Nothing but `trellis volume rm` ever deletes one.
+ * By default, the engine creates a new anonymous volume for each container, and the old one is never found again.
+ * Trellis names each volume after its instance and mount path, so the instance's next container gets the same data.
+ * Only `trellis volume rm` deletes a volume.
  *
- * Containers of the first release have volumes without a name. They are remembered as soon as such a container is seen, and
- * handed on to its successors.
+ * Containers from the first release have anonymous volumes. These are recorded as soon as such a container is seen, and
+ * passed on to its successors.
  */
 import { createHash } from 'node:crypto';
 import { readdir } from 'node:fs/promises';
@@ -28,13 +28,16 @@ import { type Self, containerNameOf, isOurs, label } from './labels.ts';
 import { VolumeData } from './volume-data.ts';
 import { freePaths } from './volume-parts.ts';
 
-/** In the fact, which has other things to tell. */
+/** The maximum number of volumes in the status fact, whose size is limited. */
 const listedMax = 250;
 const nameCharsMax = 200;
 const declaredMax = 1_000;
-/** The engine adds up the files of all volumes for their sizes. */
+/** Getting sizes is slow, because the engine adds up the files of all volumes. */
 const sizesTimeoutMs = 20_000;
-/** Between two looks into volumes that hold nothing yet: what is written there binds work to this host. Longer where a look takes long. */
+/**
+ * The minimum interval between scans of volumes that have no data yet. Data ties a service to this host, so it must be
+ * noticed quickly. The interval grows if a scan is slow.
+ */
 const dataLookMsMin = 2_000;
 const dataLookShare = 50;
 
@@ -43,17 +46,17 @@ export class Volumes {
   readonly #self: Self;
   readonly #env: string;
   readonly #file: string;
-  /** Volumes without a name of ours, newest first: of two for one place the first is in use. */
+  /** Adopted anonymous volumes, newest first. If two have the same instance and path, the first is used. */
   #adopted: readonly Adopted[];
-  /** Null: never looked at. */
+  /** The volumes found by the last scan, or null before the first one. */
   #facts: readonly VolumeFact[] | null = null;
   readonly #data: VolumeData;
   readonly #context: PluginContext;
-  /** Where the engine keeps them, by name, as last looked at. */
+  /** Each volume's directory on the host, as of the last scan. */
   #directories: ReadonlyMap<string, string> = new Map();
-  /** One was made since the last look. */
+  /** True if a volume was created since the last scan. */
   #isNews = false;
-  /** Paths, by the id of an image, which never changes. */
+  /** Caches the declared volume paths by image ID, since images are immutable. */
   readonly #declared = new Map<string, readonly string[]>();
 
   constructor(parts: { engine: Engine; context: PluginContext }) {
@@ -66,12 +69,12 @@ export class Volumes {
     this.#adopted = readAdopted(readJson(this.#file));
   }
 
-  /** As last looked at; null: never. */
+  /** Returns the volumes found by the last scan, or null before the first one. */
   facts(): readonly VolumeFact[] | null {
     return this.#facts;
   }
 
-  /** Calls back when one that held nothing holds data. Returns what ends it. */
+  /** Calls `onChange` when a volume that had no data gets some. Returns a function that stops watching. */
   watchData(onChange: () => void): () => void {
     const { clock, log } = this.#context;
     let timer: NodeJS.Timeout | null = null;
@@ -119,7 +122,7 @@ export class Volumes {
     return { ...volume, hasData };
   }
 
-  /** Resolves once every volume without a name that a container of ours has is remembered on disk. */
+  /** Records the anonymous volumes of Trellis containers, and resolves once they are saved to disk. */
   async adopt(containers: readonly Observed[]): Promise<void> {
     const known = new Set(this.#adopted.map(({ name }) => name));
     const found = containers
@@ -128,7 +131,7 @@ export class Volumes {
     if (found.length > 0) await this.#remember([...found, ...this.#adopted]);
   }
 
-  /** With a mount for each path that the image declares as data and that has none yet. */
+  /** Adds a volume mount for each path that the image declares and that has no mount yet. */
   async complete(
     instance: DesiredInstance,
     options: ContainerCreateOptions,
@@ -143,7 +146,10 @@ export class Volumes {
     return { ...options, HostConfig: { ...host, Mounts: [...(host.Mounts ?? []), ...own] } };
   }
 
-  /** After a container was made as `complete` says, and before it is started: what is in its volumes now, its image put there. */
+  /**
+   * Records the initial content that the image put in new volumes. Call this after creating a container from `complete`
+   * and before starting it.
+   */
   async filled({ HostConfig: host = {} }: ContainerCreateOptions): Promise<void> {
     const names = (host.Mounts ?? []).map(({ Source }) => Source);
     for (const name of names.filter((one) => this.#data.isExpected(one))) {
@@ -154,8 +160,8 @@ export class Volumes {
   }
 
   /**
-   * The directory on this host with what an instance had at a place inside before that became part of a storage. Null: there is
-   * none, or it is empty.
+   * Returns the host directory with an instance's data from before this path was moved into a storage. Null if there is
+   * none or it is empty.
    */
   async directoryOf(instance: string, path: string): Promise<string | null> {
     const volume = await this.#inspect(await this.#nameOf(instance, path));
@@ -163,7 +169,7 @@ export class Volumes {
     return (await readdir(volume.Mountpoint)).length === 0 ? null : volume.Mountpoint;
   }
 
-  /** Paths that an image declares as data. */
+  /** Returns the VOLUME paths that an image declares. */
   async declaredBy(imageId: string): Promise<readonly string[]> {
     const known = this.#declared.get(imageId);
     if (known !== undefined) return known;
@@ -186,7 +192,7 @@ export class Volumes {
         Source: await this.#nameOf(instance.instance, path),
         Target: path,
         VolumeOptions: {
-          // An empty one begins with what the image has there, owner and mode included.
+          // Let Docker initialize an empty volume from the image, including owner and mode.
           NoCopy: false,
           Labels: {
             [label.cluster]: this.#self.clusterId,
@@ -203,7 +209,7 @@ export class Volumes {
     );
   }
 
-  /** Looks which there are, for the fact. Rejects as the engine does. */
+  /** Scans the volumes for the status fact. Rejects if an engine call fails. */
   async look(): Promise<void> {
     this.#isNews = false;
     const all = await this.#all();
@@ -211,21 +217,24 @@ export class Volumes {
     const facts: VolumeFact[] = [];
     for (const volume of all)
       facts.push({ ...(await this.#withData(volume)), isUsed: !unused.has(volume.name) });
-    // Of too many those without data are left out first.
+    // If there are too many volumes, those without data are omitted first.
     this.#facts = facts
       .toSorted((a, b) => Number(b.hasData) - Number(a.hasData) || (a.name < b.name ? -1 : 1))
       .slice(0, listedMax)
       .toSorted((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  /** With sizes, which takes the engine a while where there is much. */
+  /** Lists the volumes with their sizes, which can be slow if they contain many files. */
   async details(): Promise<VolumeDetails[]> {
     await this.look();
     const sizes = await this.#sizes();
     return (this.#facts ?? []).map((fact) => ({ ...fact, bytes: sizes.get(fact.name) ?? null }));
   }
 
-  /** Deletes one with all that is in it. Rejects NOT_FOUND for what is not ours, CONFLICT while a container has it. */
+  /**
+   * Deletes a volume and its contents. Rejects with NOT_FOUND if Trellis does not manage it, or with CONFLICT while a
+   * container uses it.
+   */
   async remove(name: string): Promise<void> {
     if (!(await this.#all()).some((volume) => volume.name === name)) {
       const details = { kind: 'volume', name, list: 'trellis volume ls' };
@@ -251,13 +260,13 @@ export class Volumes {
 
   async #nameOf(instance: string, path: string): Promise<string> {
     const adopted = this.#adopted.find((one) => one.instance === instance && one.path === path);
-    // Somebody's clean-up may have taken it: volumes without a name are its first victims.
+    // Check that an adopted volume still exists, because a prune removes anonymous volumes first.
     return adopted !== undefined && (await this.#inspect(adopted.name)) !== null
       ? adopted.name
       : volumeNameOf(this.#self, instance, path);
   }
 
-  /** Null: there is none. */
+  /** Inspects a volume, or returns null if it does not exist. */
   async #inspect(name: string): Promise<VolumeInspectInfo | null> {
     try {
       return await this.#engine.call(`inspect volume ${name}`, (signal) =>
@@ -296,7 +305,7 @@ export class Volumes {
 
   async #list(filters: Readonly<Record<string, readonly string[]>>): Promise<VolumeInspectInfo[]> {
     const { Volumes: volumes } = await this.#engine.call('list volumes', (signal) =>
-      // The client hands on text as it is, and the published type wants that of an older engine.
+      // Pass the filters as JSON text, which dockerode sends unchanged. Its published type matches an older engine.
       this.#engine.docker.listVolumes({
         filters: JSON.stringify(filters),
         abortSignal: signal,
@@ -327,7 +336,7 @@ export class Volumes {
   }
 }
 
-/** Paths for which the engine would make a volume without a name. */
+/** Returns the paths for which the engine would create an anonymous volume. */
 function unmounted(declared: readonly string[], host: HostConfig): string[] {
   return freePaths(declared, [
     ...(host.Mounts ?? []).map(({ Target }) => Target),
@@ -338,7 +347,10 @@ function unmounted(declared: readonly string[], host: HostConfig): string[] {
 
 type Adopted = Omit<VolumeFact, 'isUsed' | 'hasData'>;
 
-/** Readable in `docker volume ls`; a path that does not fit into a name is told apart by its hash. */
+/**
+ * Builds a volume name that is readable in `docker volume ls`. A path that does not fit in a name gets a hash suffix to
+ * keep it unique.
+ */
 export function volumeNameOf(self: Self, instance: string, path: string): string {
   const plain = path.slice(1).replaceAll('/', '.');
   const isPlain = /^(\/[A-Za-z0-9_-]+)+$/.test(path);
@@ -348,7 +360,10 @@ export function volumeNameOf(self: Self, instance: string, path: string): string
   return `${name.replaceAll(/[^A-Za-z0-9_.-]/g, '_').slice(0, nameCharsMax)}.${hash}`;
 }
 
-/** Of a container that somebody renamed or copied, volumes are that person's. */
+/**
+ * Returns a Trellis container's anonymous volumes. Those of a renamed or copied container belong to the user and are
+ * ignored.
+ */
 function anonymousOf({ names, labels, volumes }: Observed, self: Self): Adopted[] {
   const instance = labels[label.instance] ?? '';
   if (!isOurs(labels, self) || !names.includes(containerNameOf(self, instance))) return [];

@@ -1,4 +1,7 @@
-/** Decides which of this host's containers are asked for their health, and where: those that run, and whose gate is open. */
+/**
+ * Decides which of this host's containers are health-checked, and at which address. Only running containers are
+ * checked, and none behind a closed cgroup gate.
+ */
 import type { DesiredInstance, PluginContext } from '../api.ts';
 import type { Descriptions } from './descriptions.ts';
 import type { Engine } from './engine.ts';
@@ -11,7 +14,7 @@ import { besideOf } from './places.ts';
 import type { Seen } from './seen.ts';
 import type { SeenContainers } from './seen-containers.ts';
 
-/** At which a program in the network of its host answers those who look after it. */
+/** The address for checking a container that uses the host's network. */
 const loopback = '127.0.0.1';
 
 export class WatchedHealth {
@@ -48,8 +51,8 @@ export class WatchedHealth {
   }
 
   /**
-   * `desired`: the description of an instance; undefined: it is wanted no more. Targets go by container, so that one which takes over
-   * from another keeps what is known of it.
+   * Updates the set of checked containers. `desired` returns an instance's spec, or undefined if it is no longer
+   * desired. Probes are keyed by container, so a new container keeps its health status when it takes over.
    */
   watch(desired: (instance: string) => DesiredInstance | undefined): void {
     const targets = new Map<string, Target>();
@@ -61,7 +64,7 @@ export class WatchedHealth {
       const address = seen.isOnHostNetwork ? loopback : this.#seen.addressOf(seen);
       if (
         instance === undefined ||
-        // Nobody is sent there any more.
+        // A draining container receives no new traffic.
         beside === 'old' ||
         !seen.isRunning ||
         address === null ||
@@ -84,7 +87,7 @@ export class WatchedHealth {
     this.listeners.watch(programs);
   }
 
-  /** Null: its gate has closed meanwhile, or it is gone. */
+  /** Returns a container's main process, or null if its cgroup gate has closed or it is gone. */
   async #processOf(id: string): Promise<Process | null> {
     const labels = this.#seen.get(id)?.labels;
     if (labels === undefined || this.#seen.isGateClosed(labels)) return null;
@@ -106,7 +109,7 @@ export class WatchedHealth {
   }
 }
 
-/** Null: the engine makes the check, or there is none. */
+/** Returns the probe target for a container, or null if the engine runs its health check or it has none. */
 export function targetOf(
   {
     health: check,

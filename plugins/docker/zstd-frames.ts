@@ -1,17 +1,18 @@
 /**
- * Unpacks zstd data of any number of frames. Node's decoder ends after the first one, and layers that can be fetched in parts
- * (zstd:chunked) have a frame for each file. So the input is cut where frames end, and each gets a decoder of its own.
+ * Decompresses zstd data with any number of frames. Node's decoder stops after the first frame, but zstd:chunked layers
+ * have one per file. So the input is split at frame boundaries, and each frame gets its own decoder.
  *
- * Source: RFC 8878, section 3.1: a frame tells its length only by its blocks, each of which begins with its size.
+ * See RFC 8878, section 3.1: a frame's length can only be found by walking its blocks, each of which starts with its
+ * size.
  */
 import { Readable, pipeline } from 'node:stream';
 import { createZstdDecompress } from 'node:zlib';
 
-/** As read from the first four bytes, little-endian. */
+/** Frame magic numbers, read from the first four bytes as little-endian. */
 const frameMagic = 0xfd2fb528;
 const skippableMagic = 0x184d2a50;
 
-/** Rejects when the input is no zstd, or ends in the middle of a frame. */
+/** Decompresses a stream. Rejects if the input is not zstd or ends in the middle of a frame. */
 export async function* unpackZstd(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const input = new Input(bytes);
   while (await input.hasMore()) {
@@ -21,7 +22,7 @@ export async function* unpackZstd(bytes: AsyncIterable<Uint8Array>): AsyncGenera
       continue;
     }
     if (magic.readUInt32LE() !== frameMagic) throw new Error('the data is no zstd');
-    // An error of either end reaches the reader of the decoder.
+    // The callback can ignore errors, because they also reach the reader of the decoder.
     yield* pipeline(Readable.from(frame(magic, input)), createZstdDecompress(), () => undefined);
   }
 }
@@ -37,14 +38,14 @@ async function* frame(magic: Buffer, input: Input): AsyncGenerator<Uint8Array> {
     yield block;
     const header = block.readUIntLE(0, 3);
     isLast = (header & 1) === 1;
-    // Of a run of equal bytes there is only one, whatever the size.
+    // An RLE block stores a single byte, regardless of its size field.
     const isRun = ((header >> 1) & 3) === 1;
     yield* input.pass(isRun ? 1 : header >> 3);
   }
   if (hasChecksum) yield await input.take(4);
 }
 
-/** `headerBytes`: of the header, without the descriptor. */
+/** Parses a frame header descriptor. `headerBytes` is the length of the rest of the header. */
 function readDescriptor(descriptor: number): { headerBytes: number; hasChecksum: boolean } {
   const isSingleSegment = (descriptor & 0x20) !== 0;
   const windowBytes = isSingleSegment ? 0 : 1;
@@ -56,7 +57,7 @@ function readDescriptor(descriptor: number): { headerBytes: number; hasChecksum:
   };
 }
 
-/** Bytes of a stream by number, however it is cut. */
+/** Reads exact byte counts from a stream, regardless of its chunk boundaries. */
 class Input {
   readonly #chunks: AsyncIterator<Uint8Array>;
   #rest: Uint8Array = new Uint8Array();

@@ -1,6 +1,6 @@
 /**
- * The plugin `files`: files that lie on the hosts of a role. It writes only under paths that it has recorded as its own; a file that
- * somebody else has put there is a failure, and stays.
+ * The files plugin, which writes configuration files on the hosts of a role. It only writes to paths that it has
+ * recorded as its own. An existing file from another source is reported as a failure and left unchanged.
  */
 import { escapesThroughLink } from '../../crdt/privileges/host-paths.ts';
 import { resolveLinks } from '../shared/resolve-links.ts';
@@ -15,9 +15,9 @@ import { Verified, driftOf, statOf, writableOf, writeByRename } from '../shared/
 import { reasonOf } from '../shared/reason.ts';
 
 interface Placed {
-  /** The path without links, when the file was made: a directory that leads elsewhere later is not followed. */
+  /** The file's real path when it was created. If a link later points somewhere else, it is not followed. */
   readonly real: string;
-  /** Of what was written last; '' while the first content is being written. */
+  /** The hash of the last content written, or '' while the file is first being written. */
   readonly hash: string;
 }
 
@@ -81,7 +81,7 @@ class HostFiles {
     return { changes, failures };
   }
 
-  /** Hosts that have never had a file say nothing. */
+  /** Publishes the status fact, except on hosts that have never had a file. */
   #tell(plan: string, failures: readonly ItemFailure[]): void {
     this.#hasTold ||= plan !== '';
     if (!this.#hasTold) return;
@@ -93,7 +93,7 @@ class HostFiles {
     this.#context.publish({ v: 1, plan, faults } satisfies FilesFact);
   }
 
-  /** Returns what was done, for people; null: nothing. */
+  /** Reconciles one path. Returns a description of the change, or null if there was none. */
   async #follow(path: string, [file, other]: readonly HostFile[]): Promise<string | null> {
     if (file === undefined) return await this.#remove(path);
     if (other !== undefined)

@@ -1,22 +1,28 @@
-/** Connections that the kernel tracks, and how those are ended that new rules forbid: the table's first rule would let them live. */
+/**
+ * Lists tracked connections and closes those that new rules forbid. The table's first rule would otherwise keep
+ * accepting established connections.
+ */
 import { mustRun, run } from './machine.ts';
 import type { Machine } from './machine.ts';
 import { addressOf, isIpv6 } from './networks.ts';
 import type { Attempt } from './verdict.ts';
 
 export interface Connection extends Attempt {
-  /** Port at which it arrived, after translation. */
+  /** The destination port after address translation. */
   readonly answeredAt: number;
-  /** False: it is over, and only remembered. */
+  /** False if the connection has closed and is only still tracked. */
   readonly isOpen: boolean;
 }
 
-/** With more ports all connections are read once, instead of those of each. */
+/** With more ports than this, all connections are listed at once instead of per port. */
 const portsMax = 4;
-/** Clients whose connections one round ends; two processes for each. */
+/** The maximum number of clients disconnected per round. Each one takes two processes. */
 export const endedMax = 100;
 
-/** Answered connections, one for each client and port. `ports` null: all. Rejects TOOL_MISSING, COMMAND_FAILED. */
+/**
+ * Lists the connections that got a reply, one per client and port. If `ports` is null, covers all ports. Rejects with
+ * TOOL_MISSING or COMMAND_FAILED.
+ */
 export async function connectionsOf(
   machine: Machine,
   ports: readonly Pick<Attempt, 'protocol' | 'port'>[] | null,
@@ -35,7 +41,7 @@ export async function connectionsOf(
 const linePattern =
   /^(tcp|udp) +\d+ \d+ (?:([A-Z_\d]+) )?src=(\S+) dst=(\S+) sport=\d+ dport=(\d+) (?:packets=\d+ bytes=\d+ )?src=\S+ dst=\S+ sport=(\d+)/gm;
 
-/** Of what `conntrack -L` prints. Pure. */
+/** Parses the output of `conntrack -L`. */
 export function connectionsIn(text: string): readonly Connection[] {
   const found = new Map<string, Connection>();
   for (const [, protocol, state, from = '', to = '', port, at] of text.matchAll(linePattern)) {
@@ -58,7 +64,8 @@ export function connectionsIn(text: string): readonly Connection[] {
 export async function endConnection(machine: Machine, connection: Attempt): Promise<void> {
   const { protocol, source, destination, port } = connection;
   const bracketed = (address: string): string => (isIpv6(address) ? `[${address}]` : address);
-  // A program of the host that speaks first would have the connection taken up again. Without ss, the client's next packet ends it.
+  // Kill the socket too, or a host process that sends first would get the connection tracked again. Without ss, the
+  // client's next packet closes it.
   if (protocol === 'tcp')
     await run(machine, [
       'ss',
@@ -72,6 +79,6 @@ export async function endConnection(machine: Machine, connection: Attempt): Prom
       `${bracketed(destination)}:${port}`,
     ]);
   const which = ['--orig-src', source, '--orig-dst', destination, '--orig-port-dst', String(port)];
-  // Exit code 1: it has ended by itself meanwhile.
+  // Ignore exit code 1, which means that the connection has already closed.
   await run(machine, ['conntrack', '-D', '-p', protocol, ...which]);
 }

@@ -1,4 +1,4 @@
-/** Gathers what a report needs from the host, for the rules in force or for a policy that is only supposed. */
+/** Gathers the host data for a firewall report, either for the active rules or for a preview of a policy. */
 import type { DesiredFirewall } from '../firewall-api.ts';
 import { reasonOf } from '../shared/reason.ts';
 import { connectionsOf } from './connections.ts';
@@ -27,7 +27,7 @@ export async function describeInForce(
   const isTried = inForce?.trial != null && inForce.trial.leftMs() > 0;
   const found: Findings = {
     desired: inForce?.desired ?? desired,
-    // SSH is not asked for its ports while no rule could close them.
+    // Add the SSH ports here, because they are not detected as long as no rule could close them.
     policy: {
       ...policy,
       neverClosed: [
@@ -46,7 +46,10 @@ export async function describeInForce(
   return { rows: rowsOf(found), refused: heldRows(found), others };
 }
 
-/** Rejects TOOL_MISSING, COMMAND_FAILED: a list that is empty for want of a tool would be taken for an answer. */
+/**
+ * Previews a policy. Rejects with TOOL_MISSING or COMMAND_FAILED, because a list that is empty for lack of a tool would
+ * be misleading.
+ */
 export async function describeSupposed(parts: Parts, desired: DesiredFirewall): Promise<Listed> {
   const { machine, state } = parts;
   const around = await surroundingsOf(parts, desired);
@@ -73,7 +76,7 @@ async function surroundingsOf(parts: Parts, desired: DesiredFirewall): Promise<S
   };
 }
 
-/** A report shows what can be seen without a tool that is missing. */
+/** Falls back to an empty list, so that a report still shows everything else when a tool is missing. */
 function orNone<T>({ context }: Parts, list: Promise<readonly T[]>): Promise<readonly T[]> {
   return list.catch((error: unknown) => {
     context.log.debug('firewall.unseen', { error: reasonOf(error) });

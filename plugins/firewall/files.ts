@@ -1,4 +1,4 @@
-/** Files of this plugin: the rules for the next boot, and what a daemon hands on to the next one. */
+/** The firewall plugin's files: the rules to load at boot, and the state that persists across daemon restarts. */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
@@ -21,23 +21,26 @@ exec nft -f "$here/${bootRulesName}"
 `;
 
 export interface State {
-  /** The wall that is confirmed. */
+  /** The confirmed allowlist. */
   readonly kept: Wall;
-  /** Programs that listened when the host was closed; null: it is not closed. */
+  /** The processes that were listening when the `closed` policy was applied, or null under any other policy. */
   readonly taken: readonly Listener[] | null;
-  /** Of each member: the addresses that it named last, and those from which its connections came, newest first. */
+  /** For each member, the addresses that it last reported and those that its connections came from, newest first. */
   readonly members: Readonly<Record<HostId, { said: readonly string[]; seen: readonly string[] }>>;
   readonly sshPorts: readonly number[];
-  /** Of the networks that containers share: they run on while their engine does not answer. */
+  /**
+   * The bridges of shared container networks. They are saved because containers keep running while the engine is
+   * unresponsive.
+   */
   readonly sharedBridges: readonly string[];
-  /** Ports that we have opened in another firewall. */
+  /** The ports that Trellis has opened in another firewall. */
   readonly opened: readonly Opening[];
 }
 
 export interface Opening {
   readonly tool: 'ufw' | 'firewalld';
   readonly port: number;
-  /** Of firewalld; '' for ufw. */
+  /** The firewalld zone, or '' for ufw. */
   readonly zone: string;
 }
 
@@ -59,7 +62,10 @@ export class StateFile {
     this.now = state;
   }
 
-  /** A damaged file counts as none: a closed host then takes over what listens, and tries its rules anew. */
+  /**
+   * Loads the state. A damaged file is treated as missing, so a host with the `closed` policy allows its current
+   * listeners again and starts a new trial.
+   */
   static async open({ stateDir, log }: PluginContext): Promise<StateFile> {
     const path = join(stateDir, 'state.json');
     try {

@@ -1,4 +1,7 @@
-/** Keeps the table as the view wants it: builds the policy, tries a wall that closes something, and ends what is forbidden now. */
+/**
+ * Reconciles the nftables table with the desired state: builds the policy, puts a stricter allowlist on trial, and
+ * closes connections that are now forbidden.
+ */
 import type { PluginContext } from '../api.ts';
 import type { DesiredFirewall } from '../firewall-api.ts';
 import { reasonOf } from '../shared/reason.ts';
@@ -39,15 +42,15 @@ export interface InForce {
 
 export class Keeper {
   readonly #parts: Parts;
-  /** Null: this daemon has no table in the kernel. */
+  /** The active rules, or null if this daemon has not loaded a table. */
   inForce: InForce | null = null;
-  /** Of `inForce`, to tell at little cost that nothing has changed. */
+  /** Fingerprints of `inForce`, used to detect cheaply that nothing has changed. */
   #keys = { world: '', walls: '' };
-  /** An earlier daemon may have left one. */
+  /** True if a table may exist in the kernel, possibly left by an earlier daemon. */
   #mayHaveTable: boolean;
-  /** Ports whose connections are still to be looked at; null: all. */
+  /** The ports whose connections still have to be checked, or null for all ports. */
   #unswept: readonly Pick<Attempt, 'protocol' | 'port'>[] | null = [];
-  /** Since the last load. */
+  /** The number of connection sweeps since the table was last loaded. */
   #sweeps = 0;
 
   constructor(parts: Parts, hasKeptRules: boolean) {
@@ -59,7 +62,10 @@ export class Keeper {
     if (this.#mayHaveTable && this.inForce === null) await this.#parts.table.restore();
   }
 
-  /** Resolves with the changes. Rejects TOOL_MISSING, COMMAND_FAILED: the former rules stay then. */
+  /**
+   * Applies the desired rules and resolves to the changes. Rejects with TOOL_MISSING or COMMAND_FAILED, in which case
+   * the previous rules stay active.
+   */
   async keep(desired: DesiredFirewall | undefined): Promise<readonly string[]> {
     const { lookout, trials, witness, state } = this.#parts;
     if (desired === undefined || desired.policy === 'off') return this.remove();
@@ -96,7 +102,7 @@ export class Keeper {
     return ['firewall rules removed'];
   }
 
-  /** Ends connections that the kept rules forbid. Rejects as `mustRun`, and goes on at the next call. */
+  /** Closes connections that the confirmed rules forbid. Rejects like `mustRun`, and continues at the next call. */
   async sweep(): Promise<readonly string[]> {
     const { machine, context } = this.#parts;
     if (this.inForce === null || this.#unswept?.length === 0) return [];
@@ -122,7 +128,7 @@ export class Keeper {
     const now = trial === null ? atBoot : tableOf(policy, kept, trial.wall);
     this.#mayHaveTable = true;
     const loaded = await table.keep({ table: now, atBoot, trial }).catch((error: unknown) => {
-      // Rules that were never in force have not been tried.
+      // Reset the trial, because rules that failed to load have not been tested.
       if (trial !== null && trial !== before?.trial) trials.forget();
       throw error;
     });
@@ -145,7 +151,7 @@ export class Keeper {
     ];
   }
 
-  /** Has everybody who is logged in by SSH come by a way that the wall on trial closes? False too where that cannot be seen. */
+  /** Whether the allowlist on trial would block every current SSH session. Also false if that cannot be determined. */
   async isEverySessionCut(): Promise<boolean> {
     const { machine, trials, context } = this.#parts;
     if (this.inForce === null || trials.running === null) return false;
@@ -159,7 +165,7 @@ export class Keeper {
     return sessions.length > 0 && !sessions.some(admits);
   }
 
-  /** Null: nobody is locked out by the wall on trial, as far as can be seen. */
+  /** Returns why the allowlist on trial might lock someone out, or null if no risk is detected. */
   async #doubtOf(trial: Trial, policy: Policy, around: Surroundings): Promise<Doubt | null> {
     const { machine, witness, state, trials } = this.#parts;
     const unreached = {
@@ -167,7 +173,7 @@ export class Keeper {
       mayPass: true,
     };
     const isReached = witness.isReached(trial.id);
-    // Connections are read at the beginning and before the rules are kept, not every second.
+    // Read the connections only at the start of the trial and right before confirming it, not every second.
     if (!isReached && trials.doubt !== null) return unreached;
     let open: readonly Connection[];
     try {
@@ -178,7 +184,8 @@ export class Keeper {
     const before = judgeOf(policy, state.now.kept, around.interfaces);
     const after = judgeOf(policy, trial.wall, around.interfaces);
     const cut = open.filter((one) => before(one) && !after(one));
-    // A tunnel that lived on would let a new session in, and end the moment that session has kept the rules.
+    // Close forbidden UDP tunnels now. Otherwise a new SSH session could come in through one, and be cut off as soon as
+    // it confirms the rules.
     const tunnels = cut.filter(({ protocol }) => protocol === 'udp').slice(0, endedMax);
     for (const one of tunnels) await endConnection(machine, one);
     const isSsh = isSshOf(around);
@@ -202,7 +209,7 @@ function isSshOf({ sshPorts }: Surroundings): (one: Connection) => boolean {
   return ({ protocol, answeredAt }) => protocol === 'tcp' && ports.includes(answeredAt);
 }
 
-/** More than `connectionsOf` asks for one by one: with so many it reads all. */
+/** Caps the list of ports to check. It is above the limit at which `connectionsOf` lists all connections anyway. */
 const unsweptMax = 16;
-/** Connections that are still there after so many rounds cannot be ended. */
+/** Gives up on connections that are still open after this many rounds. */
 const sweepsMax = 200;
