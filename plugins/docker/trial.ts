@@ -25,7 +25,7 @@ export class Trial {
   /** The start times observed so far. The engine only counts the restarts that it performs itself. */
   readonly #starts = new Set<string>();
   #ends = 0;
-  #lastEnd = 'its program ends again and again';
+  #lastEnd = 'the process keeps exiting';
 
   /** `untilMs` is the deadline for becoming ready, on the same clock that is passed to `judge`. */
   constructor({ watchMs, untilMs }: { watchMs: number; untilMs: number }) {

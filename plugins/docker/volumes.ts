@@ -238,7 +238,7 @@ export class Volumes {
   async remove(name: string): Promise<void> {
     if (!(await this.#all()).some((volume) => volume.name === name)) {
       const details = { kind: 'volume', name, list: 'trellis volume ls' };
-      throw new PluginError('NOT_FOUND', details, `no volume '${name}'`);
+      throw new PluginError('NOT_FOUND', details, `volume '${name}' not found`);
     }
     try {
       await this.#engine.call(`delete volume ${name}`, (signal) =>
@@ -246,8 +246,8 @@ export class Volumes {
       );
     } catch (error) {
       if (error instanceof PluginError && error.details['status'] === 409) {
-        const reason = `volume ${name} belongs to a container that is there`;
-        const todo = 'delete its service first, or free it with `docker rm`';
+        const reason = `volume ${name} belongs to an existing container`;
+        const todo = 'delete its service first, or remove the container with `docker rm`';
         throw new PluginError('CONFLICT', { reason, todo }, reason, error);
       }
       if (!isMissing(error)) throw error;
@@ -319,7 +319,7 @@ export class Volumes {
       options: object,
     ) => Promise<{ Volumes?: VolumeInspectInfo[] | null }>;
     const { Volumes: volumes } = await this.#engine.call(
-      'add up the sizes of volumes',
+      'calculate volume sizes',
       (signal) => call({ type: 'volume', abortSignal: signal }),
       { timeoutMs: sizesTimeoutMs },
     );

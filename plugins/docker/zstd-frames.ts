@@ -21,7 +21,7 @@ export async function* unpackZstd(bytes: AsyncIterable<Uint8Array>): AsyncGenera
       await input.skip((await input.take(4)).readUInt32LE());
       continue;
     }
-    if (magic.readUInt32LE() !== frameMagic) throw new Error('the data is no zstd');
+    if (magic.readUInt32LE() !== frameMagic) throw new Error('the data is not in zstd format');
     // The callback can ignore errors, because they also reach the reader of the decoder.
     yield* pipeline(Readable.from(frame(magic, input)), createZstdDecompress(), () => undefined);
   }

@@ -71,9 +71,9 @@ class HostFiles {
         const change = await this.#follow(path, wanted.get(path) ?? []);
         if (change !== null) changes.push(change);
       } catch (error) {
-        const reason = `${path} cannot be written: ${reasonOf(error)}`;
+        const reason = `cannot write ${path}: ${reasonOf(error)}`;
         const { code, details, message } =
-          error instanceof PluginError ? error : conflict(reason, 'look at its directory and disk');
+          error instanceof PluginError ? error : conflict(reason, 'check its directory and disk');
         failures.push({ item: path, code, details, message, isTransient: code !== 'CONFLICT' });
       }
     }
@@ -98,11 +98,11 @@ class HostFiles {
     if (file === undefined) return await this.#remove(path);
     if (other !== undefined)
       throw conflict(
-        `files ${file.name} and ${other.name} both lie at ${path}`,
-        'move one of them',
+        `files ${file.name} and ${other.name} have the same path ${path}`,
+        'change the path of one of them',
       );
     if ('fault' in file)
-      throw conflict(`${path} stays as it is: ${file.fault}`, 'see `trellis plan`');
+      throw conflict(`${path} stays as it is: ${file.fault}`, 'run `trellis plan`');
     return await this.#place(path, file);
   }
 
@@ -111,8 +111,8 @@ class HostFiles {
     const found = await statOf(path);
     if (found !== null && (known === undefined || found.isDirectory()))
       throw conflict(
-        `${path} is there already, and not from Trellis, so file ${file.name} is not written`,
-        `move it away: \`mv ${path} ${path}.before\``,
+        `cannot write file ${file.name} because ${path} already exists and is not managed by Trellis`,
+        `move it with \`mv ${path} ${path}.before\``,
       );
     const isSame = known?.hash === file.hash;
     if (isSame && file.isKept && found !== null) return null;
@@ -121,11 +121,17 @@ class HostFiles {
       const differs = await driftOf(path, wanted);
       if (differs === null) return null;
       if (await escapesThroughLink(dirname(path), resolveLinks))
-        throw conflict(`${path} leads to a system directory through a link`, 'remove the link');
+        throw conflict(
+          `${path} resolves to a system directory through a symbolic link`,
+          'remove the link',
+        );
       await mkdir(dirname(path), { recursive: true, mode: 0o755 });
       const real = await realOf(path);
       if (found !== null && real !== known?.real)
-        throw conflict(`${path} leads to ${real} now, which is not from Trellis`, 'move it away');
+        throw conflict(
+          `${path} now resolves to ${real}, which is not managed by Trellis`,
+          'move that file elsewhere',
+        );
       if (real !== known?.real) await this.#record(path, { real, hash: '' });
       await writeByRename(real, wanted);
       return differs;

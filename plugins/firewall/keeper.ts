@@ -112,9 +112,9 @@ export class Keeper {
     const forbidden = all.filter((one) => one.isOpen && !admits(one));
     for (const one of forbidden.slice(0, endedMax)) await endConnection(machine, one);
     if (forbidden.length <= endedMax || ++this.#sweeps >= sweepsMax) this.#unswept = [];
-    else context.requestReconcile('more connections are to be ended');
+    else context.requestReconcile('more forbidden connections need to be closed');
     const count = Math.min(forbidden.length, endedMax);
-    return count === 0 ? [] : [`connections of ${count} refused clients ended`];
+    return count === 0 ? [] : [`closed the connections of ${count} blocked clients`];
   }
 
   async #load(wanted: Omit<InForce, 'kept' | 'trial'>, world: string): Promise<readonly string[]> {
@@ -141,14 +141,15 @@ export class Keeper {
       isAll || this.#unswept === null
         ? null
         : [...this.#unswept, ...changedPorts(before.policy, policy)].slice(0, unsweptMax);
-    if (trial !== null && trial !== before?.trial) return ['other ports closed, on trial'];
+    if (trial !== null && trial !== before?.trial)
+      return ['closed other ports, pending confirmation'];
     if (trial === null && before?.trial != null)
       return [
-        trials.hasLapsed ? 'rules on trial taken back' : 'rules on trial replaced by kept ones',
+        trials.hasLapsed
+          ? 'reverted unconfirmed firewall rules'
+          : 'replaced trial firewall rules with confirmed ones',
       ];
-    return [
-      `firewall rules for ${policy.rules.length} ports ${isSame ? 'brought back' : 'loaded'}`,
-    ];
+    return [`firewall rules for ${policy.rules.length} ports ${isSame ? 'restored' : 'loaded'}`];
   }
 
   /** Whether the allowlist on trial would block every current SSH session. Also false if that cannot be determined. */
@@ -169,7 +170,7 @@ export class Keeper {
   async #doubtOf(trial: Trial, policy: Policy, around: Surroundings): Promise<Doubt | null> {
     const { machine, witness, state, trials } = this.#parts;
     const unreached = {
-      reason: 'no other member has made a new connection to this host',
+      reason: 'no other cluster member has opened a new connection to this host',
       mayPass: true,
     };
     const isReached = witness.isReached(trial.id);
@@ -179,7 +180,7 @@ export class Keeper {
     try {
       open = (await connectionsOf(machine, null)).filter(({ isOpen }) => isOpen);
     } catch (error) {
-      return { reason: `sessions of SSH cannot be looked at: ${reasonOf(error)}`, mayPass: false };
+      return { reason: `cannot check SSH sessions: ${reasonOf(error)}`, mayPass: false };
     }
     const before = judgeOf(policy, state.now.kept, around.interfaces);
     const after = judgeOf(policy, trial.wall, around.interfaces);
@@ -192,7 +193,7 @@ export class Keeper {
     const [session, tunnel] = [cut.find(isSsh), open.some(isSsh) ? tunnels[0] : undefined];
     if (session !== undefined)
       return {
-        reason: `${session.source} has an SSH session by port ${session.port}/tcp, which would be closed`,
+        reason: `${session.source} has an SSH session on port ${session.port}/tcp, which would be closed`,
         mayPass: false,
       };
     if (tunnel !== undefined)
