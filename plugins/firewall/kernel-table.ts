@@ -1,4 +1,7 @@
-/** Our table in the kernel: loads it when it differs or was tampered with, and keeps the copy that is loaded at boot. */
+/**
+ * Manages the Trellis nftables table: loads it when it differs or has been modified, and saves the copy that is loaded
+ * at boot.
+ */
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
@@ -15,16 +18,22 @@ import type { Table } from './table-text.ts';
 
 export interface Wanted {
   readonly table: Table;
-  /** Without what is on trial. */
+  /** The table to load at boot, which excludes rules on trial. */
   readonly atBoot: Table;
-  /** Null: there is no trial. */
+  /** The trial in progress, or null if there is none. */
   readonly trial: { readonly id: string; leftMs(): number } | null;
 }
 
-/** `swapped`: rules of ours were in force all the time. `made`: there were none for a while, or not all. */
+/**
+ * How the table was loaded. `swapped`: Trellis rules were active throughout. `made`: some or all of them were missing
+ * for a while.
+ */
 export type Loaded = 'same' | 'swapped' | 'made';
 
-/** The table is looked at so often although the monitor says nothing; a little less than the daemon's own round. */
+/**
+ * How often the table is checked even if the monitor reports nothing. Slightly shorter than the daemon's reconcile
+ * interval.
+ */
 const trustMs = 20_000;
 
 export function tableNameOf({
@@ -37,7 +46,7 @@ export function tableNameOf({
   return `trellis_fw_${clusterId.slice(0, 8)}_${hostId.slice(0, 4)}`;
 }
 
-/** Fine where it is not there; without nft there is no table of ours either. */
+/** Removes a table. Succeeds if it does not exist, or if nft is not installed, since there can be no table then. */
 export async function removeTable(machine: Machine, name: string): Promise<void> {
   const ended = await run(machine, ['nft', removalText(name).replace('\n', '; ')]);
   if (ended.code !== 0 && !isMissing(ended)) throw errorOf('nft', ended);
@@ -48,7 +57,10 @@ export class KernelTable {
   readonly #context: PluginContext;
   readonly #machine: Machine;
   readonly #monitor: Monitor;
-  /** Handles grow: a deleted rule with that of the table's first rule, or a higher one, was not deleted by a swap of ours. */
+  /**
+   * The highest handle of a deleted rule. Handles only grow, so a deleted handle at or above the table's first rule was
+   * not deleted by a Trellis update.
+   */
   #highestDeleted = 0;
   #loaded: { stamp: string; numbered: number } | null = null;
   #seenMs = -Infinity;
@@ -64,12 +76,15 @@ export class KernelTable {
     });
   }
 
-  /** True: nothing says that the table is other than it was loaded. */
+  /** Whether the table can be assumed to be unchanged since it was loaded. */
   get isTrusted(): boolean {
     return this.#context.clock.monotonicMs() - this.#seenMs < trustMs;
   }
 
-  /** Rejects TOOL_MISSING, COMMAND_FAILED: the former rules stay then. */
+  /**
+   * Loads the table if it differs. Rejects with TOOL_MISSING or COMMAND_FAILED, in which case the previous rules stay
+   * active.
+   */
   async keep({ table, atBoot, trial }: Wanted): Promise<Loaded> {
     const stamp = stampOf(table, trial?.id);
     try {
@@ -93,14 +108,14 @@ export class KernelTable {
       this.#monitor.start();
       return isKnown ? 'swapped' : 'made';
     } catch (error) {
-      // The next try makes the table anew: a swap may be what the kernel refuses.
+      // Recreate the table on the next attempt, because the kernel may be rejecting the in-place update.
       this.#loaded = null;
       this.#seenMs = -Infinity;
       throw error;
     }
   }
 
-  /** Of an earlier daemon: until the first view is complete, what was kept is the best that is known. */
+  /** Loads the rules that an earlier daemon saved. They are the best available until the desired state is complete. */
   async restore(): Promise<void> {
     if ((await this.#look()) !== null) return;
     await mustRun(this.#machine, ['nft', '-f', this.#path(bootRulesName)]);
@@ -116,7 +131,7 @@ export class KernelTable {
       await rm(this.#path(name), { force: true });
   }
 
-  /** The table stays. */
+  /** Stops monitoring and leaves the table loaded. */
   stop(): void {
     this.#monitor.stop();
   }
@@ -127,14 +142,14 @@ export class KernelTable {
     await writeFile(next, text, { mode: 0o600 });
     await this.#label();
     await mustRun(this.#machine, ['nft', '-c', '-f', next]);
-    // Before the rules themselves: a power cut in between must not bring older ones back.
+    // Save the boot copy before loading the rules, so that a power failure in between cannot bring back older rules.
     const boot = { table: atBoot, stamp: stampOf(atBoot), trialMs: 0, formerNumbered: null };
     await keepFile(this.#path(bootRulesName), loadText({ name: this.name, ...boot }), 0o600);
     await keepFile(this.#path(bootScriptName), bootScript, 0o755);
     await mustRun(this.#machine, ['nft', '-f', next]);
   }
 
-  /** New files inherit the label of the directory. `doctor` reports a failure. */
+  /** Sets the directory's SELinux label, which new files inherit. `trellis doctor` reports a failure. */
   async #label(): Promise<void> {
     if (!existsSync(`${selinuxDir}/enforce`)) return;
     const { stateDir, log } = this.#context;
@@ -148,14 +163,14 @@ export class KernelTable {
     if (code !== 0) log.warn('firewall.not-labeled', { reason: stderr.trim() });
   }
 
-  /** Null: the table is not there, or rules of it were deleted. */
+  /** Returns the loaded table's stamp, or null if the table is missing or some of its rules were deleted. */
   async #wholeStamp(): Promise<string | null> {
     this.#seenMs = this.#context.clock.monotonicMs();
     const found = await this.#look();
     return found !== null && this.#highestDeleted < found.firstHandle ? found.stamp : null;
   }
 
-  /** Null: the table is not there, or its first rule is not. */
+  /** Reads the stamp and handle of the table's first rule, or returns null if the table or that rule is missing. */
   async #look(): Promise<{ stamp: string; firstHandle: number } | null> {
     const words = ['nft', '-a', 'list', 'chain', 'inet', this.name, baseChain];
     const ended = await run(this.#machine, words);

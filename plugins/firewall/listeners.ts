@@ -1,4 +1,4 @@
-/** Programs that listen on this host, and the ports of SSH among them. */
+/** Finds the processes that listen on this host, and which ports SSH uses. */
 import { mustRun, run } from './machine.ts';
 import type { Machine } from './machine.ts';
 import { isPort, isProtocol } from './policy.ts';
@@ -7,19 +7,19 @@ import type { Listener } from './wall.ts';
 const sshPrograms = new Set(['sshd', 'dropbear', 'tinysshd']);
 const programCharsMax = 32;
 
-/** Sorted by port; without those on loopback. Rejects TOOL_MISSING, COMMAND_FAILED. */
+/** Lists non-loopback listeners, sorted by port. Rejects with TOOL_MISSING or COMMAND_FAILED. */
 export async function listenersOf(machine: Machine): Promise<readonly Listener[]> {
   return listenersIn(await mustRun(machine, ['ss', '-H', '-l', '-n', '-t', '-u', '-p']));
 }
 
-/** Of what `ss -Hlntup` prints. Pure. */
+/** Parses the output of `ss -Hlntup`. */
 export function listenersIn(text: string): readonly Listener[] {
   const found = new Map<string, Listener>();
   for (const line of text.split('\n')) {
     const [protocol, , , , local = ''] = line.trim().split(/\s+/);
     const port = Number(local.split(':').at(-1));
     if (!isProtocol(protocol) || !isPort(port) || isLoopback(local)) continue;
-    // A program names itself: its name is shown on terminals.
+    // Sanitize the name, because a process chooses it freely and it is printed to terminals.
     const name = /users:\(\("([^"]*)"/.exec(line)?.[1] ?? '';
     const program = name.replaceAll(/[^\w .:/+-]/g, '_').slice(0, programCharsMax);
     const key = `${protocol}/${port}`;
@@ -32,7 +32,10 @@ function isLoopback(local: string): boolean {
   return /^(127\.|\[::1\]|\[::ffff:127\.)|%lo:/.test(local);
 }
 
-/** Ports on which SSH listens or will after its next start. On newer Ubuntu systemd listens, and sshd's own word is not asked. */
+/**
+ * Returns the ports that SSH listens on now or will after its next start. On newer Ubuntu releases systemd owns the
+ * socket, so sshd's configuration is not enough.
+ */
 export async function sshPortsOf(machine: Machine): Promise<readonly number[]> {
   const [configured, sockets, listeners] = await Promise.all([
     run(machine, ['sshd', '-T']),
@@ -47,7 +50,7 @@ export async function sshPortsOf(machine: Machine): Promise<readonly number[]> {
   return [...new Set(all)].toSorted((a, b) => a - b);
 }
 
-/** Of what `sshd -T` and `systemctl show --property=Listen` print. Pure. */
+/** Parses the SSH ports from the output of `sshd -T` and `systemctl show --property=Listen`. */
 export function sshPortsIn(configured: string, sockets: string): readonly number[] {
   return [
     ...configured.matchAll(/^(?:port |listenaddress \S+:)(\d+)\b/gm),
@@ -57,7 +60,9 @@ export function sshPortsIn(configured: string, sockets: string): readonly number
     .filter(isPort);
 }
 
-/** Changes when a program begins or ends to listen on TCP; far cheaper than asking who. */
+/**
+ * Returns a fingerprint of the listening TCP sockets. This is much cheaper than finding out which processes own them.
+ */
 export async function listeningMark(machine: Machine): Promise<string> {
   const text = await mustRun(machine, ['ss', '-H', '-l', '-n', '-t']);
   const places = text.split('\n').map((line) => line.trim().split(/\s+/)[3] ?? '');

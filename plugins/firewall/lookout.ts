@@ -1,4 +1,7 @@
-/** Finds out what only this host knows and a policy needs: its interfaces, the ports of SSH, and where members really come from. */
+/**
+ * Collects the local facts that a firewall policy needs: the host's interfaces, its SSH ports, and the addresses that
+ * members actually connect from.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import type { PluginContext } from '../api.ts';
 import type { DesiredFirewall } from '../firewall-api.ts';
@@ -9,10 +12,12 @@ import type { Machine } from './machine.ts';
 import type { Surroundings } from './policy.ts';
 import type { FirewallPorts } from './ports.ts';
 
-/** Listeners are compared so often, and SSH is asked where they differ, or after the longer time. */
+/**
+ * How often the listening sockets are compared. SSH ports are detected again when they differ, or after `sshEveryMs`.
+ */
 const markEveryMs = 20_000;
 const sshEveryMs = 600_000;
-/** Of each member, besides those that it names itself. */
+/** The maximum number of observed addresses kept per member, in addition to those that it reports. */
 const seenMax = 2;
 
 export class Lookout {
@@ -34,19 +39,19 @@ export class Lookout {
     this.#state = parts.state;
   }
 
-  /** Changes when something does that no view tells of. */
+  /** Returns a fingerprint of the inputs that are not part of the desired state. */
   mark(desired: DesiredFirewall): string {
     const seen = this.#ports.peers().flatMap(({ seenAt }) => seenAt);
     const containers = desired.inside === undefined ? [] : this.#ports.containers();
     return JSON.stringify([seen, this.#ports.ownPorts(), containers, this.#ports.sharedBridges()]);
   }
 
-  /** The next look asks SSH again. */
+  /** Forces the SSH ports to be detected again on the next check. */
   doubt(): void {
     this.#ssh = { mark: '', markedMs: -Infinity, askedMs: -Infinity };
   }
 
-  /** Rejects as `mustRun`: nothing is closed while the ports of SSH are not known. */
+  /** Refreshes the local facts. Rejects like `mustRun`, so that no port is closed while the SSH ports are unknown. */
   async look(desired: DesiredFirewall): Promise<Surroundings> {
     const mayCloseSsh =
       desired.policy === 'closed' ||
@@ -59,7 +64,7 @@ export class Lookout {
     return this.known(desired);
   }
 
-  /** Without asking any tool. */
+  /** Returns the cached local facts without running any tool. */
   known(desired: DesiredFirewall): Surroundings {
     const members = Object.entries(this.#members(desired));
     return {
@@ -85,21 +90,24 @@ export class Lookout {
     const mark = await listeningMark(this.#machine);
     if (mark !== this.#ssh.mark || nowMs - this.#ssh.askedMs > sshEveryMs) {
       const sshPorts = await sshPortsOf(this.#machine);
-      // While SSH is being upgraded nobody answers: its ports stay as they were.
+      // Keep the previous ports if none are found, as happens while SSH is being upgraded.
       if (sshPorts.length > 0) await this.#state.save({ sshPorts });
       this.#ssh.askedMs = nowMs;
     }
     this.#ssh = { ...this.#ssh, mark, markedMs: nowMs };
   }
 
-  /** A member that has not been heard since this daemon started is where it was: its containers may run on without its daemon. */
+  /**
+   * Returns each member's addresses. A member not heard from since this daemon started keeps its last ones, because its
+   * containers may run without its daemon.
+   */
   #members({ members }: DesiredFirewall): State['members'] {
     const now = new Map(this.#ports.peers().map(({ host, seenAt }) => [host, seenAt]));
     const known: Record<HostId, State['members'][HostId]> = {};
     for (const { host, addresses } of members) {
       const before = this.#state.now.members[host] ?? { said: [], seen: [] };
       const said = addresses.length > 0 ? addresses : before.said;
-      // A host that has moved does not come from its former addresses any more: they may be a stranger's now.
+      // Drop the observed addresses of a host that has moved, because they may now belong to someone else.
       const hasMoved = !before.said.some((address) => said.includes(address));
       const all = [...(now.get(host) ?? []), ...(hasMoved ? [] : before.seen)];
       const others = all.filter((one) => !said.includes(one) && !before.said.includes(one));

@@ -1,4 +1,4 @@
-/** The host as this plugin meets it: its tools, its interfaces, and the right to change its network. */
+/** The firewall plugin's access to the host: its tools, its interfaces, and the privilege to change its network. */
 import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { PluginError } from '../api.ts';
@@ -8,7 +8,7 @@ import { installCommand } from '../shared/packages.ts';
 import type { Interface } from './policy.ts';
 
 export interface Machine {
-  /** Words ahead of every tool, as those that enter another network namespace. */
+  /** A command prefix for every tool, for example to enter another network namespace. */
   readonly enter: readonly string[];
   readonly hasRight: boolean;
   interfaces(): readonly Interface[];
@@ -16,9 +16,9 @@ export interface Machine {
 
 const limits = { timeoutMs: 20_000, charsMax: 64 << 20 };
 const reasonCharsMax = 300;
-/** As shells say it. */
+/** The exit code for "command not found". */
 const notFound = 127;
-/** Of capabilities(7). */
+/** CAP_NET_ADMIN, from capabilities(7). */
 const netAdmin = 1n << 12n;
 
 export function thisMachine(): Machine {
@@ -27,7 +27,7 @@ export function thisMachine(): Machine {
     hasRight: (capabilities() & netAdmin) !== 0n,
     interfaces: () =>
       Object.entries(networkInterfaces()).flatMap(([name, all = []]) =>
-        // Each container brings one, and none of them is a way in.
+        // Skip container veth interfaces, which are not a way into the host.
         name.startsWith('veth') && all.every(({ address }) => address.startsWith('fe80:'))
           ? []
           : [{ name, addresses: all.flatMap(({ cidr }) => cidr ?? []) }],
@@ -40,11 +40,13 @@ function capabilities(): bigint {
     const status = readFileSync('/proc/self/status', 'utf8');
     return BigInt(`0x${/^CapEff:\s*([0-9a-f]+)/m.exec(status)?.[1] ?? '0'}`);
   } catch {
-    return 0n; // Not Linux.
+    return 0n; // This is not a Linux system.
   }
 }
 
-/** Never rejects. Tools answer in English, since their output is parsed; ufw prefers LANGUAGE to LC_ALL. */
+/**
+ * Runs a tool and never rejects. English is forced because the output is parsed, and ufw prefers LANGUAGE to LC_ALL.
+ */
 export function run({ enter }: Machine, words: readonly string[]): Promise<Ended> {
   return launch('env', ['LC_ALL=C', 'LANGUAGE=C', ...enter, ...words], limits);
 }
@@ -53,7 +55,7 @@ export function isMissing({ code }: Ended): boolean {
   return code === notFound;
 }
 
-/** Resolves with the output. Rejects TOOL_MISSING, COMMAND_FAILED. */
+/** Runs a tool and resolves to its output. Rejects with TOOL_MISSING or COMMAND_FAILED. */
 export async function mustRun(machine: Machine, words: readonly string[]): Promise<string> {
   const ended = await run(machine, words);
   if (ended.code === 0) return ended.stdout;

@@ -1,15 +1,20 @@
-/** Follows `nft monitor`, and says at once when rules of our table were deleted: by a flush, a reloaded firewall, or a person. */
+/**
+ * Follows `nft monitor` to detect immediately when Trellis rules are deleted by a flush, a firewall reload or a user.
+ */
 import { spawn, type ChildProcess } from 'node:child_process';
 import type { Machine } from './machine.ts';
 
 const restartMsMin = 200;
 const restartMsMax = 30_000;
-/** Until it listens, nothing is heard: the table is looked at after this time, and after the longer one for a busy host. */
+/**
+ * The monitor misses events until it is listening, so the table is checked after this delay, and again after the longer
+ * one in case the host is busy.
+ */
 const listensAfterMs = 300;
 const listensAfterMsMax = 3_000;
 const lineCharsMax = 1_000;
 
-/** Ends the monitor when its input does, so that a daemon that is killed leaves none behind. */
+/** A wrapper that stops the monitor when its stdin closes, so that a killed daemon leaves no monitor behind. */
 const script = 'exec 3<&0; (read _ <&3; kill 0) >/dev/null & exec "$@"';
 
 export class Monitor {
@@ -21,14 +26,14 @@ export class Monitor {
   #isWanted = false;
   #restartMs = restartMsMin;
 
-  /** `onNews`: the highest handle of the rules that were deleted; null: something may have been missed. */
+  /** `onNews` receives the highest handle of the deleted rules, or null if events may have been missed. */
   constructor(machine: Machine, table: string, onNews: (handle: number | null) => void) {
     this.#machine = machine;
     this.#deleted = new RegExp(`^delete rule inet ${table} \\w+ handle (\\d+)`, 'gm');
     this.#onNews = onNews;
   }
 
-  /** Fine to repeat. */
+  /** Starts monitoring. Safe to call more than once. */
   start(): void {
     if (this.#isWanted) return;
     this.#isWanted = true;

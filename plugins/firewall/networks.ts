@@ -1,4 +1,4 @@
-/** Networks as the rules name them, and whether an address lies in one. Pure. */
+/** Normalizes networks for firewall rules and tests whether they contain an address. No side effects. */
 import { groupsOf } from '../../crdt/addresses/host-address.ts';
 import { octetsOf, readNetwork } from '../../crdt/addresses/networks.ts';
 
@@ -8,21 +8,21 @@ interface Span {
   readonly last: bigint;
 }
 
-/** Addresses of IPv6 count from here, so that no span has both kinds. */
+/** IPv6 addresses are offset by this value, so that no range contains both address families. */
 const ipv6Base = 1n << 32n;
 
 export function isIpv6(text: string): boolean {
   return text.includes(':');
 }
 
-/** In the one way in which it is written; null: it is no single address. */
+/** Returns the canonical form of an address, or null if the text is not a single address. */
 export function addressOf(text: string): string | null {
   return text.includes('/') ? null : (readNetwork(text)?.split('/')[0] ?? null);
 }
 
 /**
- * Sorted, without what is no network, and without those that lie in another: nft refuses such a list. Texts from facts of other hosts
- * come through here before root's tools read them.
+ * Returns sorted, valid networks without any that another one contains, which nft would reject. Values from other
+ * hosts' status facts are sanitized here before they reach tools that run as root.
  */
 export function distinctNetworks(texts: readonly string[]): readonly string[] {
   const networks = texts.flatMap((text) => readNetwork(text) ?? []);
@@ -37,7 +37,7 @@ export function distinctNetworks(texts: readonly string[]): readonly string[] {
   });
 }
 
-/** `networks`: as `distinctNetworks` writes them. */
+/** Returns a membership test for `networks`, which must come from `distinctNetworks`. */
 export function matcherOf(networks: readonly string[]): (address: string) => boolean {
   const spans = networks.map(spanOf);
   return (address) => {
@@ -46,7 +46,7 @@ export function matcherOf(networks: readonly string[]): (address: string) => boo
   };
 }
 
-/** '255.255.255.0' for the length 24. */
+/** Converts a prefix length to a netmask, such as 24 to '255.255.255.0'. */
 export function maskOf(isV6: boolean, length: number): string {
   const ones = isV6 ? 'ffff:'.repeat(7).concat('ffff') : '255.255.255.255';
   return readNetwork(`${ones}/${length}`)?.split('/')[0] ?? ones;
@@ -59,7 +59,7 @@ function spanOf(network: string): Span {
   return { network, first, last: first + size - 1n };
 }
 
-/** -1: it is no address. */
+/** Converts an address to a number, or to -1 if it is invalid. */
 function numberOf(address: string): bigint {
   const [parts, bits] = isIpv6(address) ? [groupsOf(address), 16n] : [octetsOf(address), 8n];
   if (parts === null) return -1n;

@@ -1,6 +1,7 @@
 /**
- * Other firewalls of the host. An accept of ours would not open what they close, so the ports of sites are opened with the own command of
- * ufw or firewalld, and taken back the same way. A rule that an administrator has made for such a port is left as it is.
+ * Opens the ports of sites in the host's other firewalls. An accept rule in the Trellis table cannot override their
+ * drops, so ports are opened and closed again with the ufw or firewalld commands. An administrator's own rule for such
+ * a port is left unchanged.
  */
 import { defaultRouteInterfaces } from '../shared/uplinks.ts';
 import type { Opening, StateFile } from './files.ts';
@@ -11,17 +12,17 @@ const comment = 'trellis';
 
 export interface Opened {
   readonly changes: readonly string[];
-  /** Ports that a rule of the administrator's closes in ufw. */
+  /** Ports that an administrator's ufw rule blocks. */
   readonly denied: readonly number[];
 }
 
 interface Wanted {
   readonly ports: readonly number[];
-  /** The interface with the advertised address. */
+  /** The interface that has the advertised address. */
   readonly link: string | null;
 }
 
-/** Rejects COMMAND_FAILED. */
+/** Opens the desired ports and reverts those no longer needed. Rejects with COMMAND_FAILED. */
 export async function keepOpened(
   machine: Machine,
   state: StateFile,
@@ -36,7 +37,7 @@ export async function keepOpened(
   if (wanted.ports.length === 0) return { changes, denied: [] };
   const ufw = await closedByUfw(machine, wanted.ports);
   for (const one of [...ufw.closed, ...(await closedByFirewalld(machine, wanted))]) {
-    // Written down first: an opening that nobody remembers would stay for ever.
+    // Record the port before opening it, because an unrecorded rule would never be removed.
     const others = state.now.opened.filter((old) => JSON.stringify(old) !== JSON.stringify(one));
     await state.save({ opened: [...others, one] });
     for (const words of openingCommands(one)) await mustRun(machine, words);
@@ -45,7 +46,7 @@ export async function keepOpened(
   return { changes, denied: ufw.denied };
 }
 
-/** The commands that `keepOpened` would run, for people. Changes nothing. */
+/** Returns the commands that `keepOpened` would run, for display. Changes nothing. */
 export async function openingsFor(machine: Machine, wanted: Wanted): Promise<readonly string[]> {
   const { closed } = await closedByUfw(machine, wanted.ports);
   return [...closed, ...(await closedByFirewalld(machine, wanted))].flatMap((one) =>
@@ -57,7 +58,8 @@ export async function openingsFor(machine: Machine, wanted: Wanted): Promise<rea
 
 function openingCommands({ tool, port, zone }: Opening): readonly (readonly string[])[] {
   if (tool === 'ufw') return [['ufw', 'allow', `${port}/tcp`, 'comment', comment]];
-  // Twice instead of with a reload, which would take the rules of engine and services away for a moment.
+  // Change the runtime and permanent configuration separately. A reload would briefly remove the rules of Docker and
+  // the services.
   const words = ['firewall-cmd', `--zone=${zone}`, `--add-port=${port}/tcp`];
   return [words, [...words, '--permanent']];
 }
@@ -93,7 +95,10 @@ async function closedByUfw(
   };
 }
 
-/** Of what `ufw show added` prints: the first rule for this port and all visitors. ufw would replace it with ours. Pure. */
+/**
+ * Finds the first rule for this port and all clients in the output of `ufw show added`. Adding a Trellis rule would
+ * replace it.
+ */
 export function ufwRuleFor(
   added: string,
   port: number,
@@ -120,7 +125,10 @@ async function closedByFirewalld(
   return closed;
 }
 
-/** Clients arrive at the advertised address or through a default route, and each interface has its own zone. */
+/**
+ * Returns the firewalld zones that clients arrive in. They come through the advertised address or a default route, and
+ * each interface has its own zone.
+ */
 async function clientZones(machine: Machine, link: string | null): Promise<ReadonlySet<string>> {
   const routed = await defaultRouteInterfaces((args) => run(machine, ['ip', ...args]));
   const links = new Set([...(link === null ? [] : [link]), ...routed]);

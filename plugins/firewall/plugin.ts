@@ -1,8 +1,9 @@
 /**
- * The plugin `firewall`: one nftables table that only closes, and the ports of sites in other firewalls. See ADR 24.
+ * The firewall plugin. It manages one nftables table that only blocks traffic, and opens the ports of sites in other
+ * firewalls. See ADR 24.
  *
- * Read `policy.ts` and `table-text.ts` first. `keeper.ts` loads the table, `trial.ts` and `witness.ts` keep anybody from being locked out,
- * `report.ts` explains it all.
+ * Start reading at `policy.ts` and `table-text.ts`. `keeper.ts` loads the table, `trial.ts` and `witness.ts` prevent
+ * lockouts, and `report.ts` builds the report for users.
  */
 import { join } from 'node:path';
 import { PluginError, pluginApiVersion } from '../api.ts';
@@ -32,22 +33,27 @@ import { Trials } from './trial.ts';
 import { Witness } from './witness.ts';
 
 export interface RunningFirewall extends RunningPlugin {
-  /** Null: no view with a firewall has come yet. */
+  /** Reports the active rules, or returns null if no desired state with a firewall has arrived yet. */
   describe(): Promise<FirewallReport | null>;
-  /** Changes nothing. Rejects TOOL_MISSING, COMMAND_FAILED. */
+  /** Previews a policy without changing anything. Rejects with TOOL_MISSING or COMMAND_FAILED. */
   suppose(desired: DesiredFirewall): Promise<FirewallReport>;
-  /** Of SSH and of Trellis on this host, as far as rules have had to know them. */
+  /** Returns the SSH and Trellis ports on this host, as far as the rules have needed to detect them. */
   neverClosed(): readonly number[];
-  /** Commands of ufw or firewalld with which these ports of sites would be opened. Rejects COMMAND_FAILED. */
+  /** Returns the ufw or firewalld commands that would open these site ports. Rejects with COMMAND_FAILED. */
   openings(ports: readonly number[]): Promise<readonly string[]>;
-  /** A person's word that the rules on trial lock nobody out. Rejects as `suppose`, and CONFLICT where they plainly do. */
+  /**
+   * Confirms, on an operator's behalf, that the rules on trial lock nobody out. Rejects like `suppose`, or with
+   * CONFLICT if they clearly do.
+   */
   keep(): Promise<Kept>;
-  /** Takes away the table of a member that this host was, soon: it would go on refusing by an old list. */
+  /**
+   * Schedules the removal of the table of this host's previous identity, which would keep blocking by outdated rules.
+   */
   forget(member: Parameters<typeof tableNameOf>[0]): void;
 }
 
 export interface FirewallConfig {
-  /** Rules on trial run out after this time. */
+  /** How long rules on trial stay active before they are reverted. */
   readonly trialMs: number;
 }
 
@@ -58,9 +64,14 @@ export interface FirewallPlugin extends Plugin<FirewallConfig> {
 export const firewallName = 'firewall';
 
 const tickMs = 500;
-/** A load that failed is tried again at so many ticks, and then with the daemon's rounds: ports may be open meanwhile. */
+/**
+ * A failed load is retried on this many ticks, and then only at the daemon's reconcile interval. Ports may be open in
+ * the meantime.
+ */
 const retriesMax = 3;
-/** Other firewalls are asked so often while the ports of sites stay the same: somebody may switch one on. */
+/**
+ * How often other firewalls are rechecked while the site ports are unchanged, because one may be enabled at any time.
+ */
 const openEveryMs = 60_000;
 
 export function firewallPlugin(ports: FirewallPorts, given?: Machine): FirewallPlugin {
@@ -96,15 +107,18 @@ class Firewall implements RunningFirewall {
   readonly #timer: NodeJS.Timeout;
   #desired: DesiredFirewall | undefined = undefined;
   #mark = '';
-  /** Why the table is not as the view wants it. */
+  /** Why the table does not match the desired state, or null if it does. */
   #fault: ItemFailure | null = null;
   #opened = { ports: '', atMs: -Infinity, failures: [] as readonly ItemFailure[] };
-  /** `keep` comes from outside the reconciler's loop: at most one of each waits here for the other. */
+  /**
+   * Serializes `keep`, which is called from outside the reconcile loop, with reconciles. At most one of each is ever
+   * waiting.
+   */
   #turn: Promise<unknown> = Promise.resolve();
   #isStopped = false;
   #isBusy = false;
   #retries = 0;
-  /** Tables of members that this host was. */
+  /** The tables of this host's previous identities. */
   readonly #former = new Set<string>();
 
   constructor(parts: Parts, hasKeptRules: boolean) {
@@ -117,7 +131,7 @@ class Firewall implements RunningFirewall {
     return this.#inTurn(async () => {
       const outcome = { changes: [] as string[], failures: [] as ItemFailure[] };
       if (this.#isStopped) return outcome;
-      // A view made before all hosts had spoken would close ports to members that are there.
+      // A desired state computed before all hosts have reported would block members that are actually present.
       if (view.isEarly === true && this.#keeper.inForce === null) return this.#whileEarly();
       this.#desired = view.firewall;
       if (!this.#parts.machine.hasRight)
@@ -138,7 +152,8 @@ class Firewall implements RunningFirewall {
       await step('former-firewall', this.#dropFormer());
       this.#fault = await step('firewall', this.#keeper.keep(view.firewall));
       const unswept = await step('firewall-connections', this.#keeper.sweep());
-      // Without conntrack, which `doctor` names, that is worth an alert only where somebody has asked for a rule.
+      // A missing conntrack tool, which `trellis doctor` reports, only deserves an alert if an operator has configured
+      // a rule.
       if (unswept !== null && !isAskedFor(view.firewall)) outcome.failures.pop();
       await step('other-firewall', this.#open());
       outcome.failures.push(...this.#opened.failures, ...this.#trialFailures());
@@ -190,7 +205,7 @@ class Firewall implements RunningFirewall {
     this.#parts.context.requestReconcile('this host was another member before');
   }
 
-  /** The table stays, and rules on trial run out. */
+  /** Stops the plugin. The table stays loaded, and rules on trial expire. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     clearInterval(this.#timer);
@@ -248,7 +263,7 @@ class Firewall implements RunningFirewall {
     this.#mark = mark;
   }
 
-  /** The interface with the advertised address. */
+  /** Returns the interface that has the advertised address. */
   #link(): string | null {
     const own = `${this.#desired?.advertise}/`;
     const links = this.#parts.machine.interfaces();
@@ -257,7 +272,10 @@ class Firewall implements RunningFirewall {
     );
   }
 
-  /** A port for some networks is opened elsewhere only while our table keeps the others out. */
+  /**
+   * Opens site ports in other firewalls. A port restricted to some networks is only opened while the Trellis table
+   * blocks everyone else.
+   */
   async #open(): Promise<readonly string[]> {
     const { machine, state, context } = this.#parts;
     const guarded = this.#keeper.inForce?.policy.rules.filter(
@@ -284,7 +302,9 @@ class Firewall implements RunningFirewall {
     return changes;
   }
 
-  /** A trial that only waits for a member is no trouble yet. */
+  /**
+   * Reports trials that need attention. One that is only waiting for another member to connect is not a problem yet.
+   */
   #trialFailures(): readonly ItemFailure[] {
     const { running, hasLapsed, doubt } = this.#parts.trials;
     if (hasLapsed) {
@@ -333,7 +353,7 @@ class Firewall implements RunningFirewall {
   }
 }
 
-/** More than every environment has by default. */
+/** Whether an operator has configured more than the default firewall rules. */
 function isAskedFor(desired: DesiredFirewall | undefined): boolean {
   if (desired === undefined || desired.policy === 'off') return false;
   return (
@@ -347,7 +367,10 @@ const noRight = {
   todo: 'start it as root, or with the capability NET_ADMIN',
 };
 
-/** A daemon without the right was started so; but whoever has asked for a rule must not believe in it. */
+/**
+ * An unprivileged daemon is a deliberate choice, so it is only reported if an operator configured rules and might rely
+ * on them.
+ */
 function lackOfRight(desired: DesiredFirewall | undefined): readonly ItemFailure[] {
   return isAskedFor(desired) ? [conflict('firewall', noRight.reason, noRight.todo)] : [];
 }
@@ -369,7 +392,10 @@ const consequences = {
   'other-firewall': 'ports of sites may be closed by another firewall',
 };
 
-/** Never transient: services run without a firewall, and no command is to wait for one. The daemon's next round tries again. */
+/**
+ * Builds a failure that is never transient, because services run without a firewall and no command should wait for it.
+ * The next periodic reconcile retries.
+ */
 function failureOf(item: keyof typeof consequences, error: unknown): ItemFailure {
   const { code = 'COMMAND_FAILED', details = {} } = error instanceof PluginError ? error : {};
   const isMissing = code === 'TOOL_MISSING';

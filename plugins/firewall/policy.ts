@@ -1,6 +1,7 @@
 /**
- * The desired firewall with this host's own knowledge filled in: addresses in place of hosts and services. A policy holds numbers and
- * checked addresses only, and no name that anybody chose; so nothing can be injected into the text that is made of it. Pure.
+ * Resolves the desired firewall with local knowledge, replacing hosts and services with addresses. A policy contains
+ * only numbers and validated addresses, never user-chosen names, so nothing can be injected into the nftables text. No
+ * side effects.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { DesiredFirewall, DesiredInside, DesiredRule } from '../firewall-api.ts';
@@ -9,71 +10,74 @@ import { addressOf, distinctNetworks, isIpv6 } from './networks.ts';
 export type Protocol = 'tcp' | 'udp';
 
 export interface Policy {
-  /** TCP ports that are open to everybody, whatever else is said. */
+  /** TCP ports that are always open to everyone, regardless of other rules. */
   readonly neverClosed: readonly number[];
-  /** Of our containers. */
+  /** The bridge interface of the Trellis containers. */
   readonly bridge: string;
-  /** The bridge of our containers, and those of the networks that they share. */
+  /** The Trellis bridge and the bridges of shared container networks. */
   readonly bridges: readonly string[];
-  /** Interfaces that are named like an engine's bridges, and are none. */
+  /** Interfaces that are named like Docker bridges but are not. */
   readonly strangeBridges: readonly string[];
   readonly serviceAddresses: readonly string[];
-  /** Networks of each group of hosts. The first has all members. */
+  /** The networks of each group of hosts. The first group contains all members. */
   readonly groups: readonly (readonly string[])[];
-  /** One for each port and address. */
+  /** The rules, one per port and address. */
   readonly rules: readonly Rule[];
-  /** Null: every container reaches every service. */
+  /** Access rules between services, or null if every container can reach every service. */
   readonly callees: readonly Callee[] | null;
 }
 
 export interface Rule {
   readonly protocol: Protocol;
   readonly port: number;
-  /** Null: every address of the host. */
+  /** The address that the rule applies to, or null for all of the host's addresses. */
   readonly at: string | null;
-  /** Null: everybody. */
+  /** The allowed sources, or null to allow anyone. */
   readonly from: { readonly group: number; readonly networks: readonly string[] } | null;
-  /** For reports. */
+  /** The desired rule that this one came from, for reports. */
   readonly desired: DesiredRule;
 }
 
 export interface Callee {
-  /** For reports: 'db/sql'. */
+  /** The service and port name for reports, such as 'db/sql'. */
   readonly name: string;
   readonly protocol: Protocol;
-  /** At every member's address, and at the cluster's. */
+  /** The cluster-wide port number, valid on every member's address and on the cluster's virtual address. */
   readonly number: number | null;
-  /** At `addresses`: the service's own, and those of its containers here. */
+  /** The port on `addresses`, which are the service's dedicated address and those of its local containers. */
   readonly port: number;
   readonly addresses: readonly string[];
-  /** Addresses of the containers that may. */
+  /** The addresses of the containers that may connect. */
   readonly callers: readonly string[];
 }
 
 export interface Interface {
   readonly name: string;
-  /** Each with the length of its network: '10.0.0.1/24'. */
+  /** The interface's addresses with their prefix length, such as '10.0.0.1/24'. */
   readonly addresses: readonly string[];
 }
 
 export interface Surroundings {
   readonly bridge: string;
-  /** Absent: there are none. */
+  /** The bridges of shared container networks. Omitted if there are none. */
   readonly sharedBridges?: readonly string[];
   readonly interfaces: readonly Interface[];
-  /** Of daemon, guard and API. */
+  /** The ports of the daemon, the guard process and the API. */
   readonly ownPorts: readonly number[];
   readonly sshPorts: readonly number[];
-  /** All that is known of each member, also from where its connections come. */
+  /** All known addresses of each member, including those that its connections come from. */
   readonly memberAddresses: Readonly<Record<HostId, readonly string[]>>;
-  /** Containers of ours. */
+  /** The Trellis containers on this host. */
   readonly containers: readonly { readonly instance: string; readonly address: string }[];
 }
 
-/** A host forwards 10,000 ports, and each may have a fixed one besides. */
+/** A host forwards up to 10,000 ports, and each may also have a fixed port. */
 export const rulesMax = 21_000;
 
-/** A port that is not in use now may be so at the next start, before any daemon has looked. */
+/**
+ * The default Trellis ports. They stay open even when unused, because the next start may use them before the daemon
+ * updates the rules.
+ */
 export const usualPorts = [7440, 7441, 8443];
 const usualSshPort = 22;
 
@@ -128,13 +132,16 @@ export function policyOf(desired: DesiredFirewall, around: Surroundings): Policy
   };
 }
 
-/** A member has addresses: one that names a whole network as its own does not get it let in. */
+/**
+ * Whether the text is a single address. A member must not be able to allow a whole network by reporting it as its
+ * address.
+ */
 function isOne(text: string): boolean {
   return !text.includes('/');
 }
 
 function rulesOf(desired: DesiredFirewall, own: ReadonlySet<string>): readonly Rule[] {
-  // Behind a one-to-one translation the advertised address is none of this host's, and ports are led on at all of them.
+  // Behind 1:1 NAT the advertised address is not a local one, so ports are forwarded on all addresses.
   const isTranslated = !own.has(addressOf(desired.advertise) ?? '');
   const rules = new Map<string, Rule>();
   for (const rule of desired.rules.slice(0, rulesMax)) {
@@ -180,11 +187,14 @@ function ipv4Of(texts: readonly string[]): readonly string[] {
   return [...new Set(all)].toSorted();
 }
 
-/** Two names for one port inside lead to the same place: whoever may use one of them may use it. */
+/**
+ * Groups the allowed callers by destination. Two port names with the same container port share a destination, so access
+ * to one grants access to both.
+ */
 export function callersByPlace(callees: readonly Callee[]): {
-  /** By 'tcp . 20003'. */
+  /** Callers by protocol and port number, such as 'tcp . 20003'. */
   readonly numbers: ReadonlyMap<string, readonly string[]>;
-  /** By '169.254.33.7 . tcp . 5432'. */
+  /** Callers by address, protocol and port, such as '169.254.33.7 . tcp . 5432'. */
   readonly places: ReadonlyMap<string, readonly string[]>;
 } {
   const [numbers, places] = [new Map<string, string[]>(), new Map<string, string[]>()];
@@ -197,7 +207,7 @@ export function callersByPlace(callees: readonly Callee[]): {
   return { numbers, places };
 }
 
-/** False: the policy lets everybody in everywhere, and needs no table. */
+/** Whether the policy blocks anything. If not, no table is needed. */
 export function closesAnything({ serviceAddresses, rules, callees }: Policy): boolean {
   return serviceAddresses.length > 0 || callees !== null || rules.some(({ from }) => from !== null);
 }

@@ -1,24 +1,27 @@
-/** Questions of the firewall to the rest of the daemon. All but `knock` are asked every second, and must be cheap. */
+/**
+ * What the firewall plugin needs from the rest of the daemon. Everything except `knock` is called every second and must
+ * be cheap.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import type { Surroundings } from './policy.ts';
 
 export interface Peer {
   readonly host: HostId;
   readonly isAlive: boolean;
-  /** Addresses from which its connections come now. */
+  /** The addresses that the peer's connections currently come from. */
   readonly seenAt: readonly string[];
 }
 
 export interface FirewallPorts {
-  /** The other members of the cluster. */
+  /** Returns the other members of the cluster. */
   peers(): readonly Peer[];
-  /** Facts of this plugin on other members. */
+  /** Returns the firewall status facts of other members. */
   said(): readonly { readonly host: HostId; readonly fact: unknown }[];
-  /** Opens a new connection to the daemon of a member. Never rejects. */
+  /** Opens a new connection to a member's daemon, and returns whether it succeeded. Never rejects. */
   knock(host: HostId): Promise<boolean>;
-  /** TCP ports of the daemons on this machine, with their guards and APIs. */
+  /** Returns the TCP ports of the daemons on this machine, including their guard processes and APIs. */
   ownPorts(): readonly number[];
-  /** Of the networks that containers of ours share; null: the engine has not said yet. */
+  /** Returns the bridges of shared container networks, or null until the engine has reported them. */
   sharedBridges(): readonly string[] | null;
   containers(): Surroundings['containers'];
 }

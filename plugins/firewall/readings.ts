@@ -1,26 +1,29 @@
-/** Readings from the kernel for reports: what our table has counted, and which chains of others drop. Nothing is changed. */
+/**
+ * Reads data for firewall reports from the kernel: the Trellis table's counters, and other firewalls' chains that drop
+ * traffic. Changes nothing.
+ */
 import { fieldsOf, numberOr, textOr } from '../../crdt/facts/fact-fields.ts';
 import { mustRun, run } from './machine.ts';
 import type { Machine } from './machine.ts';
 import { countingSets } from './table-text.ts';
 
 export interface Counted {
-  /** '8080/tcp'. */
+  /** The port and protocol, such as '8080/tcp'. */
   readonly port: string;
-  /** Source, then destination, as far as the set has them. */
+  /** The source address and then the destination address, if the set records them. */
   readonly addresses: readonly string[];
   readonly packets: number;
-  /** The more, the later it was met. */
+  /** The seconds until the entry expires. A higher value means that it was seen more recently. */
   readonly expiresS: number;
 }
 
 export type Counts = Readonly<Partial<Record<keyof typeof countingSets, readonly Counted[]>>>;
 
 const protocols: Readonly<Record<string, string>> = { 6: 'tcp', 17: 'udp' };
-/** Base chains of others that are looked into. */
+/** The maximum number of other firewalls' base chains to inspect. */
 const chainsMax = 16;
 
-/** None where there is no table. */
+/** Reads the table's counters. The result is empty if the table does not exist. */
 export async function countsOf(machine: Machine, table: string): Promise<Counts> {
   const counts: Record<string, readonly Counted[]> = {};
   for (const name of Object.keys(countingSets)) {
@@ -41,7 +44,7 @@ export async function countsOf(machine: Machine, table: string): Promise<Counts>
 }
 
 function countedOf(element: unknown): Counted {
-  // An element without a counter or a clock is given bare.
+  // nft prints an element without a counter or timeout as a bare value.
   const { val = element, counter, expires } = fieldsOf(fieldsOf(element)['elem']);
   const [protocol, port, ...addresses] = listOf(fieldsOf(val)['concat']).map(String);
   return {
@@ -52,7 +55,10 @@ function countedOf(element: unknown): Counted {
   };
 }
 
-/** As 'table inet filter, chain input': those that drop whatever no rule of theirs accepts. Rejects as `mustRun`. */
+/**
+ * Lists other firewalls' chains that drop traffic by default, in the form 'table inet filter, chain input'. Rejects
+ * like `mustRun`.
+ */
 export async function droppingChains(machine: Machine): Promise<readonly string[]> {
   const all = objectsIn(await mustRun(machine, ['nft', '-j', 'list', 'chains']), 'chain');
   const entrances = all.filter(
@@ -66,7 +72,7 @@ export async function droppingChains(machine: Machine): Promise<readonly string[
     const [family = '', table = '', name = ''] = ['family', 'table', 'name'].map((key) =>
       textOr(chain[key]),
     );
-    // nft joins its arguments to one line, so that a strange name could be a command.
+    // Skip unusual names, because nft joins its arguments into one line, where a name could inject a command.
     if (!/^[\w.-]+ [\w.-]+ [\w.-]+$/.test(`${family} ${table} ${name}`)) continue;
     const isDropping =
       chain['policy'] === 'drop' ||

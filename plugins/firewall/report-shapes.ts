@@ -1,28 +1,32 @@
-/**
- * Shapes of what the firewall says of itself: types only, shared with the API and its clients.
- * A contract: add fields, never change or drop one.
- */
+/** The firewall's status report. These types are part of the public API: add fields, but never change or remove one. */
 export interface FirewallReport {
   /**
-   * `none`: nothing has to be closed here. `trial`: rules of `closed` run out unless they are kept. `taken-back`: they have, and the former
-   * ones count. `failed`: the rules are not as they should be. `supposed`: this is how it would be.
+   * The firewall's state. `in-force`: the rules are active. `none`: no ports need to be closed. `trial`: new `closed`
+   * rules will be reverted unless confirmed. `taken-back`: they were reverted, and the previous rules apply. `failed`:
+   * the rules could not be applied. `supposed`: this is a preview.
    */
   readonly state: 'in-force' | 'none' | 'trial' | 'taken-back' | 'failed' | 'supposed';
-  /** For people: why it is so, and what to do. Absent: all is as it should be. */
+  /** An explanation of the state and what to do about it. Omitted if everything is in order. */
   readonly reason?: string;
-  /** Of a trial. */
+  /** The time remaining in the trial, in milliseconds. */
   readonly leftMs?: number;
   readonly rows: readonly FirewallRow[];
-  /** Containers that tried a service without declaring it. With `supposed`: connections of the last minutes that would be refused. */
+  /**
+   * Containers that tried to reach a service without declaring it. In a preview, the recent connections that would be
+   * blocked.
+   */
   readonly refused: readonly RefusedRow[];
-  /** Chains of other firewalls that drop what they do not accept, as 'table inet filter, chain input'. */
+  /** Other firewalls' chains that drop traffic by default, in the form 'table inet filter, chain input'. */
   readonly others: readonly string[];
-  /** With `supposed`: the ports on which SSH listens, or will after its next start. */
+  /** In a preview, the ports that SSH listens on now or will after its next start. */
   readonly sshPorts?: readonly number[];
 }
 
 export interface FirewallRow {
-  /** `allowed`, `taken-over` and `closed` are ports of other programs under the policy `closed`, `foreign` under the others. */
+  /**
+   * The kind of port. Ports of other programs are `allowed`, `taken-over` or `closed` under the `closed` policy, and
+   * `foreign` under the other policies.
+   */
   readonly kind:
     | 'never-closed'
     | 'site'
@@ -32,29 +36,38 @@ export interface FirewallRow {
     | 'taken-over'
     | 'closed'
     | 'foreign';
-  /** '443/tcp', '60000-61000/udp'. */
+  /** The port or port range, such as '443/tcp' or '60000-61000/udp'. */
   readonly port: string;
-  /** The only address of the host that the row is about. Absent: all. */
+  /** The host address that the row applies to. If omitted, it applies to all addresses. */
   readonly at?: string;
-  /** 'everybody', 'members', names of hosts, and networks. Empty: nobody. */
+  /** Who may connect: 'everybody', 'members', host names or networks. Empty if nobody may. */
   readonly from: readonly string[];
   readonly askedBy: string;
-  /** First packets of connections to this port since the table was made. Absent: they are not counted. */
+  /**
+   * The number of connection attempts accepted on this port since the table was created. Omitted if they are not
+   * counted.
+   */
   readonly letIn?: number;
   readonly refused?: number;
-  /** Addresses, of the last day. Visitors are noted only at ports of other programs. */
+  /**
+   * The last blocked and the last accepted client address in the past day. Accepted clients are only recorded for ports
+   * of other programs.
+   */
   readonly lastRefused?: string;
   readonly lastVisitor?: string;
 }
 
 export interface RefusedRow {
-  /** A service, a host, or an address. */
+  /** The source of the connection: a service, a host or an address. */
   readonly from: string;
-  /** 'db/sql', or a port as '8080/tcp'. */
+  /** The destination: a service port such as 'db/sql', or a port such as '8080/tcp'. */
   readonly to: string;
-  /** Absent: not counted. */
+  /** The number of blocked attempts. Omitted if they are not counted. */
   readonly tries?: number;
 }
 
-/** `kept`: the rules that were on trial stay. `again`: they had been taken back, and are on trial once more. */
+/**
+ * The result of confirming the rules. `kept`: the rules on trial are now permanent. `again`: they had been reverted and
+ * are on trial again.
+ */
 export type Kept = 'kept' | 'again' | 'nothing';

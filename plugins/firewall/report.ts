@@ -1,4 +1,7 @@
-/** Answers `trellis firewall show`: each port of this host, who is let in there, and who asked for that. Pure. */
+/**
+ * Builds the report for `trellis firewall show`: each port on this host, who may connect to it, and why. No side
+ * effects.
+ */
 import { portRangeText } from '../../crdt/firewall-settings.ts';
 import type { DesiredFirewall } from '../firewall-api.ts';
 import type { Connection } from './connections.ts';
@@ -14,9 +17,9 @@ export interface Findings {
   readonly desired: DesiredFirewall;
   readonly policy: Policy;
   readonly around: Surroundings;
-  /** The one that counts now. */
+  /** The allowlist that is currently active. */
   readonly wall: Wall;
-  /** False: there is no table, and everybody gets in everywhere. */
+  /** False if no table is loaded, so that all ports are open to everyone. */
   readonly isClosing: boolean;
   readonly taken: readonly Listener[];
   readonly listeners: readonly Listener[];
@@ -27,7 +30,7 @@ export interface Findings {
 const everybody = ['everybody'];
 const refusedRowsMax = 50;
 
-/** Sorted by port. */
+/** Returns the report's rows, sorted by port. */
 export function rowsOf(found: Findings): readonly FirewallRow[] {
   const counted = countedOf(found);
   return [
@@ -60,7 +63,7 @@ function ruleRow(rule: Rule, { desired, policy, opened, isClosing }: Findings): 
     kind: rule.desired.kind,
     port: `${port}/${protocol}`,
     ...(at === null ? {} : { at }),
-    // A balancer heeds the list of a site by itself, and knows no members.
+    // The load balancer enforces a site's allowlist itself, and makes no exception for cluster members.
     from:
       from !== null && rule.desired.kind === 'site'
         ? from.networks
@@ -116,7 +119,7 @@ function programOf(listener: Listener | undefined): string {
   return program === '' ? 'another program' : program;
 }
 
-/** Rows that no table counts stay without numbers. */
+/** Returns a function that adds counters to a row. Rows that the table does not count get none. */
 function countedOf({ counts }: Findings): (row: FirewallRow) => FirewallRow {
   if (counts.let_in === undefined) return (row) => row;
   const byPort = (...sets: (readonly Counted[] | undefined)[]): ReadonlyMap<string, Counted[]> =>
@@ -158,7 +161,10 @@ function latestOf(all: readonly Counted[]): string | undefined {
   return all.toSorted((a, b) => b.expiresS - a.expiresS)[0]?.addresses[0];
 }
 
-/** Containers that tried a service which they do not declare. The kernel also remembers those that may use it by now. */
+/**
+ * Lists containers that tried to reach a service that they do not declare. Attempts that are allowed by now are
+ * filtered out, because the kernel still remembers them.
+ */
 export function heldRows(found: Findings): readonly RefusedRow[] {
   const admits = judgeOf(found.policy, found.wall, found.around.interfaces);
   const held = (found.counts.held ?? []).flatMap(({ port, addresses, packets: tries }) => {
@@ -170,7 +176,7 @@ export function heldRows(found: Findings): readonly RefusedRow[] {
   return refusedRows(found, held);
 }
 
-/** `connections`: those that are there, and that the policy would refuse. */
+/** Lists the existing `connections` that the policy would block. */
 export function wouldRefuseRows(
   found: Findings,
   connections: readonly Connection[],

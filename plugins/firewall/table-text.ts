@@ -1,11 +1,13 @@
 /**
- * A policy as text for `nft -f`. Pure.
+ * Renders a firewall policy as text for `nft -f`. No side effects.
  *
- * One base chain stands after connection tracking and before address translation, where port and client are still those that the client
- * used. Ports are looked up in hashes, so that their number costs a packet nothing.
+ * A single base chain runs after connection tracking and before address translation, where the port and addresses are
+ * still those that the client used. Ports are looked up in hash tables, so their number does not affect the cost per
+ * packet.
  *
- * A swap empties the chains and fills them again in one transaction. Table, base chain and sets stay: a packet that met a new hook before
- * the commit and the old one after it would be judged by neither, and the counts would be lost.
+ * An update flushes and refills the chains in one transaction. The table, base chain and sets are kept: otherwise a
+ * packet could pass the new hook before the commit and the old hook after it and be filtered by neither, and the
+ * counters would be lost.
  */
 import { isIpv6, maskOf } from './networks.ts';
 import { callersByPlace } from './policy.ts';
@@ -14,9 +16,9 @@ import { dhcpPorts } from './wall.ts';
 import type { Door, Wall } from './wall.ts';
 
 export interface Table {
-  /** Of the chains, without the stamp. */
+  /** The text of the chains, without the stamp. */
   readonly body: string;
-  /** Chains `w0`, `w1` and so on. */
+  /** The number of generated chains, which are named `w0`, `w1` and so on. */
   readonly numbered: number;
 }
 
@@ -26,7 +28,7 @@ const priority = -160;
 const port = 'meta l4proto . th dport';
 const portType = 'inet_proto . inet_service';
 
-/** Sets that packets fill. One that is full counts nothing new, and changes no verdict. */
+/** Dynamic sets that count packets. A full set stops counting new entries, but never affects a verdict. */
 export const countingSets = {
   let_in: `type ${portType}; flags dynamic; size 32768;`,
   refused: `type ${portType}; flags dynamic; size 32768;`,
@@ -50,7 +52,7 @@ function noting(set: string): readonly string[] {
   return [`update @${set}4 { ${port} . ip saddr }`, `update @${set}6 { ${port} . ip6 saddr }`];
 }
 
-/** Chains with equal rules are one. */
+/** Names the generated chains, and shares one chain between identical rule lists. */
 class Numbered {
   readonly texts = new Map<string, string>();
 
@@ -62,7 +64,9 @@ class Numbered {
   }
 }
 
-/** `tried`: the wall that counts for as long as the elements of the set `trial` live. */
+/**
+ * Builds the table. `tried` is the allowlist on trial, which applies until the elements of the `trial` set time out.
+ */
 export function tableOf(policy: Policy, kept: Wall, tried: Wall = null): Table {
   const numbered = new Numbered();
   const chains = {
@@ -85,11 +89,11 @@ export function tableOf(policy: Policy, kept: Wall, tried: Wall = null): Table {
 export interface Load {
   readonly name: string;
   readonly table: Table;
-  /** Digits by which the table is known again. */
+  /** A hash that identifies the loaded table later. */
   readonly stamp: string;
-  /** 0: nothing is on trial. */
+  /** The remaining trial time, or 0 if nothing is on trial. */
   readonly trialMs: number;
-  /** Numbered chains of the table in the kernel; null: it is made anew, whatever is there. */
+  /** The number of generated chains in the loaded table, or null to recreate the table from scratch. */
   readonly formerNumbered: number | null;
 }
 
@@ -117,7 +121,7 @@ export function loadText({ name, table, stamp, trialMs, formerNumbered }: Load):
   ].join('\n');
 }
 
-/** The `add` makes sure that there is something to delete. */
+/** Returns the commands that remove a table. Adding it first ensures that the delete cannot fail. */
 export function removalText(name: string): string {
   return `add table inet ${name}\ndelete table inet ${name}`;
 }
@@ -126,7 +130,7 @@ function chainText(name: string, rules: string): string {
   return `chain ${name} {\n${rules}\n}`;
 }
 
-/** A rule with an empty list is left out: nft has no word for one. */
+/** Renders a rule with a list, or nothing if the list is empty, because nft has no syntax for an empty list. */
 function listing(items: readonly (string | number)[], rule: (list: string) => string): string[] {
   return items.length === 0 ? [] : [rule(`{ ${items.join(', ')} }`)];
 }
@@ -134,7 +138,7 @@ function listing(items: readonly (string | number)[], rule: (list: string) => st
 function fromRules(networks: readonly string[], verdict: string, before = ''): string[] {
   const families = { ip: networks.filter((one) => !isIpv6(one)), ip6: networks.filter(isIpv6) };
   return Object.entries(families).flatMap(([family, all]) =>
-    // A list is a set of its own in the kernel, and thousands of those take it seconds.
+    // Write short lists as separate rules. Each list becomes a kernel set, and loading thousands of sets takes seconds.
     all.length <= 4
       ? all.map((one) => `${before}${family} saddr ${one} ${verdict}`)
       : listing(all, (list) => `${before}${family} saddr ${list} ${verdict}`),
@@ -163,14 +167,15 @@ function outsideRules(policy: Policy, numbered: Numbered): string[] {
     return `goto ${chain}`;
   };
   const byPlace = Map.groupBy(policy.rules, ({ at }) => (at === null ? '' : familyOf(at)));
-  // A rule for one address comes before one for all.
+  // Rules for a specific address come before rules for all addresses.
   const portRules = (['ip', 'ip6', ''] as const).flatMap((family) => {
     const [rules, key] = [byPlace.get(family) ?? [], `${family && `${family} daddr . `}${port}`];
     const entries = rules.map((rule) => `${placeOf(rule)} : ${verdictOf(rule)}`);
     return [...networkRules(rules, key), ...listing(entries, (list) => `${key} vmap ${list}`)];
   });
   return [
-    // A neighbour may route these addresses to this host, and would be led on like a container.
+    // Block service addresses from outside. A neighboring machine could route them to this host and be forwarded like a
+    // container.
     ...listing(policy.serviceAddresses, (list) => `ip daddr ${list} goto shut`),
     ...policy.bridges.map((name) => `fib daddr oifname "${name}" goto shut`),
     'fib daddr type != local accept',
@@ -191,8 +196,8 @@ function placeOf({ at, protocol, port: number }: Rule): string {
 }
 
 /**
- * One hash of ports and networks for each length that networks have. The kernel takes a second to load ten thousand chains, or ranges
- * within one set; these it loads in a tenth.
+ * Renders one hash set of ports and networks per prefix length. The kernel takes a second to load ten thousand chains
+ * or ranges, but only a tenth of that for these sets.
  */
 function networkRules(rules: readonly Rule[], key: string): string[] {
   const byLength = new Map<string, string[]>();
@@ -216,9 +221,10 @@ function insideRules({ callees, groups, rules, bridge }: Policy, numbered: Numbe
     ({ protocol, from, desired }) =>
       protocol === 'tcp' && from !== null && desired.kind === 'fixed',
   );
-  // A container that speaks first after its connection was ended would have it taken up again as one of its own.
+  // Drop non-SYN packets that would start a new flow. Otherwise a container that sends first after its connection was
+  // closed would get it tracked again as outgoing.
   const ended = listing(
-    // With the protocol: bare ports would go into a bitmap, which is slow to fill.
+    // Include the protocol in the key, because a set of bare ports becomes a bitmap, which is slow to fill.
     [...new Set(allowed.map((rule) => `tcp . ${rule.port}`))],
     (list) =>
       `iifname "${bridge}" meta l4proto . th sport ${list} tcp flags & syn == 0 ct state new drop`,

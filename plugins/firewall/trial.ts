@@ -1,6 +1,7 @@
 /**
- * Decides which wall is kept and which is on trial. One that only opens is kept at once. One that closes something stands beside the
- * kept one for as long as two elements live in the kernel: if nobody confirms it, the kept one is back by itself.
+ * Decides which allowlist is confirmed and which is on trial. One that only opens ports is confirmed immediately. A
+ * stricter one is loaded next to the confirmed one and applies until a kernel timeout expires, so it reverts
+ * automatically unless it is confirmed.
  */
 import { randomBytes } from 'node:crypto';
 import type { PluginContext } from '../api.ts';
@@ -14,14 +15,14 @@ export interface Trial {
   leftMs(): number;
 }
 
-/** Why a trial is not kept by itself. */
+/** Why a trial cannot be confirmed automatically. */
 export interface Doubt {
   readonly reason: string;
-  /** The doubt may pass without a person, so that the trial is worth repeating. */
+  /** True if the problem may resolve without an operator, so that the trial is worth repeating. */
   readonly mayPass: boolean;
 }
 
-/** A trial that ran out for want of a member is repeated after so many times its length. */
+/** A trial that expired because no member connected is repeated after this multiple of its duration. */
 const repeatFactor = 10;
 
 export class Trials {
@@ -30,7 +31,7 @@ export class Trials {
   readonly #trialMs: number;
   #trial: Trial | null = null;
   #lapsed: { readonly wall: string; readonly atMs: number } | null = null;
-  /** Of the trial that runs, or that ran out last; null: none is known yet. */
+  /** The lockout risk of the current or last expired trial, or null if none is known yet. */
   doubt: Doubt | null = null;
 
   constructor(clock: PluginContext['clock'], state: StateFile, trialMs: number) {
@@ -39,7 +40,7 @@ export class Trials {
     this.#trialMs = trialMs;
   }
 
-  /** As of the last `want`. */
+  /** The trial in progress, as of the last call to `want`. */
   get running(): Trial | null {
     return this.#trial;
   }
@@ -67,7 +68,7 @@ export class Trials {
     this.#lapsed = this.doubt = null;
   }
 
-  /** False: there is no trial, or its time is over. */
+  /** Confirms the rules on trial. Returns false if there is no trial or it has expired. */
   async confirm(): Promise<boolean> {
     if (this.#trial === null || this.#trial.leftMs() === 0) return false;
     await this.#state.save({ kept: this.#trial.wall });
@@ -75,7 +76,7 @@ export class Trials {
     return true;
   }
 
-  /** The next `want` begins anew. */
+  /** Discards the trial, so that the next `want` starts a new one. */
   forget(): void {
     this.#trial = this.#lapsed = null;
   }

@@ -1,11 +1,11 @@
-/** The verdict of the table on a connection that is there already, as if it began now. Pure. */
+/** Predicts whether the firewall table would accept an existing connection if it were opened now. No side effects. */
 import { distinctNetworks, isIpv6, matcherOf } from './networks.ts';
 import { callersByPlace, isContainerBridge, ownAddresses, ruleKey } from './policy.ts';
 import type { Interface, Policy, Protocol, Rule } from './policy.ts';
 import { dhcpPorts } from './wall.ts';
 import type { Wall } from './wall.ts';
 
-/** As its client sent it. */
+/** A connection attempt as the client sent it, before address translation. */
 export interface Attempt {
   readonly protocol: Protocol;
   readonly source: string;
@@ -15,7 +15,10 @@ export interface Attempt {
 
 export type Judge = (attempt: Attempt) => boolean;
 
-/** True: it is let in, or none of the table's business. The way on which it came is told by its source. */
+/**
+ * Returns a function that tells whether a connection is accepted or not filtered at all. The incoming interface is
+ * inferred from the source address.
+ */
 export function judgeOf(policy: Policy, wall: Wall, interfaces: readonly Interface[]): Judge {
   const own = new Set([...ownAddresses(interfaces), ...policy.serviceAddresses]);
   const networksOf = (isMeant: (name: string) => boolean): ((address: string) => boolean) =>
@@ -77,7 +80,7 @@ function portJudge({ neverClosed, rules, groups }: Policy, wall: Wall): Judge {
   };
 }
 
-/** Ports at which `after` may refuse somebody whom `before` let in. */
+/** Returns the ports on which `after` may block a client that `before` accepted. */
 export function changedPorts(
   before: Policy,
   after: Policy,
@@ -103,7 +106,7 @@ export function changedPorts(
     return lines;
   };
   const [old, now] = [linesOf(before), linesOf(after)];
-  // A port whose rule is gone lies behind the wall, where there is one.
+  // Include removed rules, because their ports now fall under the allowlist, if there is one.
   const changed = [...now, ...old].filter(([line]) => !old.has(line) || !now.has(line));
   const ports = changed.map(
     ([, { protocol, port }]) => [`${protocol}${port}`, { protocol, port }] as const,

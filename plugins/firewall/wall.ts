@@ -1,4 +1,7 @@
-/** The wall of `closed`: of the ports that Trellis has not opened, only those in this list stay open. Pure. */
+/**
+ * The allowlist of the `closed` policy. Apart from the ports that Trellis opens, only those in this list stay open. No
+ * side effects.
+ */
 import { portRangeText } from '../../crdt/firewall-settings.ts';
 import type { PortRange } from '../../crdt/firewall-settings.ts';
 import type { DesiredHostPort } from '../firewall-api.ts';
@@ -7,27 +10,27 @@ import { isPort, isProtocol, ruleKey } from './policy.ts';
 import type { Policy, Protocol } from './policy.ts';
 
 export interface Door extends PortRange {
-  /** Null: everybody. */
+  /** The allowed networks, or null to allow anyone. */
   readonly from: readonly string[] | null;
 }
 
-/** Null: there is no wall. */
+/** An allowlist, or null if the `closed` policy is not in effect. */
 export type Wall = readonly Door[] | null;
 
 export interface Listener {
   readonly protocol: Protocol;
   readonly port: number;
-  /** As people know it; '': not to be seen. */
+  /** The process's name, or '' if it is not visible. */
   readonly program: string;
 }
 
-/** Answers of DHCP servers belong to no connection that the kernel knows. */
+/** DHCP client ports stay open, because DHCP replies do not belong to any tracked connection. */
 export const dhcpPorts = [68, 546];
 
-/** A host with more takes over the lowest. */
+/** The maximum number of existing listeners that are allowed automatically. The lowest ports are taken first. */
 const takenMax = 500;
 
-/** Listeners that no rule is about, and that may be closed. */
+/** Returns the listeners that no Trellis rule covers and that may be closed. */
 export function othersListeners(all: readonly Listener[], policy: Policy): readonly Listener[] {
   const ours = new Set([
     ...policy.rules.map((rule) => ruleKey({ ...rule, at: null })),
@@ -41,7 +44,7 @@ export function rangeOf({ protocol, port }: Pick<Listener, 'protocol' | 'port'>)
   return { protocol, first: port, last: port };
 }
 
-/** An operator's word on a port comes before its having been taken over. */
+/** Builds the allowlist. An operator's rule for a port overrides the automatic entry for an existing listener. */
 export function wallOf(
   taken: readonly Listener[],
   said: readonly DesiredHostPort[],
@@ -56,7 +59,7 @@ export function wallOf(
   return checkedDoors([...doors.values()]);
 }
 
-/** Sorted, and with nothing but ports and networks. */
+/** Sorts allowlist entries and removes anything that is not a valid port or network. */
 export function checkedDoors(doors: readonly Door[]): readonly Door[] {
   return doors
     .filter(({ protocol, first, last }) => isProtocol(protocol) && isPort(first) && isPort(last))
@@ -70,7 +73,7 @@ export function checkedDoors(doors: readonly Door[]): readonly Door[] {
     .toSorted((a, b) => a.first - b.first || a.last - b.last || (a.protocol < b.protocol ? -1 : 1));
 }
 
-/** May somebody who gets through `before` be kept out by `after`? In doubt, yes. */
+/** Whether `after` may block a client that `before` accepts. Returns true when in doubt. */
 export function isNarrower(after: Wall, before: Wall): boolean {
   if (after === null || before === null) return after !== null;
   return !before.every((door) => after.some((one) => covers(one, door)));
