@@ -72,7 +72,7 @@ export class KernelTable {
     this.#monitor = new Monitor(machine, this.name, (handle) => {
       this.#highestDeleted = Math.max(this.#highestDeleted, handle ?? 0);
       this.#seenMs = -Infinity;
-      context.requestReconcile('rules of the firewall may be gone');
+      context.requestReconcile('firewall rules may have been deleted');
     });
   }
 

@@ -65,7 +65,7 @@ export async function mustRun(machine: Machine, words: readonly string[]): Promi
 export function errorOf(tool: string, ended: Ended): PluginError {
   if (isMissing(ended)) {
     const how = installCommand([tool === 'ss' ? 'ip' : tool]);
-    const message = `${tool} is missing on this host; install it: ${how}`;
+    const message = `${tool} is not installed on this host; install it with: ${how}`;
     return new PluginError('TOOL_MISSING', { tool, how }, message);
   }
   const said = (ended.stderr.trim() || ended.stdout.trim()).split('\n')[0] ?? '';

@@ -32,7 +32,7 @@ export async function keepOpened(
   for (const one of state.now.opened.filter(({ port }) => !wanted.ports.includes(port))) {
     await takeBack(machine, one);
     await state.save({ opened: state.now.opened.filter((other) => other !== one) });
-    changes.push(`port ${one.port}/tcp taken back from ${one.tool}`);
+    changes.push(`rule for port ${one.port}/tcp removed from ${one.tool}`);
   }
   if (wanted.ports.length === 0) return { changes, denied: [] };
   const ufw = await closedByUfw(machine, wanted.ports);

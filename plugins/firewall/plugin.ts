@@ -82,7 +82,8 @@ export function firewallPlugin(ports: FirewallPorts, given?: Machine): FirewallP
     requires: [],
     parseConfig(raw) {
       const { trialMs = 60_000 } = (raw ?? {}) as Partial<FirewallConfig>;
-      if (!Number.isInteger(trialMs) || trialMs < 1) throw new Error('trialMs must be above 0');
+      if (!Number.isInteger(trialMs) || trialMs < 1)
+        throw new Error('trialMs must be a positive integer');
       return { trialMs };
     },
     async start(context, { trialMs }) {
@@ -186,14 +187,14 @@ class Firewall implements RunningFirewall {
       if (this.#isStopped || (trials.running === null && !trials.hasLapsed)) return 'nothing';
       if (await this.#keeper.isEverySessionCut()) {
         const reason =
-          'every SSH session here came by a port that the new rules close, so they are not kept';
+          'cannot confirm the new rules because every SSH session on this host uses a port that they close';
         const todo =
-          'log in anew and run this in that session; if that fails, `trellis firewall allow PORT` keeps the way open';
+          'log in again and run this command in the new session; if that fails, keep the port open with `trellis firewall allow PORT`';
         throw new PluginError('CONFLICT', { reason, todo }, reason);
       }
       const isKept = await trials.confirm();
       if (!isKept) trials.forget();
-      context.requestReconcile('an operator has spoken');
+      context.requestReconcile('an operator ran `trellis firewall keep`');
       await this.#keeper.keep(this.#desired);
       return isKept || trials.running === null ? 'kept' : 'again';
     });
@@ -202,7 +203,7 @@ class Firewall implements RunningFirewall {
   forget(member: Parameters<typeof tableNameOf>[0]): void {
     if (tableNameOf(member) === this.#parts.table.name) return;
     this.#former.add(tableNameOf(member));
-    this.#parts.context.requestReconcile('this host was another member before');
+    this.#parts.context.requestReconcile('found a previous identity of this host');
   }
 
   /** Stops the plugin. The table stays loaded, and rules on trial expire. */
@@ -247,7 +248,7 @@ class Firewall implements RunningFirewall {
       () => [],
       (error: unknown) => [failureOf('firewall', error)],
     );
-    return { changes: [], failures, pending: ['waiting for what others run'] };
+    return { changes: [], failures, pending: ['waiting for the status of other hosts'] };
   }
 
   #tick(): void {
@@ -255,11 +256,11 @@ class Firewall implements RunningFirewall {
     witness.answer();
     if (this.#fault === null) this.#retries = 0;
     else if (this.#fault.code === 'COMMAND_FAILED' && !this.#isBusy && this.#retries++ < retriesMax)
-      context.requestReconcile('the rules are still to be loaded');
+      context.requestReconcile('retrying to load the firewall rules');
     if (this.#desired === undefined || this.#keeper.inForce === null) return;
     const mark = lookout.mark(this.#desired);
     if (mark !== this.#mark || trials.running !== null)
-      context.requestReconcile('members, containers or a trial have moved on');
+      context.requestReconcile('members, containers or a firewall trial changed');
     this.#mark = mark;
   }
 
@@ -294,8 +295,8 @@ class Firewall implements RunningFirewall {
     const failures = denied.map((port) =>
       conflict(
         `other-firewall ${port}`,
-        `a rule of ufw closes port ${port}/tcp, on which a site listens`,
-        'find it with `ufw status numbered`, and take it away with `ufw delete NUMBER`',
+        `a ufw rule blocks port ${port}/tcp, which a site listens on`,
+        'find the rule with `ufw status numbered`, and remove it with `ufw delete NUMBER`',
       ),
     );
     this.#opened = { ports: ports.join(), atMs: nowMs, failures };
@@ -314,17 +315,17 @@ class Firewall implements RunningFirewall {
       return [
         conflict(
           'firewall-trial',
-          `new firewall rules were taken back, since nobody confirmed them${why}`,
+          `new firewall rules were reverted because they were not confirmed${why}`,
           todo,
         ),
       ];
     }
     if (running === null || doubt?.mayPass !== false) return [];
-    const todo = 'log in anew, and run `trellis firewall keep` in that session';
+    const todo = 'log in again, and run `trellis firewall keep` in the new session';
     return [
       conflict(
         'firewall-trial',
-        `new firewall rules run out unless they are kept: ${doubt.reason}`,
+        `new firewall rules will be reverted unless they are confirmed: ${doubt.reason}`,
         todo,
       ),
     ];
@@ -335,7 +336,7 @@ class Firewall implements RunningFirewall {
     if (this.#desired?.policy === 'off')
       return {
         state: 'none',
-        reason: 'the firewall is off; `trellis env set firewall own` switches it on',
+        reason: 'the firewall is off; enable it with `trellis env set firewall own`',
       };
     if (!machine.hasRight) return { state: 'none', reason: `${noRight.reason}; ${noRight.todo}` };
     if (this.#fault !== null) return { state: 'failed', reason: this.#fault.message };
@@ -345,10 +346,12 @@ class Firewall implements RunningFirewall {
       return {
         state: 'trial',
         leftMs: Math.round(trials.running.leftMs()),
-        reason: reason ?? 'the rules are kept as soon as another member has made a new connection',
+        reason:
+          reason ??
+          'the rules will be confirmed as soon as another cluster member opens a new connection',
       };
     return this.#keeper.inForce === null
-      ? { state: 'none', reason: 'no port has to be closed here' }
+      ? { state: 'none', reason: 'no ports need to be closed on this host' }
       : { state: 'in-force' };
   }
 }
@@ -363,8 +366,8 @@ function isAskedFor(desired: DesiredFirewall | undefined): boolean {
 }
 
 const noRight = {
-  reason: 'no port is closed, because the daemon may not change the network',
-  todo: 'start it as root, or with the capability NET_ADMIN',
+  reason: 'the firewall is inactive because the daemon lacks the privileges to change the network',
+  todo: 'run the daemon as root or with the NET_ADMIN capability',
 };
 
 /**
@@ -386,10 +389,10 @@ function conflict(item: string, reason: string, todo: string): ItemFailure {
 }
 
 const consequences = {
-  firewall: 'the firewall rules are not in force',
-  'former-firewall': 'rules that this host had as another member may still close ports',
-  'firewall-connections': 'connections that the firewall forbids now may live on',
-  'other-firewall': 'ports of sites may be closed by another firewall',
+  firewall: 'the firewall rules are not active',
+  'former-firewall': "rules from this host's previous identity may still block ports",
+  'firewall-connections': 'connections that the firewall now forbids may still be open',
+  'other-firewall': 'another firewall may block the ports of sites',
 };
 
 /**
@@ -399,10 +402,10 @@ const consequences = {
 function failureOf(item: keyof typeof consequences, error: unknown): ItemFailure {
   const { code = 'COMMAND_FAILED', details = {} } = error instanceof PluginError ? error : {};
   const isMissing = code === 'TOOL_MISSING';
-  const reason = `${consequences[item]}: ${isMissing ? `${String(details['tool'])} is missing` : reasonOf(error)}`;
+  const reason = `${consequences[item]}: ${isMissing ? `${String(details['tool'])} is not installed` : reasonOf(error)}`;
   const todo = isMissing
-    ? `install it: ${String(details['how'])}`
-    : 'look with `trellis firewall show`; it is tried again by itself';
+    ? `install it with: ${String(details['how'])}`
+    : 'run `trellis firewall show` for details; Trellis retries automatically';
   return {
     item,
     code,

@@ -46,7 +46,7 @@ function neverClosedRows({ policy, around }: Findings): readonly FirewallRow[] {
     kind: 'never-closed',
     port: `${port}/tcp`,
     from: everybody,
-    askedBy: `${around.sshPorts.includes(port) || port === 22 ? 'SSH' : 'Trellis itself'}, never closed`,
+    askedBy: `${around.sshPorts.includes(port) || port === 22 ? 'SSH' : 'Trellis'}, never closed`,
   }));
 }
 
@@ -86,8 +86,8 @@ function doorRow(door: Door, { desired, taken, policy }: Findings): FirewallRow 
     door.first === door.last &&
     policy.neverClosed.includes(door.first)
   )
-    return { kind: 'allowed', port, from: everybody, askedBy: `${said.askedBy}, without effect` };
-  const askedBy = said.from === false ? `${said.askedBy}, which is not kept yet` : said.askedBy;
+    return { kind: 'allowed', port, from: everybody, askedBy: `${said.askedBy}, has no effect` };
+  const askedBy = said.from === false ? `${said.askedBy}, not confirmed yet` : said.askedBy;
   return { kind: 'allowed', port, from, askedBy };
 }
 
@@ -100,9 +100,9 @@ function listenerRows({ listeners, policy, wall, desired }: Findings): readonly 
     .map((one) => {
       const port = portRangeText(rangeOf(one));
       const said = desired.hostPorts.find((word) => portRangeText(word) === port);
-      const askedBy = `not ours: ${programOf(one)}`;
+      const askedBy = `not managed by Trellis: ${programOf(one)}`;
       return wall === null
-        ? { kind: 'foreign', port, from: everybody, askedBy: `${askedBy}, left alone` }
+        ? { kind: 'foreign', port, from: everybody, askedBy: `${askedBy}, left open` }
         : {
             kind: 'closed',
             port,
@@ -114,8 +114,7 @@ function listenerRows({ listeners, policy, wall, desired }: Findings): readonly 
 
 function programOf(listener: Listener | undefined): string {
   const program = listener?.program ?? '';
-  if (program === 'docker-proxy' || program === 'dockerd')
-    return 'a port that the engine publishes';
+  if (program === 'docker-proxy' || program === 'dockerd') return 'a port published by Docker';
   return program === '' ? 'another program' : program;
 }
 
