@@ -1,8 +1,9 @@
 /**
- * Command line to command and parameters. Pure: no environment, no files, no daemon.
+ * Parses a command line into a command and its parameters. It does not read the environment or files, or contact the
+ * daemon.
  *
- * Flags may stand anywhere before `--`; after it everything is positional. A command whose last positional is `isRest`
- * (exec) takes the words after its fixed positionals as they stand.
+ * Flags may appear anywhere before `--`, and everything after it is positional. If a command's last positional is
+ * `isRest` (as for `exec`), the words after its fixed positionals are passed on unparsed.
  */
 import { durationMs } from '../../crdt/durations.ts';
 import { ClusterError } from '../errors.ts';
@@ -23,7 +24,10 @@ export interface Parsed {
   };
 }
 
-/** Longest command whose words begin `words`, and how many of them it took; null when there is none. */
+/**
+ * Finds the command with the longest name or alias at the start of `words`, and returns it with the number of words
+ * that matched. Returns null if no command matches.
+ */
 export function findCommand(
   table: readonly Command[],
   words: readonly string[],
@@ -42,7 +46,7 @@ function namesOfCommand({ words, alias }: Command): (readonly string[])[] {
   return alias === undefined ? [words] : [words, alias];
 }
 
-/** Throws ClusterError USAGE with a suggestion where one is near. */
+/** Parses a command line. Throws a USAGE error for invalid input, with a suggestion if there is a close match. */
 export function parseArgs(table: readonly Command[], argv: readonly string[]): Parsed {
   const { command, rest } = locate(table, argv);
   const scan = scanFlags(command, rest);
@@ -65,7 +69,7 @@ export function parseArgs(table: readonly Command[], argv: readonly string[]): P
   return { command, params, globals };
 }
 
-/** Which command is meant; global flags may come before its name. */
+/** Finds the command in the arguments. Global flags may come before the command name. */
 function locate(table: readonly Command[], argv: readonly string[]) {
   const before: string[] = [];
   let i = 0;
@@ -84,14 +88,15 @@ function locate(table: readonly Command[], argv: readonly string[]) {
   const rest = words.slice(found.taken);
   const next = rest[0];
   const siblings = subcommands(table, found.command.words);
-  // `invite` and `plan` do something by themselves and have subcommands too: a stray word is then a slip.
+  // `invite` and `plan` are commands that also have subcommands, so an extra word after them is probably a mistyped
+  // subcommand.
   if (siblings.length > 0 && next !== undefined && !next.startsWith('-')) {
     if ((found.command.positionals?.length ?? 0) === 0) throw unknownCommand(table, words);
   }
   return { command: found.command, rest: [...before, ...rest] };
 }
 
-/** Nothing was said yet of which command the flag is. */
+/** Builds the error for a non-global flag that appears before the command name. */
 function unknownFirstFlag(
   table: readonly Command[],
   text: string,
@@ -113,7 +118,7 @@ function unknownFirstFlag(
   return usageError(`unknown flag ${text}${hint === null ? '' : `, did you mean --${hint}?`}`, '');
 }
 
-/** Names that may follow `words`. */
+/** Returns the subcommand names that can follow `words`. */
 export function subcommands(table: readonly Command[], words: readonly string[]): string[] {
   const names = new Set<string>();
   for (const command of table) {
@@ -148,20 +153,23 @@ function unknownCommand(table: readonly Command[], words: readonly string[]): Cl
     return usageError(`${typed}, did you mean \`trellis ${[...known, near].join(' ')}\`?`, group);
   const own = findCommand(table, known)?.command;
   if (own?.words.length === known.length && known.length > 0) return notTaken(own, word);
-  // `service logs`: some of what is done with services has a command of its own.
+  // Some service operations are top-level commands, so suggest `trellis logs` for `trellis service logs`.
   const other = findCommand(table, [word]) === null ? null : `\`trellis ${word}\``;
   const instead = group === 'service' ? (other ?? insteadOfDocker(word)) : other;
   return usageError(`${typed}${instead === null ? '' : `: here that is ${instead}`}`, group);
 }
 
-/** `trellis node drain`: other tools call a host a node. Null: hosts have no such command. */
+/**
+ * Suggests the `trellis host` command for input such as `trellis node drain`, since other tools call hosts nodes.
+ * Returns null if there is no such command.
+ */
 function forHosts(table: readonly Command[], [group, word = '']: readonly string[]): string | null {
   if (group !== 'node' && group !== 'nodes' && group !== 'hosts') return null;
   const own = suggestCommand(word, subcommands(table, ['host']));
   return word === '' || own === null ? null : `\`trellis host ${own}\``;
 }
 
-/** `trellis hosts`; null: it is not several of a thing that can be listed. */
+/** Suggests the `ls` command for a plural noun such as `trellis hosts`. Returns null if there is no such command. */
 function listOf(table: readonly Command[], word: string): string | null {
   const one = word.replace(/s$/, '');
   const isListed = one !== word && findCommand(table, [one, 'ls'])?.taken === 2;
@@ -206,7 +214,7 @@ function scanFlags(command: Command, words: readonly string[]): Scan {
   return scan;
 }
 
-/** '-fn20' is '-f' and '-n20' when f takes no value. */
+/** Splits combined short flags. For example, '-fn20' becomes '-f' and '-n20' if `-f` takes no value. */
 function splitShort(flags: readonly Flag[], word: string): string[] {
   if (word.startsWith('--') || word.length <= 2) return [word];
   const first = findFlag(flags, word.slice(0, 2));
@@ -214,7 +222,7 @@ function splitShort(flags: readonly Flag[], word: string): string[] {
   return [word.slice(0, 2), ...splitShort(flags, `-${word.slice(2)}`)];
 }
 
-/** Stores one flag; returns how many further words it used. */
+/** Parses and stores one flag, and returns how many of the following arguments it consumed. */
 function takeFlag(options: {
   command: Command;
   flags: readonly Flag[];
@@ -279,7 +287,8 @@ function flagValue(flag: Flag, text: string, before: FlagValue | undefined): Fla
     case 'string':
       return text;
     case 'strings': {
-      // Names have no comma, so that one between them needs no second flag. Some operations take the list as it stands.
+      // Host and role names cannot contain commas, so one flag can take a comma-separated list. Some operations split
+      // the list themselves.
       const isNames =
         (flag.complete === 'host' || flag.complete === 'role') && flag.value !== 'H,…';
       const values = isNames ? text.split(',').filter((name) => name !== '') : [text];
@@ -300,7 +309,10 @@ function flagValue(flag: Flag, text: string, before: FlagValue | undefined): Fla
   }
 }
 
-/** '90' is seconds. Null when it is no duration. */
+/**
+ * Parses a duration into milliseconds, treating a bare number as seconds. Returns null if the text is not a valid
+ * duration.
+ */
 export function parseDurationMs(text: string): number | null {
   const ms = /^\d{1,12}(?:\.\d{1,6})?$/.test(text) ? Number(text) * 1_000 : durationMs(text);
   return ms === null ? null : Math.round(ms);
@@ -346,7 +358,7 @@ function bindPositionals(command: Command, given: readonly string[]): Record<str
   return out;
 }
 
-/** Names the help of the command, or the overview when none was recognised. */
+/** Builds a USAGE error that points to the command's help, or to the general help if no command was recognized. */
 export function usageError(reason: string, command: string): ClusterError {
   const error = new ClusterError('USAGE', { reason, command });
   if (command === '') error.message = error.message.replace('help `', 'help`');

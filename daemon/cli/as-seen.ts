@@ -1,8 +1,14 @@
-/** A plan that somebody has confirmed is carried out as it was shown: the operation refuses when another plan would come of it meanwhile. */
+/**
+ * Ensures that the plan a user confirmed is the one that gets applied. The operation fails if the plan has changed
+ * since it was shown.
+ */
 import { ClusterError } from '../errors.ts';
 import type { Params } from './client.ts';
 
-/** `plan`: id of the plan that was shown; undefined: there was none. `act` gets the params that go along. */
+/**
+ * Runs `act` with the extra parameters that pin it to the confirmed plan. `plan` is that plan's ID, or undefined if no
+ * plan was shown.
+ */
 export async function doAsSeen<T>(
   plan: string | undefined,
   act: (more: Params) => Promise<T>,
@@ -13,7 +19,8 @@ export async function doAsSeen<T>(
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     const { fields, since } = error.details;
-    // A daemon of an earlier release has done nothing yet when it refuses what it does not know.
+    // An older daemon rejects the unknown `seenPlan` parameter before making any change, so it is safe to retry without
+    // it.
     const isUnknown = Array.isArray(fields) && fields.includes('seenPlan');
     if (error.code === 'USAGE' && isUnknown) return await act({});
     if (error.code !== 'STALE' || since !== `plan ${plan} was shown`) throw error;

@@ -1,15 +1,15 @@
-/** One question with a visible answer. */
+/** Prompts for one line of input, with echo enabled. */
 import { createInterface } from 'node:readline/promises';
 import { Interrupted } from './interrupted.ts';
 
-/** Fails with Interrupted at ^C and at the end of the input. */
+/** Prompts for a line of input. Throws `Interrupted` on Ctrl-C or end of input. */
 export async function askLine(
   question: string,
   input: NodeJS.ReadableStream,
   output: NodeJS.WritableStream,
 ): Promise<string> {
   const lines = createInterface({ input, output });
-  // Both keys close it; the question itself would wait for ever after ^D.
+  // Both Ctrl-C and Ctrl-D close the readline interface. Without this, `question()` would wait forever after Ctrl-D.
   const closed = new Promise<never>((_, reject) => {
     lines.once('close', () => reject(new Interrupted()));
   });

@@ -1,11 +1,14 @@
-/** Values that a file requires and the environment has not: whoever sits at a terminal is asked for them. */
+/** Prompts on the terminal for configuration values that a file requires but that are not set in the environment. */
 import type { FileError } from '../../crdt/file/file-tree.ts';
 import { ClusterError } from '../errors.ts';
 import type { Params } from './client.ts';
 import { plainText } from './plain-text.ts';
 import type { Run } from './spec.ts';
 
-/** The parameters with the answers added to `set`. Null: the error is another one, nobody can be asked, or an answer was empty. */
+/**
+ * Prompts for the missing values and returns the parameters with them added to `set`. Returns null if the error has
+ * another cause, prompting is not possible, or an answer is empty.
+ */
 export async function withAskedValues(
   { terminal, options }: Pick<Run, 'terminal' | 'options'>,
   params: Params,

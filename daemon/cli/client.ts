@@ -1,4 +1,4 @@
-/** Talks to the daemon over its unix socket. Shapes: operations/wire.ts. */
+/** The CLI's client for the daemon's unix socket. The message types are in operations/wire.ts. */
 import { statSync } from 'node:fs';
 import { request } from 'node:http';
 import type { IncomingMessage } from 'node:http';
@@ -9,37 +9,42 @@ import type { ClientLine, PlanRows, ServerLine, WireError } from '../operations/
 import { splitLines } from '../operations/wire-lines.ts';
 import { rootSocket } from './socket.ts';
 
-/** Largest line of a streaming answer; see `wireLineBytesMax`, which is not imported so that this stays light. */
+/**
+ * Maximum line size in a streaming response. Duplicates `wireLineBytesMax` to avoid an import that would slow down
+ * startup.
+ */
 const lineBytesMax = 8 << 20;
 
-/** Of an operation, by name. */
+/** The named parameters of an API operation. */
 export type Params = Readonly<Record<string, unknown>>;
 
 export interface CallHooks {
   onProgress?(text: string, plan?: PlanRows): void;
-  /** Streaming operations only. */
+  /** Called for each data message of a streaming operation. */
   onData?(data: unknown): void;
-  /** Gives up after this long; absent: waits as long as the operation does. */
+  /** Request timeout. If omitted, the client waits until the operation finishes. */
   timeoutMs?: number;
 }
 
 export interface Client {
-  /** Runs '<group>/<command>' and returns its data. Throws ClusterError. */
+  /** Calls the operation '<group>/<command>' and returns its result. Throws ClusterError on failure. */
   call(call: string, params: Params, hooks?: CallHooks): Promise<unknown>;
-  /** Two-way call. Throws ClusterError when it is refused before it begins. */
+  /** Opens a bidirectional stream to an operation. Throws ClusterError if the daemon rejects the request. */
   open(call: string, params: Params): Promise<TwoWay>;
 }
 
 export interface TwoWay {
-  /** False: wait for `drained` before sending much more. */
+  /** Sends a line. Returns false if the buffer is full, in which case the caller should wait for `drained`. */
   send(line: ClientLine): boolean;
   drained(): Promise<void>;
-  /** Ends after `result`; throws ClusterError for `error` or a broken connection. */
+  /**
+   * The response lines, ending with the `result` line. Throws ClusterError on an `error` line or a broken connection.
+   */
   readonly lines: AsyncIterable<ServerLine>;
   close(): void;
 }
 
-/** An error that the daemon reported, with its own words. */
+/** An error reported by the daemon. It keeps the daemon's message instead of formatting one locally. */
 class RemoteError extends ClusterError {
   constructor(error: WireError) {
     const isKnown = Object.hasOwn(errorTable, error.code);
@@ -48,7 +53,10 @@ class RemoteError extends ClusterError {
   }
 }
 
-/** `operator` chooses between several that are logged in on this host (TRELLIS_OPERATOR). */
+/**
+ * Creates a client for the daemon's socket. `operator` (from TRELLIS_OPERATOR) selects the login to use if several
+ * operators are logged in on this host.
+ */
 export function makeClient(socket: string, operator?: string): Client {
   const who = operator === undefined || operator === '' ? {} : { 'trellis-operator': operator };
   const unreachable = (error: unknown) => unreachableError(socket, error);
@@ -69,7 +77,7 @@ export function makeClient(socket: string, operator?: string): Client {
   };
 }
 
-/** Result line: its data. Other lines go to the hooks. */
+/** Returns the data of a result line, throws for an error line, and passes other lines to the hooks. */
 function takeLine(line: ServerLine, hooks: CallHooks): { data: unknown } | null {
   switch (line.type) {
     case 'progress':
@@ -179,7 +187,7 @@ function twoWay(connection: Duplex): TwoWay {
     drained: () =>
       new Promise((resolve) => {
         if (!connection.writableNeedDrain) return resolve();
-        // Both go together, or the connection keeps one more listener with every wait.
+        // Remove both listeners, or the connection would leak one on every wait.
         const done = (): void => {
           connection.off('drain', done).off('close', done);
           resolve();
@@ -200,7 +208,10 @@ async function* twoWayLines(connection: Duplex): AsyncGenerator<ServerLine> {
   throw new ClusterError('INTERNAL', { reason: 'the daemon broke off its answer' });
 }
 
-/** Splits into lines of JSON; a line over the limit is an error, not a growing buffer. */
+/**
+ * Parses a stream as newline-delimited JSON. Throws if a line exceeds the size limit, so the buffer cannot grow without
+ * bound.
+ */
 export async function* readLines(source: AsyncIterable<unknown>): AsyncGenerator<ServerLine> {
   const reason = 'the daemon sent an endless line';
   const tooLong = (): Error => new ClusterError('INTERNAL', { reason });
@@ -208,7 +219,7 @@ export async function* readLines(source: AsyncIterable<unknown>): AsyncGenerator
     yield JSON.parse(line) as ServerLine;
 }
 
-/** Also where its directory is closed to this user. */
+/** Whether the path exists. A path in a directory that this user cannot access is assumed to exist. */
 function isThere(path: string): boolean {
   try {
     return statSync(path, { throwIfNoEntry: false }) !== undefined;
@@ -230,7 +241,7 @@ function unreachableError(socket: string, error: unknown): ClusterError {
   }
   if (code === 'ENOENT' || code === 'ECONNREFUSED' || code === 'ENOTSOCK') {
     const refused = new ClusterError('DAEMON_UNREACHABLE', { socket }, error);
-    // To start a second daemon beside the one of root would help nobody.
+    // If root already runs a daemon, point the user to it instead of suggesting that they start a second one.
     if (socket !== rootSocket && isThere(rootSocket))
       refused.message = `no daemon of yours answers on ${socket}, but root has one; use sudo, or set TRELLIS_SOCKET=${rootSocket}`;
     else if (socket === rootSocket && isSystemdService())

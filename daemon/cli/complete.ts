@@ -1,6 +1,6 @@
 /**
- * Completion. The scripts of the shells are small: they hand the words to `trellis __complete`, which answers one candidate
- * per line, a tab, and its meaning. Names of hosts, services and roles come from the daemon if it answers in time.
+ * Shell completion. The shell scripts pass the typed words to `trellis __complete`, which prints one candidate per
+ * line, followed by a tab and a description. Host, service and role names come from the daemon if it responds in time.
  */
 import { findCommand, findFlag, subcommands } from './args.ts';
 import type { Client } from './client.ts';
@@ -10,7 +10,7 @@ import { globalFlags } from './spec.ts';
 import { commands } from './table.ts';
 import type { Terminal } from './terminal.ts';
 
-/** The shell waits for this at every Tab. */
+/** Timeout for fetching names from the daemon. It is short because the shell blocks on every Tab press. */
 const namesTimeoutMs = 500;
 
 export interface Candidate {
@@ -18,7 +18,10 @@ export interface Candidate {
   readonly meaning: string;
 }
 
-/** Words after `trellis`, the last one being typed. Prints candidates; `:files` asks the shell for file names. */
+/**
+ * Prints completion candidates for the words after `trellis`, where the last word is the one being typed. Prints
+ * `:files` to make the shell complete file names.
+ */
 export async function complete(
   words: readonly string[],
   terminal: Terminal,
@@ -40,15 +43,15 @@ export async function complete(
 export interface Wanted {
   readonly fixed: readonly Candidate[];
   readonly completer: Completer | null;
-  /** The part that candidates must begin with. */
+  /** The prefix that candidates must start with. */
   readonly typed: string;
-  /** Put before each candidate: '--host=' of '--host=h'. */
+  /** Text to prepend to each candidate, such as '--host=' when completing '--host=h'. */
   readonly before: string;
 }
 
-/** Pure: what may stand where the cursor is. */
+/** Determines what can be completed at the cursor position, without contacting the daemon. */
 export function whatNext(table: readonly Command[], given: readonly string[]): Wanted {
-  // bash takes `--host=h` apart into three words.
+  // Bash splits `--host=h` into three words.
   const words = given.at(-1) === '=' ? [...given, ''] : given;
   const typed = words.at(-1) ?? '';
   const done = words.slice(0, -1).filter((word) => word !== '=');
@@ -87,7 +90,7 @@ export function whatNext(table: readonly Command[], given: readonly string[]): W
   return { ...nothing, completer };
 }
 
-/** After `help`: the words of a command, or `file` and a field of it. */
+/** Completes the arguments of `trellis help`: a command name, or `file` followed by a field name. */
 function helpWords(
   table: readonly Command[],
   given: readonly string[],
@@ -99,7 +102,7 @@ function helpWords(
   return { fixed: given.length === 0 ? [...fixed, file] : fixed, completer: null };
 }
 
-/** Words that `trellis history` takes before a name, and where such names come from. */
+/** The object kinds that `trellis history` accepts, each with the completer for its names. */
 const objectNames = {
   service: 'service',
   host: 'host',
@@ -112,7 +115,7 @@ const objectNames = {
   setting: ['voters', 'frozen', 'autoApply', 'needs', 'window'],
 } as const satisfies Readonly<Record<string, Completer>>;
 
-/** `before`: the word that stands there already. */
+/** Returns the completer for the positional argument at `index`. `before` is the preceding word. */
 function completerAt(command: Command, index: number, before: string): Completer | null {
   const completer = positionalAt(command, index)?.complete ?? null;
   if (completer !== 'object') return completer;
@@ -142,7 +145,7 @@ function flagOf(flags: readonly Flag[], text: string): Flag | undefined {
   return text.startsWith('-') ? findFlag(flags, text) : undefined;
 }
 
-/** Words that are neither the command's name, nor flags, nor values of flags. */
+/** Counts the positional arguments typed so far, excluding the command name, flags and flag values. */
 function positionalsGiven(
   command: Command,
   flags: readonly Flag[],
@@ -163,7 +166,10 @@ function positionalAt(command: Command, index: number): Positional | undefined {
   return specs[index] ?? (last?.isMany === true ? last : undefined);
 }
 
-/** Where names do not come from `KIND/ls`, in its field `name`. */
+/**
+ * Completers whose candidates do not come from the default source, which is the `name` field of the `KIND/ls`
+ * operation.
+ */
 const sources: Readonly<
   Record<string, { readonly call?: string; readonly field: string; readonly meaning?: string }>
 > = {
@@ -193,12 +199,12 @@ async function namesOf(completer: Completer, client: Client): Promise<Candidate[
       meaning: meaning === undefined ? completer : lineOf(row[meaning]),
     }));
   } catch {
-    // No daemon, no names: a Tab must not print errors into the line being typed.
+    // Offer no names if the daemon is unreachable. Completion must not print errors into the line being typed.
     return [];
   }
 }
 
-/** The shells read one candidate a line, and its meaning behind a tab. */
+/** Collapses a description to one line without tabs, because shells read one tab-separated candidate per line. */
 function lineOf(value: unknown): string {
   return plainText(String(value)).replaceAll(/\s+/g, ' ');
 }

@@ -1,6 +1,6 @@
-/** Scripts that make a shell ask `trellis __complete` at every Tab. */
+/** Shell scripts that call `trellis __complete` on every Tab press. */
 
-/** Null for a shell we do not know. */
+/** Returns the completion script for a shell, or null if the shell is not supported. */
 export function completionScript(shell: string): string | null {
   return Object.hasOwn(scripts, shell) ? (scripts[shell] ?? null) : null;
 }

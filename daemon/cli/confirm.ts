@@ -1,4 +1,4 @@
-/** Before something is lost: say what, and ask. */
+/** Confirmation prompts that list what a destructive command will do before it runs. */
 import { ClusterError } from '../errors.ts';
 import type { UndoAnswer } from '../operations/history/history-answers.ts';
 import type { RollbackAnswer } from '../operations/storage/storage-answers.ts';
@@ -6,7 +6,10 @@ import { plainText } from './plain-text.ts';
 import type { Run, ToConfirm } from './spec.ts';
 import { makeStyle } from './terminal.ts';
 
-/** Returns when it may go on. Throws REFUSED_UNCONFIRMED when the answer is no or nobody can be asked. */
+/**
+ * Lists the consequences and asks for confirmation. Throws REFUSED_UNCONFIRMED if the user declines or standard input
+ * is not a terminal.
+ */
 export async function askFirst(run: Run, losses: readonly string[]): Promise<void> {
   if (losses.length === 0 || run.options.isConfirmed) return;
   const action = `\`trellis ${run.command.words.join(' ')}\``;
@@ -20,12 +23,12 @@ export async function askFirst(run: Run, losses: readonly string[]): Promise<voi
   }
 }
 
-/** Of operations that take `dryRun`. */
+/** The response of an operation that was called with `dryRun`. */
 export interface DryRun {
   readonly plan?: readonly string[];
-  /** Of those that plan. */
+  /** The resulting plan, for operations that create one. */
   readonly planned?: { readonly id: string } | null;
-  /** Of a takeover: from which host, as far as is known. */
+  /** For a lease takeover, the host that currently holds the lease, if known. */
   readonly from?: string | null;
 }
 
@@ -34,7 +37,7 @@ export async function dryRun(run: Run): Promise<DryRun> {
   return (await run.client.call(run.command.call ?? '', params)) as DryRun;
 }
 
-/** Values that would be set back. */
+/** Lists the fields that `operator revert` would change, with their current and restored values. */
 export async function whatRevertChanges(run: Run): Promise<ToConfirm> {
   const { changes = [] } = (await dryRun(run)) as {
     changes?: readonly { field: string; now: string | null; before: string | null }[];
@@ -45,7 +48,10 @@ export async function whatRevertChanges(run: Run): Promise<ToConfirm> {
   return { lines };
 }
 
-/** Values, what stays as it is, and what the hosts would do; nothing where nothing can be taken back. */
+/**
+ * Lists the fields that `history undo` would revert or keep, and the resulting actions on hosts. Empty if there is
+ * nothing to revert.
+ */
 export async function whatUndoChanges(run: Run): Promise<ToConfirm> {
   const answer = (await dryRun(run)) as unknown as UndoAnswer;
   if (answer.changes.length === 0) return { lines: [] };
@@ -53,26 +59,33 @@ export async function whatUndoChanges(run: Run): Promise<ToConfirm> {
   return { lines: undoLines(answer, makeStyle(false)), plan: answer.planned?.id };
 }
 
-/** For operations that take `dryRun` and answer `{plan: string[]}`. */
+/** Builds the confirmation from a dry run, for operations that accept `dryRun` and return `{plan: string[]}`. */
 export async function whatDryRunSays(run: Run): Promise<ToConfirm> {
   const { plan = [], planned } = await dryRun(run);
   return { lines: plan, plan: planned?.id };
 }
 
-/** A time such as `1h` may mean another snapshot by the time that the user has answered. */
+/**
+ * Pins the rollback to the snapshot that is shown. A relative time such as `1h` could select a different snapshot by
+ * the time the user confirms.
+ */
 export async function whatRollbackReplaces(run: Run): Promise<ToConfirm> {
   const { plan = [], snapshot } = (await dryRun(run)) as RollbackAnswer;
   return { lines: plan, params: { to: snapshot.id } };
 }
 
-/** Instances that stop here, storage that nobody else has, and the state that is wiped. */
+/**
+ * Lists the consequences of leaving the cluster: instances that stop, storage that exists only on this host, and the
+ * state that is deleted.
+ */
 export async function whatLeaveLoses(run: Run): Promise<ToConfirm> {
   const info = (await run.client.call('cluster/info', {})) as {
     isMember?: boolean;
     clusterName?: string;
     host?: { name?: string };
   };
-  // A host that was removed has stopped its work already, and still has the state of the cluster.
+  // A host that was removed from the cluster has already stopped its services but still has the cluster state, so it
+  // needs a confirmation too.
   if (info.isMember === false && info.clusterName === undefined) return { lines: [] };
   const { lines: told } = await whatDryRunSays(run);
   if (info.isMember === false)

@@ -1,6 +1,7 @@
 /**
- * The file that apply, diff and plan send as text. The daemon parses it, because the client knows no schema; only a Compose file
- * is turned into desired state here, by a reader that nothing else loads.
+ * Reads the input file for `apply`, `diff` and `plan`. A desired-state file is sent as text and parsed by the daemon,
+ * since the client has no schema. A Compose file is converted to desired state here, by a module that is loaded only
+ * for that purpose.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
@@ -13,17 +14,17 @@ import type { Params } from './client.ts';
 import type { Run } from './spec.ts';
 import { unreadable } from './unreadable.ts';
 
-/** A file may be 8 MB of text, and twice that in UTF-16. */
+/** Allows for 8 MB of text, which takes twice as much space in UTF-16. */
 const fileBytesMax = 17 << 20;
-/** As Compose looks for them. */
+/** Compose file names, in the order in which Docker Compose searches for them. */
 const composeNames = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
-/** As the daemon takes them. */
+/** The daemon's limit on the length of a source name. */
 const sourceCharsMax = 200;
 const filesMax = 100;
 
 /**
- * `isNeeded` false: where nobody names a file there is nothing to read. Throws USAGE when the file is missing, FILE_INVALID when it
- * is no text, and whatever is wrong with a Compose file.
+ * Reads the command's input file. If `isNeeded` is false and no file was given, nothing is read. Throws USAGE if the
+ * file is missing, FILE_INVALID if it is not text, and any validation error of a Compose file.
  */
 export async function desiredInput(
   run: Run,
@@ -65,7 +66,10 @@ export async function desiredInput(
   return await withNamedFiles(run, first, { source, ...params });
 }
 
-/** Adds the files that the text names by `{ from: FILE }`. Those of a pipe are looked for here. */
+/**
+ * Attaches the files that the text references with `{ from: FILE }`. For piped input, their paths are relative to the
+ * current directory.
+ */
 async function withNamedFiles(run: Run, file: FileText, given: Params): Promise<DesiredInput> {
   const { text, fileName, isPipe } = file;
   const params = { ...given, fileName, text };
@@ -81,13 +85,14 @@ async function withNamedFiles(run: Run, file: FileText, given: Params): Promise<
 interface FileText {
   readonly text: string;
   readonly fileName: string;
-  /** '' for what comes through a pipe. */
+  /** The absolute path of the file, or '' for piped input. */
   readonly path: string;
   readonly isPipe: boolean;
 }
 
 async function textOf(run: Run, found: string): Promise<FileText> {
-  // `<(…)` of a shell is a pipe that has another number each time.
+  // Shell process substitution (`<(…)`) yields a pipe whose path differs on every run, so it cannot serve as a source
+  // name.
   const isPipe = found === '-' || /^\/(dev|proc\/(self|\d+))\/fd\/\d+$/.test(found);
   const fileName = isPipe ? 'stdin' : path.basename(found);
   const bytes = found === '-' ? await run.terminal.readInput(fileBytesMax) : readBytes(found);
@@ -98,10 +103,13 @@ async function textOf(run: Run, found: string): Promise<FileText> {
   throw new ClusterError('FILE_INVALID', { file: fileName, reason: words, line });
 }
 
-/** Nothing is here, and COMPOSE_FILE may name it. */
+/** Sentinel path meaning that the Compose file is selected by the COMPOSE_FILE variable. */
 const byVariable = '';
 
-/** A Compose file as desired state. Without a name it is the one that COMPOSE_FILE names from here on. */
+/**
+ * Converts a Compose file to desired state. If the file name is empty, uses the file that COMPOSE_FILE specifies,
+ * relative to the current directory.
+ */
 async function ofProject(
   run: Run,
   params: Params,
@@ -136,7 +144,7 @@ function envFilesOf({ params, terminal }: Run): readonly string[] {
   return (flags.length > 0 ? flags : listed).slice(0, filesMax);
 }
 
-/** Where nobody names a file. Null: there is none. */
+/** Finds the default Compose file when `--file` is not given. Returns null if there is none. */
 function chosen({ terminal }: Run): string | null {
   if ((terminal.env['COMPOSE_FILE'] ?? '') !== '') return byVariable;
   const found = inOrAbove(process.cwd());
@@ -160,18 +168,24 @@ async function whyNoFile(directory: string): Promise<string> {
   return wayFromDockerfile(directory) ?? none;
 }
 
-/** The Compose file that `apply` would take here; null: there is none. */
+/** Returns the Compose file that `trellis apply` would use in the current directory, or null if there is none. */
 export function composeFile(): string | null {
   return inOrAbove(process.cwd());
 }
 
-/** Directory with that file, as seen from here: '.', '..'; null: there is none. */
+/**
+ * Returns the relative path of the directory that contains the default Compose file, such as '.' or '..', or null if
+ * there is none.
+ */
 export function composeDirectory(): string | null {
   const found = composeFile();
   return found === null ? null : path.relative(process.cwd(), path.dirname(found)) || '.';
 }
 
-/** Of a path that is too long its end, which tells people more, and something that tells it from others. */
+/**
+ * Converts a file path to a source name. A path that is too long is shortened to its more informative end, plus a hash
+ * that keeps it unique.
+ */
 function sourceOf(file: string): string {
   if (file.length <= sourceCharsMax) return file;
   const hash = createHash('sha256').update(file).digest('hex').slice(0, 12);
@@ -190,7 +204,7 @@ function plain(params: Params): DesiredInput {
   return { params, notes: [], send: () => Promise.resolve() };
 }
 
-/** A directory stands for the Compose file in it. */
+/** Resolves a `--file` argument. For a directory, returns the Compose file in it. */
 function named(file: string): string | null {
   const isDirectory = file !== '-' && existsSync(file) && statSync(file).isDirectory();
   return isDirectory ? inside(file) : file;

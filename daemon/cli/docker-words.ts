@@ -1,8 +1,10 @@
-/** Commands of Docker, its Compose and its Swarm, and of kubectl, that people type from habit, and what does the same here. */
+/** Maps Docker, Compose, Swarm and kubectl commands that users type out of habit to their Trellis equivalents. */
 
 const service = 'SERVICE` (`trellis service ls` has the names)';
 
-/** Compose does it to a whole project, and Docker to one container. */
+/**
+ * Suggests both forms, because Compose applies the command to a whole project and Docker applies it to one container.
+ */
 const both = (command: string): string =>
   `\`trellis project ${command} PROJECT\` for all of a project, \`trellis service ${command} ${service}`;
 
@@ -53,12 +55,15 @@ const instead: Readonly<Record<string, string>> = {
 
 export const dockerWords: readonly string[] = Object.keys(instead);
 
-/** Completes 'here that is …'; null: it is none of Docker's. */
+/**
+ * Returns the Trellis equivalent of a Docker command, phrased to follow "use", or null if the word is not a known
+ * Docker command.
+ */
 export function insteadOfDocker(word: string): string | null {
   return Object.hasOwn(instead, word) ? (instead[word] ?? null) : null;
 }
 
-/** Commands for a whole project, in place of those that Compose has for its directory. */
+/** Project-wide Trellis commands that replace the Compose commands for the current directory. */
 const inProject: Readonly<Record<string, (project: string) => string>> = {
   logs: (project) => `trellis logs --project ${project}`,
   pull: () => 'trellis apply --pull',
@@ -68,7 +73,7 @@ const inProject: Readonly<Record<string, (project: string) => string>> = {
   up: () => 'trellis apply --wait',
 };
 
-/** Null: the word is none of these. */
+/** Returns the project-wide equivalent of a Compose command, or null if there is none. */
 export function commandForProject(word: string, project: string): string | null {
   return Object.hasOwn(inProject, word) ? (inProject[word]?.(project) ?? null) : null;
 }

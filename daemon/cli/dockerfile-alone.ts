@@ -1,11 +1,14 @@
-/** Somebody who has a Dockerfile and no Compose file is one line away from running it. */
+/** Suggests a one-line Compose file to users who have only a Dockerfile. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { shellWord } from './view-parts.ts';
 
 const bytesMax = 1 << 20;
 
-/** Words with the command that writes such a file; null: there is no Dockerfile in the directory. */
+/**
+ * Returns an error message with a command that creates a Compose file for the directory's Dockerfile, or null if there
+ * is no Dockerfile.
+ */
 export function wayFromDockerfile(directory: string): string | null {
   const file = path.join(directory, 'Dockerfile');
   if (!existsSync(file)) return null;
@@ -18,7 +21,7 @@ export function wayFromDockerfile(directory: string): string | null {
   return `there is a Dockerfile and no Compose file, which says how its program runs: write one with \`echo ${shellWord(text)} >${shellWord(target)}\`, and apply that`;
 }
 
-/** Of several the first; null: none, or a variable. */
+/** Returns the first port that the Dockerfile exposes, or null if there is none or it is a variable. */
 function exposedIn(file: string): string | null {
   if (statSync(file).size > bytesMax) return null;
   const [, port] = /^\s*EXPOSE\s+(\d{1,5})\b/im.exec(readFileSync(file, 'utf8')) ?? [];

@@ -1,4 +1,7 @@
-/** Calls with the text of a file. What the cluster finds wrong with it is said of the file that people wrote. */
+/**
+ * Calls operations that take a file's text, and maps the daemon's validation errors back to the file that the user
+ * wrote.
+ */
 import type { DesiredInput } from '../compose/file-input.ts';
 import { progressHooks } from './show.ts';
 import type { ApplyAnswer } from '../operations/desired/desired-answers.ts';
@@ -8,7 +11,7 @@ import type { PlanRows } from '../operations/wire.ts';
 import type { Params } from './client.ts';
 import type { Run } from './spec.ts';
 
-/** `said`: takes the lines that were shown meanwhile. */
+/** Calls an operation with a file. Progress lines that are printed during the call are added to `said`. */
 export async function callWithFile(
   run: Run,
   { inFile }: Pick<DesiredInput, 'inFile'>,
@@ -28,7 +31,7 @@ export async function callWithFile(
   }
 }
 
-/** The answer without warnings that people have read before the change was made. Programs get all of it. */
+/** Removes warnings from the response if they were already printed as progress. JSON output keeps all warnings. */
 export function withoutSaid(
   { options }: Pick<Run, 'options'>,
   data: unknown,
@@ -43,7 +46,7 @@ export function withoutSaid(
   return { ...answer, plan: { ...plan, ...left } };
 }
 
-/** An answer that tells what would be, with the images that would be built for it. Throws FILE_INVALID where there is nothing to build from. */
+/** Adds the images that would be built to a dry-run response. Throws FILE_INVALID if a build context is missing. */
 export async function withBuilds(
   { images }: Pick<DesiredInput, 'images'>,
   answer: Partial<ApplyNotes>,
@@ -55,7 +58,9 @@ export async function withBuilds(
   return toldBuilds(answer, images.builds);
 }
 
-/** How images are looked for while those that are built are not yet. */
+/**
+ * Returns the parameters that tell the daemon how to resolve each image before the project's images have been built.
+ */
 export function looksBefore({ images }: Pick<DesiredInput, 'images'>): Params {
   if (images === undefined) return {};
   const later = images.builds.filter(({ isFallback }) => !isFallback);

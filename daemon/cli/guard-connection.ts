@@ -1,14 +1,17 @@
-/** One connection to this host's guard: JSON lines on its unix socket. See `lease/guard-api.ts`. */
+/**
+ * A connection to this host's guard process, using JSON lines over its unix socket. The protocol is in
+ * `lease/guard-api.ts`.
+ */
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
 import { ClusterError, reasonOf } from '../errors.ts';
 import type { FromGuard, ToGuard } from '../lease/guard-api.ts';
 
-/** A status of thousands of leases fits. */
+/** Large enough for a status message with thousands of leases. */
 const lineBytesMax = 8 << 20;
 
 export class GuardConnection {
-  /** Resolves when the guard has closed its side, for whatever reason. */
+  /** Resolves when the connection to the guard closes for any reason. */
   readonly closed: Promise<void>;
   readonly #socket: Socket;
   #held = '';
@@ -21,11 +24,11 @@ export class GuardConnection {
     });
     socket.setEncoding('utf8');
     socket.on('data', (text) => this.#take(String(text)));
-    // `close` follows and is what everybody waits for.
+    // Callers wait for the `close` event, which follows an error.
     socket.on('error', () => socket.destroy());
   }
 
-  /** Fails with GUARD_UNREACHABLE. */
+  /** Connects to the guard's socket. Rejects with GUARD_UNREACHABLE on failure. */
   static open(path: string): Promise<GuardConnection> {
     return new Promise((resolve, reject) => {
       const socket = connect({ path });
@@ -60,12 +63,15 @@ export class GuardConnection {
   }
 }
 
-/** Null for what is no JSON: that is no guard of ours, and the connection is worth nothing. */
+/**
+ * Returns null for a line that is not JSON, which means that the peer is not a Trellis guard and the connection should
+ * be dropped.
+ */
 function parse(line: string): FromGuard | null {
   try {
     return JSON.parse(line) as FromGuard;
   } catch {
-    // Reported as a lost connection.
+    // The caller reports this as a lost connection.
     return null;
   }
 }

@@ -1,4 +1,7 @@
-/** `trellis apply`: what --prune would delete, and what came from elsewhere, is shown first and confirmed. */
+/**
+ * Implements `trellis apply`. Asks for confirmation before pruning objects or changing a project that was applied from
+ * another location.
+ */
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { doAsSeen } from '../as-seen.ts';
 import { withAskedValues } from '../ask-values.ts';
@@ -60,21 +63,24 @@ async function applyInput(run: Run, input: DesiredInput): Promise<number> {
   return 0;
 }
 
-/** How the images of a Compose file are looked for, after those that have to be built are. */
+/**
+ * Builds the images that a Compose file needs, and returns the parameters that tell the daemon how to resolve each
+ * image.
+ */
 async function withImages(run: Run, input: DesiredInput, params: Params): Promise<Params> {
   const { images } = input;
   const before = looksBefore(input);
   if (images === undefined || params['dryRun'] === true || images.builds.length === 0)
     return before;
   const looks: Record<string, unknown> = Object.fromEntries(images.looks);
-  // A build may take long: what would be refused afterwards is refused before.
+  // Builds can be slow, so validate the file with a dry run first.
   await callWithFile(run, input, run.command.call ?? '', { ...params, ...before, dryRun: true });
   const { makeImages } = await import('../../compose/make-images.ts');
   for (const image of await makeImages(run, images)) looks[image] = 'built';
   return Object.keys(looks).length === 0 ? {} : { looks };
 }
 
-/** 'change service shop-db'. */
+/** Lists the objects that would be added or changed, such as 'change service shop-db'. */
 function changedObjects({ changes = [] }: Partial<ApplyAnswer>): string[] {
   const isNew = (object: string): boolean =>
     changes.some(({ path, from }) => from === null && path === `${object}/role`);

@@ -1,4 +1,6 @@
-/** `trellis cert put`: the files are read here, so that no key is ever an argument. */
+/**
+ * Implements `trellis cert put`. The CLI reads the files itself, so a private key never appears on the command line.
+ */
 import { readFile, stat } from 'node:fs/promises';
 import { ClusterError, reasonOf } from '../../errors.ts';
 import { progressHooks, show } from '../show.ts';
@@ -28,7 +30,7 @@ async function pemIn(path: string): Promise<string> {
   const bytes = await readFile(path).catch((error: unknown) => {
     throw invalid(`cannot be read: ${reasonOf(error)}`);
   });
-  // PEM is ASCII, so without its zero bytes UTF-16 is the same.
+  // PEM is ASCII, so removing the zero bytes also decodes a UTF-16 file.
   const text = bytes.toString('latin1').replaceAll('\0', '');
   if (text.includes('-----BEGIN PKCS7'))
     throw invalid('is PKCS #7; convert it with `openssl pkcs7 -print_certs`');

@@ -1,4 +1,4 @@
-/** `trellis completion SHELL`. */
+/** Implements `trellis completion SHELL`. */
 import { ClusterError } from '../../errors.ts';
 import { completionScript } from '../completion-scripts.ts';
 import type { Run } from '../spec.ts';

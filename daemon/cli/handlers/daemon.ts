@@ -1,4 +1,7 @@
-/** `trellis daemon` never gets here from the installed command, which starts another program for it. */
+/**
+ * Fallback handler for `trellis daemon`. The installed `trellis` command never reaches it, because it starts the daemon
+ * as a separate program.
+ */
 import { ClusterError } from '../../errors.ts';
 
 export function run(): Promise<number> {

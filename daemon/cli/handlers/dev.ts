@@ -1,4 +1,7 @@
-/** `trellis dev`: the local cluster is made by bootstrap/, in a program of its own, as it needs much more than a client. */
+/**
+ * Implements `trellis dev` by running bootstrap/local-cluster/dev.ts as a child process, because it needs far more code
+ * than the CLI loads.
+ */
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

@@ -1,4 +1,4 @@
-/** `trellis diff -f FILE`: exit code 1 means that there is a difference. */
+/** Implements `trellis diff -f FILE`, which exits with code 1 if there are differences. */
 import { desiredInput } from '../desired-input.ts';
 import { callWithFile } from '../file-call.ts';
 import { plainText } from '../plain-text.ts';
@@ -9,7 +9,7 @@ export async function run(run: Run): Promise<number> {
   const input = await desiredInput(run, { isNeeded: true });
   const { params, notes } = input;
   for (const note of notes) run.terminal.note(`note: ${plainText(note)}`);
-  // Role and host say where things go, which is no difference of what is wanted.
+  // The initial role and host affect only placement, so they are not part of the diff.
   const { firstRole: _role, beginOn: _host, ...file } = params;
   const data = (await callWithFile(run, input, 'desired/diff', file)) as {
     changes: readonly unknown[];

@@ -1,6 +1,6 @@
 /**
- * `trellis doctor`. That no daemon answers is a finding like others: what it needs is then looked at from here, since it may be why it
- * does not start.
+ * Implements `trellis doctor`. An unreachable daemon is reported as a failed check. The CLI then checks the daemon's
+ * prerequisites itself, since a missing one may be why it does not start.
  */
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { statfsSync } from 'node:fs';
@@ -69,7 +69,7 @@ async function iptables(): Promise<CheckRow> {
   return checked('iptables', trouble, { good: 'rules can be read', todo });
 }
 
-/** The daemon cuts the traffic of exclusive services with it. */
+/** Checks for nftables, which the daemon uses to block the traffic of exclusive services. */
 async function nftables(): Promise<CheckRow> {
   const trouble = await tryProgram('nft', ['--version']);
   return checked('traffic gate', trouble, { good: 'nft is here', todo: installCommand(['nft']) });
@@ -79,7 +79,7 @@ async function programs(): Promise<CheckRow> {
   return { name: 'programs', ...(await programsCheck(null, { tryProgram, installCommand })) };
 }
 
-/** Where the state directory is, or would be. */
+/** Checks the free space on the file system that contains, or would contain, the state directory. */
 function disk(env: Run['terminal']['env']): CheckRow {
   const isRoot = process.getuid?.() === 0;
   let dir = resolvePaths(env, { state: null, isRoot, home: homedir() }).state;

@@ -1,6 +1,7 @@
 /**
- * `trellis down`: takes away what a file made, as `docker compose down` does. What is lost is shown first and confirmed. By its
- * name a project goes whole; by its Compose file only what that file has, since a directory of the same name may have made the rest.
+ * Implements `trellis down`, which removes what a file created, like `docker compose down`, after asking for
+ * confirmation. Given a project name, it removes the whole project. Given a Compose file, it removes only that file's
+ * services, since the rest may come from another directory with the same name.
  */
 import { ClusterError } from '../../errors.ts';
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
@@ -17,11 +18,11 @@ import { progressHooks, show } from '../show.ts';
 import type { Params } from '../client.ts';
 import type { Run } from '../spec.ts';
 
-/** A file without anything: all that is there under its name is in it no more. */
+/** An empty desired-state file. Applying it with pruning removes every object of the source. */
 const nothing = 'apiVersion: trellis/v1\n';
 
 interface Left {
-  /** A desired-state file with all that stays. */
+  /** A desired-state file that contains the objects to keep. */
   readonly text: string;
   readonly services: readonly string[];
 }
@@ -34,7 +35,7 @@ export async function run(run: Run): Promise<number> {
   return await takeAway(run, String(input.params['source']), input);
 }
 
-/** `input`: null where the source was named. */
+/** Removes the objects of a source. `input` is null if the user gave the source's name instead of a file. */
 async function takeAway(run: Run, source: string, input: DesiredInput | null): Promise<number> {
   const { overwrite = false } = run.params;
   const scope = scopeOf(run);
@@ -96,7 +97,8 @@ async function takeAway(run: Run, source: string, input: DesiredInput | null): P
         `${active ?? 'its last host'} keeps the files in ${path}: \`trellis apply\` goes on with them, and \`rm -r ${path}\` there deletes them`,
       ),
     );
-  // People may save or move the files next, and must not meet a program that still writes. An empty file waits for nothing else.
+  // Wait until the containers have stopped, because the user may back up or move the data next. Applying an empty file
+  // avoids waiting for anything else.
   const ended = { ...params, text: nothing, prune: false, wait: true, watchMs: 0 };
   await run.client.call(call, ended, progressHooks(run));
   return 0;
@@ -106,7 +108,10 @@ function scopeOf({ params: { env } }: Run): Params {
   return env === undefined ? {} : { env };
 }
 
-/** Of a file its path. What has no service is in no list, and is left as it was typed. Throws AMBIGUOUS. */
+/**
+ * Resolves a project or file name to the full source name, which for a file is its path. A source without services is
+ * not listed, so its name is returned unchanged. Throws AMBIGUOUS if several sources match.
+ */
 async function wholeNameOf(run: Run, name: string): Promise<string> {
   const rows = (await run.client.call('project/ls', scopeOf(run))) as readonly ProjectRow[];
   const names = rows.map((row) => row.name);
@@ -115,7 +120,7 @@ async function wholeNameOf(run: Run, name: string): Promise<string> {
   return choices[0] ?? name;
 }
 
-/** The project without these services; nothing where they are all of it. */
+/** Returns the project's desired state without the given services, or an empty file if no service remains. */
 async function leftOf(run: Run, project: Params, gone: readonly string[]): Promise<Left> {
   const params = { ...project, format: 'json' };
   const applied = (await run.client.call('desired/export', params)) as { services?: object };

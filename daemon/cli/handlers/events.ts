@@ -1,4 +1,7 @@
-/** `trellis events [-f]`: with --json one array, or with -f one event per line. `--around`: all that happened then. */
+/**
+ * Implements `trellis events`. With `--json` it prints one array, or one event per line when following. `--around`
+ * shows everything that happened near a given time.
+ */
 import { ClusterError } from '../../errors.ts';
 import type { EventRow, MomentAnswer } from '../../operations/overview/overview-answers.ts';
 import { count, state, when } from '../layout.ts';

@@ -1,7 +1,9 @@
 /**
- * `trellis exec` and `trellis shell`: bytes both ways, the command's own exit code.
+ * Implements `trellis exec` and `trellis shell`, which stream input and output and exit with the remote command's exit
+ * code.
  *
- * With a terminal it is put into raw mode, so that every key reaches the command, and set back whatever happens.
+ * With a TTY, the local terminal is put into raw mode so that every key reaches the command, and is always restored
+ * afterwards.
  */
 import type { OutputChunk, ServerLine } from '../../operations/wire.ts';
 import { ClusterError } from '../../errors.ts';
@@ -37,7 +39,10 @@ export async function run(run: Run): Promise<number> {
 
 type Said = Readonly<Record<string, string | null>>;
 
-/** A name alone takes the caller's value, and is left out where there is none. */
+/**
+ * Fills in variables that were given without a value from the caller's environment, and drops those that are not set
+ * there.
+ */
 function withOwn({ terminal }: Run, said: Said): Readonly<Record<string, string>> {
   return Object.fromEntries(
     Object.entries(said).flatMap(([name, value]) => {
@@ -47,7 +52,7 @@ function withOwn({ terminal }: Run, said: Said): Readonly<Record<string, string>
   );
 }
 
-/** Ends with the exit code of the command. */
+/** Forwards the remote command's output and returns its exit code. */
 async function passOutput(run: Run, link: TwoWay): Promise<number> {
   const kept = { stdout: new KeptOutput(), stderr: new KeptOutput() };
   for await (const line of link.lines) {
@@ -60,7 +65,10 @@ async function passOutput(run: Run, link: TwoWay): Promise<number> {
 
 const jsonOutputCharsMax = 16 << 20;
 
-/** Letters may lie across two pieces, and what is too much is left out and said. */
+/**
+ * Collects output for `--json`. Handles characters that are split across chunks, and records whether the output was
+ * truncated at the size limit.
+ */
 class KeptOutput {
   text = '';
   isCut = false;
@@ -97,7 +105,10 @@ function finish(run: Run, line: ServerLine & { type: 'result' }, kept: Kept): nu
   return exitCode;
 }
 
-/** Returns what sets everything back. */
+/**
+ * Forwards standard input and terminal resizes to the remote command. Returns a function that detaches and restores the
+ * terminal.
+ */
 function attachInput(link: TwoWay, isRaw: boolean): () => void {
   const { stdin, stdout } = process;
   const onData = (bytes: Buffer) => {
@@ -119,7 +130,7 @@ function attachInput(link: TwoWay, isRaw: boolean): () => void {
     stdout.off('resize', onResize);
     if (isRaw) stdin.setRawMode(false);
     stdin.pause();
-    // An open pipe on stdin would keep the process alive after the command has ended.
+    // An open pipe on stdin would keep the process alive after the remote command exits.
     stdin.unref?.();
   };
 }

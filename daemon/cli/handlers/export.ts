@@ -1,4 +1,4 @@
-/** `trellis export`: the file itself on stdout; with --json the desired state as one JSON value. */
+/** Implements `trellis export`, which prints the desired state as a file, or as one JSON value with `--json`. */
 import { show } from '../show.ts';
 import type { Run } from '../spec.ts';
 

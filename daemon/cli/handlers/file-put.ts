@@ -1,4 +1,7 @@
-/** `trellis file put NAME FILE`: a small text goes with the call, anything else ahead of it as a blob. */
+/**
+ * Implements `trellis file put NAME FILE`. A small text file is sent inline, and anything else is uploaded as a blob
+ * first.
+ */
 import { namedBytesMax, packed, readNamed } from '../../compose/named-files.ts';
 import { ClusterError } from '../../errors.ts';
 import { plainText } from '../plain-text.ts';
