@@ -110,7 +110,7 @@ function unknownFirstFlag(
   );
   if (command !== undefined) {
     const words = command.words.join(' ');
-    return usageError(`${name} stands behind the command: \`trellis ${words} ${text} …\``, words);
+    return usageError(`${name} must come after the command: \`trellis ${words} ${text} …\``, words);
   }
   const known = ['version', ...globalFlags.map((flag) => flag.name)];
   const near = name === '-v' ? 'version' : suggest(name.replace(/^-+/, ''), known);
@@ -139,7 +139,7 @@ function unknownCommand(table: readonly Command[], words: readonly string[]): Cl
   const group = known.join(' ');
   if (word === undefined || word.startsWith('-')) {
     const what = known.length === 0 ? 'a command' : `a subcommand of \`trellis ${group}\``;
-    const reason = `${what} is missing: ${choices.join(', ')}`;
+    const reason = `${what} is required; choose one of ${choices.join(', ')}`;
     return usageError(reason, group);
   }
   const typed = `unknown command \`trellis ${[...known, word].join(' ')}\``;
@@ -147,7 +147,7 @@ function unknownCommand(table: readonly Command[], words: readonly string[]): Cl
     known.length === 0
       ? (forHosts(table, words) ?? listOf(table, word) ?? insteadOfDocker(word))
       : null;
-  if (here !== null) return usageError(`${typed}: here that is ${here}`, group);
+  if (here !== null) return usageError(`${typed}; use ${here}`, group);
   const near = suggestCommand(word, choices);
   if (near !== null)
     return usageError(`${typed}, did you mean \`trellis ${[...known, near].join(' ')}\`?`, group);
@@ -156,7 +156,7 @@ function unknownCommand(table: readonly Command[], words: readonly string[]): Cl
   // Some service operations are top-level commands, so suggest `trellis logs` for `trellis service logs`.
   const other = findCommand(table, [word]) === null ? null : `\`trellis ${word}\``;
   const instead = group === 'service' ? (other ?? insteadOfDocker(word)) : other;
-  return usageError(`${typed}${instead === null ? '' : `: here that is ${instead}`}`, group);
+  return usageError(`${typed}${instead === null ? '' : `; use ${instead}`}`, group);
 }
 
 /**
@@ -179,8 +179,11 @@ function listOf(table: readonly Command[], word: string): string | null {
 function notTaken(command: Command, word: string | undefined): ClusterError {
   const words = command.words.join(' ');
   const isFile = command.flags?.some(({ name, short }) => name === 'file' && short === 'f');
-  const hint = isFile === true ? `; a file stands behind -f: \`trellis ${words} -f ${word}\`` : '';
-  return usageError(`\`trellis ${words}\` does not take ${JSON.stringify(word)}${hint}`, words);
+  const hint = isFile === true ? `; to pass a file, use -f: \`trellis ${words} -f ${word}\`` : '';
+  return usageError(
+    `\`trellis ${words}\` does not accept the argument ${JSON.stringify(word)}${hint}`,
+    words,
+  );
 }
 
 type FlagValue = boolean | string | number | string[] | Record<string, string | null>;
@@ -245,14 +248,14 @@ function takeFlag(options: {
   const place = command.words.join(' ');
   if (flag.kind === 'boolean') {
     if (inline !== undefined && !['true', 'false'].includes(inline)) {
-      throw usageError(`--${flag.name} takes no value`, place);
+      throw usageError(`--${flag.name} does not take a value`, place);
     }
     values.set(flag.name, inline !== 'false');
     return 0;
   }
   const text = inline ?? next;
   if (text === undefined || (inline === undefined && text.startsWith('--'))) {
-    const reason = `--${flag.name} needs a value (${flag.value ?? 'VALUE'})`;
+    const reason = `--${flag.name} requires a value (${flag.value ?? 'VALUE'})`;
     throw usageError(reason, place);
   }
   const isSecond = values.has(flag.name) && !['strings', 'pairs', 'variables'].includes(flag.kind);
@@ -260,10 +263,10 @@ function takeFlag(options: {
     values.set(flag.further, [...((values.get(flag.further) ?? []) as string[]), text]);
     return inline === undefined ? 1 : 0;
   }
-  if (isSecond) throw usageError(`--${flag.name} is given twice`, place);
+  if (isSecond) throw usageError(`--${flag.name} can be given only once`, place);
   const value = flagValue(flag, text, values.get(flag.name));
   if (value === null) {
-    const reason = `--${flag.name} cannot be ${JSON.stringify(text)}: ${kindText[flag.kind]}`;
+    const reason = `invalid value ${JSON.stringify(text)} for --${flag.name}: ${kindText[flag.kind]}`;
     throw usageError(reason, place);
   }
   values.set(flag.name, value);
@@ -271,13 +274,13 @@ function takeFlag(options: {
 }
 
 const kindText = {
-  boolean: 'it takes no value',
-  string: 'a text is expected',
-  strings: 'a text is expected',
-  integer: 'a whole number is expected',
-  duration: 'a duration such as 90, 500ms, 30s, 5m or 1h is expected',
-  pairs: 'NAME=VALUE is expected',
-  variables: 'NAME=VALUE or NAME is expected',
+  boolean: 'the flag does not take a value',
+  string: 'expected a string',
+  strings: 'expected a string',
+  integer: 'expected an integer',
+  duration: 'expected a duration such as 90, 500ms, 30s, 5m or 1h',
+  pairs: 'expected NAME=VALUE',
+  variables: 'expected NAME=VALUE or NAME',
 } as const;
 
 function flagValue(flag: Flag, text: string, before: FlagValue | undefined): FlagValue | null {
@@ -332,7 +335,7 @@ function unknownFlag(command: Command, flags: readonly Flag[], name: string): Cl
       )
     : null;
   const words = command.words.join(' ');
-  const ofValue = /^-\d/.test(name) ? '; a value that begins with a dash goes after `--`' : '';
+  const ofValue = /^-\d/.test(name) ? '; put `--` before an argument that starts with a dash' : '';
   const hint = near === null ? ofValue : `, did you mean --${near}?`;
   const reason = `\`trellis ${words}\` has no flag ${name}${hint}`;
   return usageError(reason, words);
@@ -350,7 +353,7 @@ function bindPositionals(command: Command, given: readonly string[]): Record<str
     at += values.length;
     if (values.length === 0) {
       if (spec.isOptional === true) continue;
-      throw usageError(`${spec.name} is missing`, words);
+      throw usageError(`${spec.name} is required`, words);
     }
     out[spec.param] = isMany ? values : values[0];
   }

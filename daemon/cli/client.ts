@@ -71,7 +71,9 @@ export function makeClient(socket: string, operator?: string): Client {
         const end = takeLine(line, hooks);
         if (end !== null) return end.data;
       }
-      throw new ClusterError('INTERNAL', { reason: 'the daemon broke off its answer' });
+      throw new ClusterError('INTERNAL', {
+        reason: 'the daemon closed the connection before finishing its response',
+      });
     },
     open: (call, params) => openTwoWay({ socket, call, params, who, unreachable }),
   };
@@ -116,7 +118,7 @@ function send(options: {
       },
     });
     if (hooks.timeoutMs !== undefined) {
-      outgoing.setTimeout(hooks.timeoutMs, () => outgoing.destroy(new Error('no answer in time')));
+      outgoing.setTimeout(hooks.timeoutMs, () => outgoing.destroy(new Error('request timed out')));
     }
     outgoing.on('response', resolve);
     outgoing.on('error', reject);
@@ -132,12 +134,18 @@ async function plainAnswer(response: IncomingMessage): Promise<unknown> {
   try {
     body = text === '' ? null : JSON.parse(text);
   } catch (error) {
-    throw new ClusterError('INTERNAL', { reason: 'the daemon answered no JSON' }, error);
+    throw new ClusterError(
+      'INTERNAL',
+      { reason: "the daemon's response is not valid JSON" },
+      error,
+    );
   }
   const isError = (response.statusCode ?? 500) >= 400;
   if (!isError) return body;
   if (isErrorBody(body)) throw new RemoteError(body.error);
-  throw new ClusterError('INTERNAL', { reason: `the daemon answered ${response.statusCode}` });
+  throw new ClusterError('INTERNAL', {
+    reason: `the daemon responded with HTTP status ${response.statusCode}`,
+  });
 }
 
 function isErrorBody(body: unknown): body is { error: WireError } {
@@ -172,7 +180,12 @@ async function openTwoWay(options: {
   });
   outgoing.on('response', (response) => {
     plainAnswer(response).then(
-      () => reject(new ClusterError('INTERNAL', { reason: 'the daemon did not upgrade' })),
+      () =>
+        reject(
+          new ClusterError('INTERNAL', {
+            reason: 'the daemon did not upgrade the connection to a stream',
+          }),
+        ),
       reject,
     );
   });
@@ -205,7 +218,9 @@ async function* twoWayLines(connection: Duplex): AsyncGenerator<ServerLine> {
     yield line;
     if (line.type === 'result') return;
   }
-  throw new ClusterError('INTERNAL', { reason: 'the daemon broke off its answer' });
+  throw new ClusterError('INTERNAL', {
+    reason: 'the daemon closed the connection before finishing its response',
+  });
 }
 
 /**
@@ -213,7 +228,7 @@ async function* twoWayLines(connection: Duplex): AsyncGenerator<ServerLine> {
  * bound.
  */
 export async function* readLines(source: AsyncIterable<unknown>): AsyncGenerator<ServerLine> {
-  const reason = 'the daemon sent an endless line';
+  const reason = "a line in the daemon's response exceeds the size limit";
   const tooLong = (): Error => new ClusterError('INTERNAL', { reason });
   for await (const line of splitLines(source, { bytesMax: lineBytesMax, tooLong }))
     yield JSON.parse(line) as ServerLine;
@@ -236,20 +251,20 @@ function unreachableError(socket: string, error: unknown): ClusterError {
   const code = (error as { code?: string }).code;
   if (code === 'EACCES' || code === 'EPERM') {
     const refused = new ClusterError('DAEMON_UNREACHABLE', { socket }, error);
-    refused.message = `the daemon at ${socket} does not let you in (permission denied); use sudo, or be the user of the daemon`;
+    refused.message = `permission denied while connecting to the daemon at ${socket}; use sudo, or run the command as the daemon's user`;
     return refused;
   }
   if (code === 'ENOENT' || code === 'ECONNREFUSED' || code === 'ENOTSOCK') {
     const refused = new ClusterError('DAEMON_UNREACHABLE', { socket }, error);
     // If root already runs a daemon, point the user to it instead of suggesting that they start a second one.
     if (socket !== rootSocket && isThere(rootSocket))
-      refused.message = `no daemon of yours answers on ${socket}, but root has one; use sudo, or set TRELLIS_SOCKET=${rootSocket}`;
+      refused.message = `cannot connect to a daemon at ${socket}, but root runs one; use sudo, or set TRELLIS_SOCKET=${rootSocket}`;
     else if (socket === rootSocket && isSystemdService())
-      refused.message = `no daemon answers on ${socket}; start it with \`systemctl start trellis\`, and see \`journalctl -u trellis\` if it fails`;
+      refused.message = `cannot connect to the daemon at ${socket}; start it with \`systemctl start trellis\`, and check \`journalctl -u trellis\` if that fails`;
     return refused;
   }
   if (code === 'ECONNRESET' || code === 'EPIPE') {
-    return new ClusterError('DAEMON_UNREACHABLE', { socket: `${socket} any more` }, error);
+    return new ClusterError('DAEMON_UNREACHABLE', { socket: `${socket} (connection lost)` }, error);
   }
   return new ClusterError(
     'DAEMON_UNREACHABLE',

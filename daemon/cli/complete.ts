@@ -98,7 +98,7 @@ function helpWords(
   if (given[0] === 'file') return { fixed: [], completer: given.length === 1 ? 'field' : null };
   const next = subcommands(table, given);
   const fixed = next.map((word) => ({ word, meaning: meaningOf(table, [...given, word]) }));
-  const file = { word: 'file', meaning: 'fields of the desired-state file' };
+  const file = { word: 'file', meaning: 'Fields of the desired-state file' };
   return { fixed: given.length === 0 ? [...fixed, file] : fixed, completer: null };
 }
 
@@ -138,7 +138,7 @@ function isRepeatable(flag: Flag): boolean {
 function meaningOf(table: readonly Command[], words: readonly string[]): string {
   const found = findCommand(table, words);
   if (found?.taken === words.length) return found.command.summary;
-  return `commands: ${subcommands(table, words).join(', ')}`;
+  return `Subcommands: ${subcommands(table, words).join(', ')}`;
 }
 
 function flagOf(flags: readonly Flag[], text: string): Flag | undefined {

@@ -17,7 +17,7 @@ export async function askFirst(run: Run, losses: readonly string[]): Promise<voi
   if (!run.terminal.isInTty) {
     throw new ClusterError('REFUSED_UNCONFIRMED', { action, plan: losses });
   }
-  const answer = await run.terminal.ask('Go on? [y/N] ');
+  const answer = await run.terminal.ask('Continue? [y/N] ');
   if (!/^y(es)?$/i.test(answer.trim())) {
     throw new ClusterError('REFUSED_UNCONFIRMED', { action, plan: losses });
   }
@@ -89,7 +89,7 @@ export async function whatLeaveLoses(run: Run): Promise<ToConfirm> {
   if (info.isMember === false && info.clusterName === undefined) return { lines: [] };
   const { lines: told } = await whatDryRunSays(run);
   if (info.isMember === false)
-    return { lines: [...told, 'wipe keys and cluster state of this host'] };
+    return { lines: [...told, 'delete the keys and cluster state of this host'] };
   const hostName = info.host?.name ?? 'this host';
   const rows = (await run.client.call('service/ps', { host: hostName })) as {
     instance: string;
@@ -103,8 +103,8 @@ export async function whatLeaveLoses(run: Run): Promise<ToConfirm> {
     ...rows.map((row) => `stop and remove ${row.instance}`),
     ...volumes.map(
       ({ name, path, instance }) =>
-        `leave ${path} of ${instance} with the engine: \`docker volume rm ${name}\` deletes it`,
+        `keep the volume for ${path} of ${instance} in Docker: run \`docker volume rm ${name}\` to delete it`,
     ),
   ];
-  return { lines: [...stopped, ...told, `wipe keys and cluster state of ${hostName}`] };
+  return { lines: [...stopped, ...told, `delete the keys and cluster state of ${hostName}`] };
 }

@@ -50,16 +50,16 @@ export async function desiredInput(
     return await ofProject(run, params, { ...first, isChosen, more });
   }
   if (others.length > 0) {
-    const reason = `several files are for Compose, and ${first.fileName} is none; apply each by itself`;
+    const reason = `only Compose files can be merged, and ${first.fileName} is not a Compose file; apply each file separately`;
     throw new ClusterError('USAGE', { reason, command });
   }
   for (const [flag, value] of Object.entries(ofCompose))
     if (value !== undefined) {
-      const reason = `--${flag} is for Compose files, and ${first.fileName} is none`;
+      const reason = `--${flag} applies only to Compose files, and ${first.fileName} is not a Compose file`;
       throw new ClusterError('USAGE', { reason, command });
     }
   if (first.isPipe && params['prune'] === true && params['source'] === undefined) {
-    const reason = 'what comes from a pipe has no name: --prune needs --source NAME';
+    const reason = '--prune requires --source NAME when the file is read from a pipe';
     throw new ClusterError('USAGE', { reason, command });
   }
   const source = first.isPipe ? first.fileName : sourceOf(path.resolve(found));
@@ -163,8 +163,8 @@ async function whyNoFile(directory: string): Promise<string> {
   const { wayFromDockerfile } = await import('./dockerfile-alone.ts');
   const none =
     directory === '.'
-      ? 'no Compose file is here; name a file or a directory with --file'
-      : `${directory} is a directory without a Compose file (${composeNames[0]}); name the file itself`;
+      ? 'no Compose file found in this directory or its parents; specify a file or directory with --file'
+      : `directory ${directory} contains no Compose file (${composeNames[0]}); specify the file instead`;
   return wayFromDockerfile(directory) ?? none;
 }
 

@@ -1,15 +1,15 @@
 /** Maps Docker, Compose, Swarm and kubectl commands that users type out of habit to their Trellis equivalents. */
 
-const service = 'SERVICE` (`trellis service ls` has the names)';
+const service = 'SERVICE` (`trellis service ls` lists the names)';
 
 /**
  * Suggests both forms, because Compose applies the command to a whole project and Docker applies it to one container.
  */
 const both = (command: string): string =>
-  `\`trellis project ${command} PROJECT\` for all of a project, \`trellis service ${command} ${service}`;
+  `\`trellis project ${command} PROJECT\` for a whole project, or \`trellis service ${command} ${service}`;
 
 const takeAway =
-  '`trellis down` for a project; for one service take it out of the file, and then `trellis apply --prune`';
+  '`trellis down` to remove a project, or delete the service from its file and run `trellis apply --prune`';
 
 const instead: Readonly<Record<string, string>> = {
   undo: '`trellis history`, and then `trellis history undo EDIT`',
@@ -23,8 +23,8 @@ const instead: Readonly<Record<string, string>> = {
   create: '`trellis apply`',
   delete: takeAway,
   describe: `\`trellis service show ${service}`,
-  docker: '`trellis ps` and `trellis logs SERVICE`, for containers of all hosts',
-  get: '`trellis ps`, or `trellis service ls`',
+  docker: '`trellis ps` and `trellis logs SERVICE`, which cover the containers on all hosts',
+  get: '`trellis ps` or `trellis service ls`',
   images: '`trellis image ls`',
   inspect: `\`trellis service show ${service}`,
   kill: `\`trellis service stop ${service}`,
@@ -33,24 +33,25 @@ const instead: Readonly<Record<string, string>> = {
   node: '`trellis host ls`',
   nodes: '`trellis host ls`',
   port: `\`trellis service show ${service}`,
-  pull: '`trellis apply --pull`, which also runs what is newer',
+  pull: '`trellis apply --pull`, which also deploys newer images',
   push: '`trellis image push IMAGE`',
   restart: both('restart'),
   remove: takeAway,
   rm: takeAway,
   rmi: '`trellis image rm IMAGE`',
-  rollback: '`trellis history`, and `trellis history undo EDIT`',
-  run: '`trellis exec SERVICE -- COMMAND`, in a container that runs',
+  rollback: '`trellis history`, and then `trellis history undo EDIT`',
+  run: '`trellis exec SERVICE -- COMMAND` to run a command in an existing container',
   scale: '`trellis service scale SERVICE COUNT`',
   stack: '`trellis apply -f FILE`',
   start: both('start'),
   stop: both('stop'),
-  swarm: '`trellis init`, and `trellis invite` for more hosts',
+  swarm: '`trellis init`, and then `trellis invite` to add hosts',
   top: '`trellis exec SERVICE -- ps`',
   sh: '`trellis exec SERVICE -- sh`',
   up: '`trellis apply --wait`',
   update: '`trellis apply`',
-  volumes: '`trellis storage ls`, and `trellis volume ls` for what lies in no storage',
+  volumes:
+    '`trellis storage ls`, or `trellis volume ls` for volumes that are not part of a storage',
 };
 
 export const dockerWords: readonly string[] = Object.keys(instead);

@@ -18,7 +18,7 @@ export function wayFromDockerfile(directory: string): string | null {
   const ports = port === null ? '' : `, ports: ["${port}:${port}"]`;
   const text = `services: { ${service}: { build: .${ports} } }`;
   const target = path.join(path.relative(process.cwd(), directory), 'compose.yaml');
-  return `there is a Dockerfile and no Compose file, which says how its program runs: write one with \`echo ${shellWord(text)} >${shellWord(target)}\`, and apply that`;
+  return `found a Dockerfile but no Compose file that describes how to run it: create one with \`echo ${shellWord(text)} >${shellWord(target)}\`, then apply it`;
 }
 
 /** Returns the first port that the Dockerfile exposes, or null if there is none or it is a variable. */

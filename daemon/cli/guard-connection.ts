@@ -79,9 +79,9 @@ function parse(line: string): FromGuard | null {
 function unreachable(error: NodeJS.ErrnoException): ClusterError {
   const reason =
     error.code === 'EACCES' || error.code === 'EPERM'
-      ? 'permission denied, run it as root'
+      ? 'permission denied, run the command as root'
       : error.code === 'ENOENT' || error.code === 'ECONNREFUSED'
-        ? 'it is not running'
+        ? 'the guard process is not running'
         : reasonOf(error);
   return new ClusterError('GUARD_UNREACHABLE', { host: 'here', reason }, error);
 }

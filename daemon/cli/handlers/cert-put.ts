@@ -22,20 +22,22 @@ async function pemIn(path: string): Promise<string> {
   const invalid = (words: string): ClusterError =>
     new ClusterError('INVALID', { reason: `${path} ${words}` });
   const about = await stat(path).catch((error: NodeJS.ErrnoException) => {
-    throw invalid(error.code === 'ENOENT' ? 'is not there' : `cannot be read: ${reasonOf(error)}`);
+    throw invalid(
+      error.code === 'ENOENT' ? 'does not exist' : `cannot be read: ${reasonOf(error)}`,
+    );
   });
   if (about.isDirectory()) throw invalid('is a directory');
   if (about.size > fileBytesMax)
-    throw invalid(`has more than ${fileBytesMax} bytes, which no certificate has`);
+    throw invalid(`is larger than ${fileBytesMax} bytes, which is too large for a certificate`);
   const bytes = await readFile(path).catch((error: unknown) => {
     throw invalid(`cannot be read: ${reasonOf(error)}`);
   });
   // PEM is ASCII, so removing the zero bytes also decodes a UTF-16 file.
   const text = bytes.toString('latin1').replaceAll('\0', '');
   if (text.includes('-----BEGIN PKCS7'))
-    throw invalid('is PKCS #7; convert it with `openssl pkcs7 -print_certs`');
+    throw invalid('is in PKCS #7 format; convert it with `openssl pkcs7 -print_certs`');
   if (text.includes('-----BEGIN ')) return text.replaceAll(/[^\t\n\r -~]/g, '');
   throw invalid(
-    'is not PEM; convert it with `openssl x509 -inform der`, or `openssl pkcs12 -nodes` for a .pfx',
+    'is not in PEM format; convert it with `openssl x509 -inform der`, or `openssl pkcs12 -nodes` for a .pfx file',
   );
 }

@@ -6,7 +6,7 @@ import type { Run } from '../spec.ts';
 export function run({ params, terminal }: Run): Promise<number> {
   const script = completionScript(String(params['shell']));
   if (script === null) {
-    const reason = `no completion for ${String(params['shell'])}: bash, zsh or fish`;
+    const reason = `completion is not available for ${String(params['shell'])}: the supported shells are bash, zsh and fish`;
     return Promise.reject(new ClusterError('USAGE', { reason, command: 'completion' }));
   }
   terminal.out(script);

@@ -6,6 +6,6 @@ import { ClusterError } from '../../errors.ts';
 
 export function run(): Promise<number> {
   const reason =
-    'the daemon is started by the `trellis` command or with `node daemon/main.ts daemon`';
+    'start the daemon with the installed `trellis` command or with `node daemon/main.ts daemon`';
   return Promise.reject(new ClusterError('USAGE', { reason, command: 'daemon' }));
 }

@@ -12,7 +12,7 @@ export async function run(run: Run): Promise<number> {
   const main = fileURLToPath(new URL('../../../bootstrap/local-cluster/dev.ts', import.meta.url));
   if (!existsSync(main)) {
     throw new ClusterError('NOT_SUPPORTED', {
-      feature: '`trellis dev` outside a clone of the project',
+      feature: '`trellis dev` outside a source checkout',
       place: 'the command line',
     });
   }

@@ -47,9 +47,11 @@ async function engine(env: Run['terminal']['env']): Promise<CheckRow> {
   const trouble = await new Promise<string | null>((resolve) => {
     const asked = request(url, (response) => {
       response.resume();
-      resolve(response.statusCode === 200 ? null : `it answers ${response.statusCode}`);
+      resolve(
+        response.statusCode === 200 ? null : `responded with HTTP status ${response.statusCode}`,
+      );
     });
-    asked.setTimeout(limitMs, () => asked.destroy(new Error('it does not answer')));
+    asked.setTimeout(limitMs, () => asked.destroy(new Error('request timed out')));
     asked.on('error', (error) => resolve(error.message));
     asked.end();
   });
@@ -57,7 +59,7 @@ async function engine(env: Run['terminal']['env']): Promise<CheckRow> {
   const todo = isHere
     ? 'start the container engine, or set DOCKER_HOST'
     : `${installCommand(['dockerd'])}, or set DOCKER_HOST`;
-  return checked('engine', trouble, { good: `answers at ${endpoint}`, todo });
+  return checked('engine', trouble, { good: `reachable at ${endpoint}`, todo });
 }
 
 async function iptables(): Promise<CheckRow> {
@@ -65,14 +67,17 @@ async function iptables(): Promise<CheckRow> {
   const isMissing = (await tryProgram('iptables', ['--version'])) !== null;
   const todo = isMissing
     ? installCommand(['iptables'])
-    : 'run the daemon as root: service names need rules of iptables';
-  return checked('iptables', trouble, { good: 'rules can be read', todo });
+    : 'run the daemon as root: service discovery requires iptables rules';
+  return checked('iptables', trouble, { good: 'rules are readable', todo });
 }
 
 /** Checks for nftables, which the daemon uses to block the traffic of exclusive services. */
 async function nftables(): Promise<CheckRow> {
   const trouble = await tryProgram('nft', ['--version']);
-  return checked('traffic gate', trouble, { good: 'nft is here', todo: installCommand(['nft']) });
+  return checked('traffic gate', trouble, {
+    good: 'nft is installed',
+    todo: installCommand(['nft']),
+  });
 }
 
 async function programs(): Promise<CheckRow> {
@@ -88,7 +93,7 @@ function disk(env: Run['terminal']['env']): CheckRow {
       const { bavail, bsize } = statfsSync(dir);
       const detail = `${inMiB(bavail * bsize)} free in ${dir}`;
       const isLow = bavail * bsize < freeBytesMin;
-      const todo = isLow ? 'make room for state and images' : '';
+      const todo = isLow ? 'free up disk space for cluster state and images' : '';
       return { name: 'disk', result: isLow ? 'warn' : 'ok', detail, todo };
     } catch (error) {
       if (dir === dirname(dir)) return checked('disk', String(error), { good: '', todo: '' });

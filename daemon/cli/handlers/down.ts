@@ -50,16 +50,16 @@ async function takeAway(run: Run, source: string, input: DesiredInput | null): P
   const pruned = dry.pruned ?? [];
   const { warning, formerly } = input?.project ?? {};
   if (warning !== undefined) run.terminal.note(`note: ${plainText(warning)}`);
-  const whole = `\`trellis down ${source}\` takes all of the project away`;
+  const whole = `run \`trellis down ${source}\` to remove the whole project`;
   if (pruned.length === 0 && formerly !== undefined)
     throw new ClusterError('CONFLICT', {
-      reason: `there is no project ${source}, and ${formerly.name}, from ${formerly.directory}, is like this file`,
-      todo: `if it is that one, \`trellis down ${formerly.name}\` takes that away`,
+      reason: `project ${source} does not exist, but project ${formerly.name} from ${formerly.directory} resembles this file`,
+      todo: `if you meant that project, run \`trellis down ${formerly.name}\``,
     });
   if (pruned.length === 0)
     throw left.services.length > 0
       ? new ClusterError('CONFLICT', {
-          reason: `nothing of this file runs, and ${left.services.join(', ')} of project ${source} came from elsewhere`,
+          reason: `no service in this file is deployed, and project ${source} has only services from another file (${left.services.join(', ')})`,
           todo: whole,
         })
       : new ClusterError('NOT_FOUND', {
@@ -69,7 +69,9 @@ async function takeAway(run: Run, source: string, input: DesiredInput | null): P
         });
   if (left.services.length > 0)
     run.terminal.note(
-      plainText(`note: ${left.services.join(', ')} is not in this file and stays: ${whole}`),
+      plainText(
+        `note: keeping ${left.services.join(', ')}, which this file does not define: ${whole}`,
+      ),
     );
   const shown = { ...run, command: { ...run.command, view: 'applied' } };
   if (run.params['dryRun'] === true) {
@@ -82,7 +84,7 @@ async function takeAway(run: Run, source: string, input: DesiredInput | null): P
     run,
     pruned.map((object) => {
       const storage = kept.find(({ name }) => object === `storage ${name}`);
-      return `delete ${object}${storage === undefined ? '' : `; its files stay in ${storage.path}`}`;
+      return `delete ${object}${storage === undefined ? '' : `; its data is kept in ${storage.path}`}`;
     }),
   );
   const seen = run.options.isConfirmed ? undefined : dry.plan?.id;
@@ -94,7 +96,7 @@ async function takeAway(run: Run, source: string, input: DesiredInput | null): P
   for (const { active, path } of kept)
     run.terminal.note(
       plainText(
-        `${active ?? 'its last host'} keeps the files in ${path}: \`trellis apply\` goes on with them, and \`rm -r ${path}\` there deletes them`,
+        `the data in ${path} is kept on ${active ?? 'the host that last used it'}: \`trellis apply\` reuses it, or run \`rm -r ${path}\` on that host to delete it`,
       ),
     );
   // Wait until the containers have stopped, because the user may back up or move the data next. Applying an empty file

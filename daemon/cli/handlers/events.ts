@@ -34,7 +34,7 @@ async function showMoment(run: Run): Promise<number> {
   const { around: at, env, ...others } = run.params;
   const [other] = Object.keys(others);
   if (other !== undefined) {
-    const reason = `--around shows all that happened then: leave out --${other}`;
+    const reason = `--around cannot be combined with --${other}`;
     throw new ClusterError('USAGE', { reason, command: 'events' });
   }
   const given = { at, ...(env === undefined ? {} : { env }) };
@@ -48,10 +48,10 @@ async function showMoment(run: Run): Promise<number> {
     const event = { at: time, host: host ?? operator, seq: 0, severity, kind, text };
     terminal.out(`${eventLine(event, terminal.style)}\n`);
   }
-  if (rows.length === 0) terminal.note('nothing is known of that minute');
-  if (leftOut > 0) terminal.note(`${count(leftOut, 'row')} more, farther from that moment`);
+  if (rows.length === 0) terminal.note('no events were recorded within 30 seconds of that time');
+  if (leftOut > 0) terminal.note(`omitted ${count(leftOut, 'row')} further from that time`);
   for (const { host, reason } of unheard)
-    terminal.note(`${host} ${reason}: of its programs only the last ends are here`);
+    terminal.note(`${host} ${reason}: only its most recent process exits are shown`);
   return 0;
 }
 

@@ -19,7 +19,9 @@ export async function run(run: Run): Promise<number> {
   const canTty = run.terminal.isInTty && run.terminal.isOutTty && !run.options.isJson;
   const isTty = noTty !== true && (tty === true || canTty);
   if (isShell && !run.terminal.isInTty && tty !== true) {
-    run.terminal.note('note: standard input is no terminal; the shell reads commands from it');
+    run.terminal.note(
+      'note: standard input is not a terminal; the shell will read its commands from standard input',
+    );
   }
   const link = await run.client.open('service/exec', {
     ...rest,
@@ -60,7 +62,9 @@ async function passOutput(run: Run, link: TwoWay): Promise<number> {
     if (line.type === 'data') await passChunk(run, line.data as OutputChunk, kept);
     if (line.type === 'result') return finish(run, line, kept);
   }
-  throw new ClusterError('INTERNAL', { reason: 'the command ended without an exit code' });
+  throw new ClusterError('INTERNAL', {
+    reason: 'the command finished without reporting an exit code',
+  });
 }
 
 const jsonOutputCharsMax = 16 << 20;

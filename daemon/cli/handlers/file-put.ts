@@ -16,7 +16,9 @@ export async function run(run: Run): Promise<number> {
   if (params['as'] === 'template' && content.fault !== null)
     throw new ClusterError('INVALID', { reason: `template ${name}: ${content.fault}` });
   if (content.note !== null)
-    run.terminal.note(plainText(`note: ${name} ${content.note}; --exact keeps its bytes`));
+    run.terminal.note(
+      plainText(`note: ${name} ${content.note}; use --exact to store it unmodified`),
+    );
   if (params['dryRun'] !== true) await content.send(run);
   const { call = '' } = run.command;
   await show(run, await run.client.call(call, { ...params, ...content.body }, progressHooks(run)));
