@@ -1,4 +1,4 @@
-/** How each site of the plan in force does, by what its balancers have said. */
+/** Computes the status of each site in the active plan from the reports of its load balancers. */
 import { balancerTopic, readBalancerFact } from '../../../crdt/facts/balancer-fact.ts';
 import type { BalancerFact } from '../../../crdt/facts/balancer-fact.ts';
 import { listed } from '../../../crdt/listed.ts';
@@ -16,14 +16,18 @@ import type { CertificateRow, SiteOnHost, SiteRow } from './site-answers.ts';
 
 export interface Carrying {
   readonly host: HostView;
-  /** Null: it has said nothing as a balancer. */
+  /** The host's load balancer report, or null if it has not published one. */
   readonly fact: BalancerFact | null;
-  /** The balancer's word is about the plan in force. */
+  /** Whether the load balancer's report refers to the active plan. */
   readonly isOfNow: boolean;
 }
 
 export interface HostStanding extends Omit<SiteOnHost, 'count'> {
-  /** `balancer`: waiting does not help. `service`: nothing passes the check. `errors`: requests fail all the same. `daemon`: nobody knows. */
+  /**
+   * Why the site is down on this host. `balancer`: a load balancer error that waiting will not fix. `service`: no
+   * instance passes the health check. `errors`: requests fail although the check passes. `daemon`: the host is
+   * unreachable, so the state is unknown.
+   */
   readonly cause: 'balancer' | 'service' | 'errors' | 'daemon' | null;
 }
 
@@ -34,7 +38,7 @@ export interface SiteStanding {
   readonly row: SiteRow;
 }
 
-/** By name. */
+/** Returns the status of every site, sorted by name. */
 export function siteStandings(node: NodeApi, nowMs: number): readonly SiteStanding[] {
   const committed = node.committedPlan();
   const sites = committed === null ? [] : resolveSites(committed.inputs);
@@ -67,7 +71,7 @@ export function siteStandings(node: NodeApi, nowMs: number): readonly SiteStandi
   });
 }
 
-/** By id, all members. */
+/** Returns the load balancer report of every member of the environment, by host ID. */
 export function carryingHosts(node: NodeApi): ReadonlyMap<string, Carrying> {
   const plan = node.committedPlan()?.pointerHash;
   const members = node
@@ -96,7 +100,7 @@ function onHost(one: ResolvedSite, { host, fact, isOfNow }: Carrying): Omit<Host
   if (fact?.state === 'installing') return coming(`${name} installs haproxy`);
   if (fact !== null && fact.reason !== '' && (!isOfNow || fact.state === 'failed'))
     return down('balancer', `${name}: ${fact.reason}`, fact.todo);
-  // A plan about something else does not make a site that is down one that is coming.
+  // An unrelated new plan must not make a site that is down appear to be starting.
   const isStillDown =
     fact?.down.some((check) => check.pool === poolKey(one)) === true &&
     fact.empty.includes(poolKey(one) ?? '');

@@ -1,9 +1,9 @@
-/** Sites that do not serve for a reason which no other alert has. One host tells of them. */
+/** Finds sites that are down for a reason that no other alert covers. Only one host reports them. */
 import type { HostFault } from '../../alerts/host-fault.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { siteStandings } from './site-rows.ts';
 
-/** An instance needs a moment from its start to its first check. */
+/** Delay before alerting, because a newly started instance needs time to pass its first health check. */
 const holdMs = 30_000;
 
 export function siteTroubles(node: NodeApi, nowMs: number): readonly HostFault[] {

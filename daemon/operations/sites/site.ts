@@ -1,4 +1,4 @@
-/** `trellis site ls | show | rm`. */
+/** `trellis site ls | show | rm`: lists, inspects and removes sites. */
 import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';

@@ -1,4 +1,4 @@
-/** Waiting until the balancers serve a site. It ends as soon as one of them says that it cannot. */
+/** Waits until the load balancers serve a site, and fails as soon as one of them reports that it cannot. */
 import { ClusterError } from '../../errors.ts';
 import { nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
@@ -7,17 +7,25 @@ import { until } from '../until.ts';
 import { siteStandings } from './site-rows.ts';
 import type { HostStanding } from './site-rows.ts';
 
-/** The word of a balancer that has failed before may be about what was wanted before. */
+/**
+ * Grace period before a failure is believed, because a load balancer's report may still describe the previous
+ * configuration.
+ */
 const certainAfterMs = 3_000;
 const quietMs = 1_000;
 const toldMax = 50;
 
-/** Hosts that do not answer are not waited for, nor is a service that is stopped, nor one whose errors only a new request can end. Throws SERVICE_FAILED, TIMED_OUT. */
+/**
+ * Waits for the given sites. It does not wait for unreachable hosts, stopped services, or errors that only a new
+ * request can clear. Throws SERVICE_FAILED or TIMED_OUT.
+ */
 export async function waitForSites(
   context: OperationContext,
   names: readonly string[],
   timeoutMs: number,
-  /** `isPatient`: a port is about to be released, so a balancer that fails now is waited for too. */
+  /**
+   * Set `isPatient` when a port is about to be released, to keep waiting for a load balancer that is currently failing.
+   */
   { isPatient = false } = {},
 ): Promise<void> {
   if (names.length === 0) return;

@@ -1,4 +1,7 @@
-/** With what storage begins that a file makes: on which host, and whether it is one that was there before. */
+/**
+ * Decides how the storage that a file creates is initialized: on which host, and whether it resumes storage that
+ * existed before.
+ */
 import type { EnvView } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { envDoc } from '../member-access.ts';
@@ -13,7 +16,10 @@ export interface Beginnings {
   readonly former: FormerStorage;
 }
 
-/** `named`: host that an operator has chosen, with what is there. Throws CONFLICT as `firstHosts`. */
+/**
+ * `named` is the host whose existing files the operator chose to start from. Throws CONFLICT in the same cases as
+ * `firstHosts`.
+ */
 export async function beginnings(
   context: OperationContext,
   node: NodeApi,

@@ -8,7 +8,7 @@ import type { PlanAnswer } from '../edit-answers.ts';
 import { reportsOn } from './replicas.ts';
 import { replicationNote } from './replication-notes.ts';
 
-/** As in `plugins/storage/room.ts` and `plugins/storage/btrfs/pool.ts`. */
+/** These constants must match `plugins/storage/room.ts` and `plugins/storage/btrfs/pool.ts`. */
 const floorShare = 0.05;
 const floorBytesMax = 1 << 30;
 const poolBytesMin = 512 << 20;
@@ -51,7 +51,10 @@ function spaceWarnings(node: NodeApi, storage: Storage): readonly string[] {
   });
 }
 
-/** Of the pool on the file system mounted at `mount`; null if the inventory lists none. */
+/**
+ * Returns the free space of the btrfs pool on the file system mounted at `mount`, or null if the inventory lists no
+ * pool.
+ */
 function poolFreeBytes(inventory: unknown, mount: string): number | null {
   const isDefault = freeAt(inventory, '/var/lib')?.mount === mount;
   const path = `${isDefault ? '/var/lib/' : `${mount.replace(/\/$/, '')}/.`}trellis-pool/mnt`;

@@ -1,7 +1,7 @@
 /**
- * On which host new storage begins. Files may lie under its path already, on one host of several: hosts are asked before anything
- * is written, since work that may run twice begins where a plan puts it, and what is begun empty beside full directories is
- * worse than what does not begin.
+ * Chooses the host on which new storage is initialized. One of the hosts may already have files at the storage's path,
+ * so the hosts are queried before anything is written. A non-exclusive service starts wherever the plan places it, and
+ * starting empty while another host has the data is worse than not starting at all.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeafPut, LeafReader } from '../../../crdt/document/leaves.ts';
@@ -15,18 +15,18 @@ import { findHost, runOn } from '../find-host.ts';
 import type { OperationContext } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
 
-/** Hosts that are asked; of a larger role the first by name. */
+/** Maximum number of hosts to query. For a larger role, the first hosts by name are used. */
 const hostsMax = 64;
 
-/** Answers of `storage look`, in the order of the paths. */
+/** The response of `storage look` for one path. */
 export type PathLook = Awaited<ReturnType<HostTools['lookAtPath']>>;
 
-/** By name of the storage. */
+/** The host on which each storage is initialized, by storage name. */
 export type FirstHosts = ReadonlyMap<string, HostId>;
 
 /**
- * For storage that `after` has and `before` has not, or under another path. `named`: an operator's choice for all of them.
- * Throws CONFLICT where several hosts have files and nobody has said which of them count.
+ * Chooses hosts for the storage that is new in `after` or has a new path. `named` is the operator's choice for all of
+ * it. Throws CONFLICT if several hosts have files and the operator has not chosen one.
  */
 export async function firstHosts(
   context: OperationContext,
@@ -49,7 +49,8 @@ export async function firstHosts(
   }
   for (const storage of fresh) {
     const count = instancesOf(storage, views.after);
-    // Leases wait until all hosts have said what they have; what runs on every host begins on every host.
+    // Skip exclusive storage, whose lease waits for all hosts to report their files, and services that run on every
+    // host anyway.
     if (storage.isExclusive || count === null) continue;
     const full = await hostsWithFiles(context, node, storage);
     if (full.length > count) {
@@ -65,7 +66,10 @@ export async function firstHosts(
   return found;
 }
 
-/** An operator who names a host that has nothing means the files of another, or a copy, which is no beginning. */
+/**
+ * Rejects a chosen host that has no files while another host does. The operator probably meant that other host, or
+ * expected the files to be copied, which initialization does not do.
+ */
 async function refuseEmpty(
   context: OperationContext,
   node: NodeApi,
@@ -83,7 +87,10 @@ async function refuseEmpty(
   });
 }
 
-/** The highest count of what follows it; null: nothing does whose places a plan chooses. */
+/**
+ * Returns the highest instance count among the services that follow the storage, or null if the planner places none of
+ * them.
+ */
 function instancesOf({ name }: Storage, view: EnvView): number | null {
   const counts = [...view.services.values()]
     .filter(({ follows, isExclusive }) => follows === name && isExclusive !== true)
@@ -102,11 +109,11 @@ async function hostsWithFiles(
       ({ env, roles, liveness }) =>
         env === node.env && roles.includes(role) && liveness === 'alive',
     );
-  // Where there is no choice nothing is to be asked.
+  // With only one host there is no choice to make, so skip the query.
   return hosts.length < 2 ? [] : withFiles(context, hosts, path);
 }
 
-/** Hosts that have files under the path. */
+/** Returns the hosts that have files at the path. */
 export async function withFiles(
   context: OperationContext,
   hosts: readonly HostView[],
@@ -117,7 +124,7 @@ export async function withFiles(
   return asked.filter((_, index) => looks[index]?.hasFiles === true);
 }
 
-/** Null: it does not say. */
+/** Asks a host what it has at a path. Returns null if the request fails. */
 export async function lookOn(
   context: OperationContext,
   host: HostView,
@@ -135,8 +142,8 @@ export async function lookOn(
 }
 
 /**
- * For an edit that makes, or moves, this storage: as if these hosts had run on it first. Nothing below the level that it takes, where
- * hosts begin as they always have.
+ * Builds the writes that mark the chosen hosts as the most recent users of new or moved storage. Returns nothing below
+ * the required feature level, where hosts initialize storage the old way.
  */
 export function firstPuts(
   hosts: FirstHosts,
@@ -146,7 +153,8 @@ export function firstPuts(
   const puts = [...hosts].flatMap(([name, host]): LeafPut[] => {
     const storage = after.storage.get(name);
     if (storage === undefined) return [];
-    // Hosts count for a path, whatever the storage there is called: what ran on it before must not outdo what is said now.
+    // Hosts count uses per path, regardless of the storage's name. The new count must exceed all earlier ones so that
+    // this choice wins.
     const value = beginLeaf({ host, use: Math.max(newestUse, storage.begin?.use ?? 0) + 1 });
     return [{ object: storage.id, pointer: '/begin', value }];
   });

@@ -1,7 +1,7 @@
 /**
- * Storage that was taken away and is made again while a host is off that may have its files. It goes on as the one that it was: all
- * that is known of its files and copies still holds, and nobody begins empty beside them. Where every host answers, they say
- * themselves what they have.
+ * Handles storage that was removed and is recreated while a host that may have its files is offline. The storage
+ * resumes its previous identity, so that everything known about its files and replicas still applies and no host starts
+ * empty. If all hosts are online, they report their files themselves.
  */
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { LeafPut, LeafReader } from '../../../crdt/document/leaves.ts';
@@ -12,7 +12,7 @@ import { rememberedNumbers } from '../../exclusive/storage-facts.ts';
 import { withFiles } from './first-files.ts';
 import type { OperationContext } from '../operation.ts';
 
-/** By name of the storage: what it was. */
+/** The ID of the removed storage to resume, by storage name. */
 export type FormerStorage = ReadonlyMap<string, ObjectId>;
 
 export async function formerStorage(
@@ -41,7 +41,7 @@ export async function formerStorage(
   return found;
 }
 
-/** Of those with this name and path that anybody has run on. */
+/** Finds the most recently used of the removed storage objects with this name and path. */
 function newestFormer(node: NodeApi, reader: LeafReader, { name, path }: Storage): ObjectId | null {
   const epochs = rememberedNumbers(node, 'epochs');
   const uses = rememberedNumbers(node, 'uses');
@@ -54,7 +54,7 @@ function newestFormer(node: NodeApi, reader: LeafReader, { name, path }: Storage
   return (ids.toSorted((a, b) => ageOf(b) - ageOf(a))[0] as ObjectId | undefined) ?? null;
 }
 
-/** The same writes to the objects that were there. */
+/** Redirects the writes for new storage to the previous objects that it resumes. */
 export function putsToFormer(
   puts: readonly LeafPut[],
   former: FormerStorage,

@@ -1,4 +1,7 @@
-/** Copied storage whose original is gone: its host answers, and says that the directory is not there any more. */
+/**
+ * Detects replicated storage whose primary data is lost: the host is online but reports that the directory no longer
+ * exists.
+ */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -9,11 +12,11 @@ export interface LostOriginal {
   readonly storage: string;
   readonly path: string;
   readonly host: { readonly id: HostId; readonly name: string };
-  /** Whole ones on hosts that answer, the newest first. */
+  /** The complete replicas on online hosts, newest first. */
   readonly copies: readonly CopyOn[];
 }
 
-/** Null: the original is there, or another host has gone on already. */
+/** Returns details of a lost primary, or null if the primary is intact or another host has already taken over. */
 export function lostOriginal(node: NodeApi, storage: Storage): LostOriginal | null {
   if (storage.driver !== 'sync') return null;
   const all = copiesOf(node, storage);
@@ -31,7 +34,7 @@ export function lostOriginals(node: NodeApi): readonly LostOriginal[] {
   return [...node.envView().storage.values()].flatMap((one) => lostOriginal(node, one) ?? []);
 }
 
-/** Completes 'the copy on h1 …'. */
+/** Describes a replica's age, in words that complete 'the replica on h1 …'. */
 export function ageWords({ lagMs }: Pick<CopyOn, 'lagMs'>): string {
   if (lagMs === null) return 'is older than anybody knows';
   return lagMs === 0

@@ -1,4 +1,6 @@
-/** The writes that a failover has left behind on the previous primary, for as long as that host may have them. */
+/**
+ * Reports the writes that a failover left behind on the previous primary, for as long as that host may still have them.
+ */
 import type { Failover } from '../../../crdt/facts/storage-fact.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -8,7 +10,7 @@ import type { HostReport } from './replicas.ts';
 import type { LostWrites } from './storage-answers.ts';
 import { spanOf } from './storage-copies.ts';
 
-/** By name of the storage. */
+/** Returns the lost writes of all storage, by storage name. */
 export function allLostWrites(node: NodeApi): ReadonlyMap<string, LostWrites> {
   const found = new Map<string, LostWrites>();
   for (const storage of node.envView().storage.values()) {
@@ -48,7 +50,7 @@ export function lostWrites(node: NodeApi, storage: Storage): LostWrites | null {
   };
 }
 
-/** Whether this is the previous primary, and has not compared its data with the new primary's yet. */
+/** Whether a host is the previous primary and has not yet compared its data with the new primary's. */
 function isAway({ host, row }: HostReport, failover: Failover): boolean {
   return row === undefined
     ? host.id === failover.host && host.liveness === 'dead'

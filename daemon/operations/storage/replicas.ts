@@ -20,7 +20,7 @@ export function findStorage(node: NodeApi, name: string): Storage {
   throw new ClusterError('NOT_FOUND', { kind: 'storage', name, list: 'trellis storage ls' });
 }
 
-/** Of the members that have the storage's role or report on the storage. */
+/** Returns the reports of the members that have the storage's role or that report on the storage. */
 export function reportsOn(node: NodeApi, { id, role }: Storage): readonly HostReport[] {
   return node.hosts().flatMap((host) => {
     if (host.env !== node.env || host.liveness === 'left') return [];
@@ -30,7 +30,10 @@ export function reportsOn(node: NodeApi, { id, role }: Storage): readonly HostRe
   });
 }
 
-/** The report of the latest primary, or else of the newest replica; undefined if the storage has never been active. */
+/**
+ * Returns the report of the latest primary, or otherwise of the newest replica. Undefined if the storage has never been
+ * active.
+ */
 export function newestReport(reports: readonly HostReport[]): HostReport | undefined {
   const rank = ({ row }: HostReport): number =>
     2 * (row?.epoch ?? 0) + Number(row?.state === 'active');
@@ -39,13 +42,13 @@ export function newestReport(reports: readonly HostReport[]): HostReport | undef
     .toSorted((a, b) => rank(b) - rank(a))[0];
 }
 
-/** Null if the storage has never been active. */
+/** Returns the replication method in use, or null if the storage has never been active. */
 export function methodIn(reports: readonly HostReport[]): ReplicationMethod | null {
   const newest = newestReport(reports);
   return newest === undefined ? null : (newest.row?.method ?? 'rsync');
 }
 
-/** One 'HOST: problem' for each host that cannot use snapshots. */
+/** Returns one 'HOST: problem' line for each host that cannot use snapshots. */
 export function snapshotProblems(reports: readonly HostReport[]): readonly string[] {
   return reports.flatMap(({ host, fact, row }) => {
     const problem = row?.snapshotProblem ?? fact?.snapshotProblem;

@@ -5,7 +5,7 @@ import type { ReplicationNote } from '../desired/apply-answers.ts';
 const rsyncLimits =
   'rsync is limited to 200,000 files and 1 GB of constantly changing files, and pauses services to copy those';
 
-/** Storage with the same method and reason shares a line. */
+/** Formats the notes as lines. Storage with the same method and reason shares a line. */
 export function replicationLines(notes: readonly ReplicationNote[]): readonly string[] {
   const groups = new Map<string, string[]>();
   for (const { storage, method, isNew, reason, hasNetworkVolumes } of notes) {

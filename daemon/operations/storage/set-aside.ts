@@ -1,4 +1,7 @@
-/** Files that were set aside fill disks until somebody decides: what `status` and the findings say of them, once for each storage. */
+/**
+ * Reports quarantined data in `status` and in findings, once per storage. It uses disk space until an operator restores
+ * or discards it.
+ */
 import { compareText } from '../../../crdt/codec.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import { firstOf } from '../../../crdt/listed.ts';
@@ -9,13 +12,13 @@ import type { LeaseWorld } from '../leases/lease-world.ts';
 import { allLostWrites } from './lost-writes.ts';
 
 export interface SetAside {
-  /** `converted`: the files from before a conversion. */
+  /** The kind of data. `converted` means the files from before a conversion of the replication method. */
   readonly kind: 'set-aside' | 'converted';
-  /** Of the storage; of one that is wanted no more its path. */
+  /** The storage's name, or its path if the storage was removed. */
   readonly name: string;
   readonly text: string;
   readonly todo: string;
-  /** When the newest was set aside, ISO 8601. */
+  /** When the newest data was quarantined, in ISO 8601. */
   readonly since: string;
 }
 
@@ -24,10 +27,10 @@ interface Found {
   readonly aside: NonNullable<StorageFact['asides']>[number];
 }
 
-/** Of one storage, the largest. */
+/** Maximum number of quarantined directories named per storage, largest first. */
 const namedMax = 3;
 
-/** By name of the storage. Leaves out the data that `lost-writes.ts` reports. */
+/** Lists quarantined data, sorted by storage name. Data that `lost-writes.ts` reports is excluded. */
 export function setAside({ node, view }: Pick<LeaseWorld, 'node' | 'view'>): readonly SetAside[] {
   const names = new Map([...view.storage.values()].map(({ id, name }) => [id as string, name]));
   const groups = new Map<string, Found[]>();
@@ -37,7 +40,7 @@ export function setAside({ node, view }: Pick<LeaseWorld, 'node' | 'view'>): rea
     const fact = storageFactOf(node, host);
     for (const aside of fact?.asides ?? []) {
       const row = fact?.storage.find(({ id }) => id === aside.storage);
-      // Such copies go by themselves once the host has a new one, if all of them is in that.
+      // Such replicas are deleted automatically once the host has a new replica that contains all of their data.
       if (isOfFormer(aside.name) && row?.isInSync === false) continue;
       const name = names.get(aside.storage) ?? aside.path;
       const lost = lostWrites.get(name);
@@ -63,7 +66,7 @@ export function isBeforeConvert(aside: string): boolean {
   return aside.startsWith('aside-before-convert');
 }
 
-/** A copy of other storage that had the path before. */
+/** Whether the quarantined data is a replica of other storage that previously used the same path. */
 function isOfFormer(name: string): boolean {
   return /^aside-copy-[^-]{8}-\d+-\d+/.test(name);
 }

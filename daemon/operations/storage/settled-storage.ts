@@ -1,4 +1,7 @@
-/** Storage that is there already when an operator names a host on which it is to begin: it stays where it is, and that is said. */
+/**
+ * Finds storage that already exists when an operator names a host to initialize it on. The storage stays where it is,
+ * and the operator is told so.
+ */
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -6,7 +9,7 @@ import { leaseNameOf } from '../../plan/leases.ts';
 import type { SettledStorage } from '../desired/apply-answers.ts';
 import { findHost } from '../find-host.ts';
 
-/** `named`: host on which new storage is to begin. Throws NOT_FOUND. */
+/** `named` is the host on which new storage should be initialized. Throws NOT_FOUND if that host is unknown. */
 export function settledStorage(
   node: NodeApi,
   { storage = [] }: DesiredFile,
@@ -24,7 +27,10 @@ export function settledStorage(
   });
 }
 
-/** Of its lease, else of what follows it; by name. */
+/**
+ * Returns the host that holds the storage's lease, or otherwise the hosts of the services that follow it, sorted by
+ * name.
+ */
 function hostsOf(node: NodeApi, { id, name }: { id: string; name: string }): readonly string[] {
   const { services } = node.envView();
   const owner = { kind: 'storage', id } as Parameters<typeof leaseNameOf>[1];

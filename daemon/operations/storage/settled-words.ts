@@ -1,4 +1,7 @@
-/** Words about storage that does not begin where somebody said. Light, since the command line and the page load them, too. */
+/**
+ * Formats the note for existing storage that is not initialized on the requested host. Keep the imports light, because
+ * the CLI and the web UI load this file too.
+ */
 import type { SettledStorage } from '../desired/apply-answers.ts';
 
 export function settledWords({ storage, hosts, beginOn, isCopied }: SettledStorage): string {

@@ -22,7 +22,7 @@ export function snapshotRow(snapshot: ListedSnapshot, host: string): SnapshotRow
   return { id, label, at: isoOf(atMs), reason, hosts: [host] };
 }
 
-/** `isLocal`: asks no other host. */
+/** Lists a storage's snapshots on all of its hosts or, with `isLocal`, on this host only. */
 export async function listSnapshots(
   context: OperationContext,
   tools: HostTools,
@@ -45,7 +45,8 @@ export async function listSnapshots(
     const { reason = 'replication', hosts = [] } = merged.get(row.id) ?? {};
     merged.set(row.id, {
       ...row,
-      // A snapshot may be the latest one of a standby that is behind, and an hourly one elsewhere.
+      // Show the longest-lived reason. A snapshot can be the latest one on a lagging standby and an hourly one on
+      // another host.
       reason: permanence(reason) > permanence(row.reason) ? reason : row.reason,
       hosts: [...hosts, ...row.hosts].toSorted(compareText),
     });
@@ -58,7 +59,7 @@ function permanence(reason: string): number {
   return reason === 'replication' ? 0 : reason === 'latest' ? 1 : 2;
 }
 
-/** By ID or label. With `nowMs` also by time: the newest snapshot at or before that time. */
+/** Finds a snapshot by ID or label. If `nowMs` is given, a time also selects the newest snapshot at or before it. */
 export function findSnapshot(
   { name, snapshots }: SnapshotsAnswer,
   wanted: string,
@@ -72,7 +73,7 @@ export function findSnapshot(
   if (named[0] !== undefined) return named[0];
   const list = `trellis storage snapshots ${name}`;
   const moment = nowMs === undefined ? null : readMoment(wanted, nowMs);
-  // Labels and IDs have no colon.
+  // Labels and IDs never contain a colon, so this must be a malformed time.
   if (moment === null && nowMs !== undefined && wanted.includes(':'))
     throw new ClusterError('INVALID', {
       reason: `${wanted} is not a valid time; write it as 14:02, 2026-12-20T14:02Z or 3h`,

@@ -1,145 +1,161 @@
-/** Shapes of the answers about storage: types only, shared with the client's views. A contract: add fields, never change one. */
+/**
+ * Response types for storage, shared with the CLI's views. These are a stable API: add fields, but never change or
+ * remove one.
+ */
 import type { UnheardHost } from '../unheard-host.ts';
 
-/** Set aside beside a path, because it was in the way or because nobody else may have it. Stays until somebody discards it. */
+/**
+ * Data that was quarantined next to a storage's path, because it was in the way or may exist nowhere else. It is kept
+ * until an operator discards it.
+ */
 export interface AsideRow {
   readonly name: string;
-  /** ISO 8601, by the clock of its host. */
+  /** When the data was quarantined, in ISO 8601 by its host's clock. */
   readonly at: string;
-  /** Null: not counted yet. */
+  /** The size in bytes, or null if it has not been measured yet. */
   readonly bytes: number | null;
 }
 
 export interface StorageCopyRow {
   readonly host: string;
-  /** False: what is said here it said before it died. */
+  /** Whether the host is online. If false, the other fields are from its last report. */
   readonly isAlive: boolean;
-  /** 'active', 'replica', 'absent', 'failed'; 'unknown': it has said nothing. */
+  /** 'active', 'replica', 'absent' or 'failed', or 'unknown' if the host has not reported a state. */
   readonly state: string;
   readonly epoch: number;
   readonly version: number;
-  /** Age of the oldest write that the copy lacks, as its host last said; 0: nothing is known to be missing; null: not known. */
+  /**
+   * Age of the oldest write that the replica is missing, as last reported by its host. 0 if nothing is known to be
+   * missing, and null if the lag is unknown.
+   */
   readonly lagMs: number | null;
-  /** This host may take over. */
+  /** Whether the replica is recent enough for this host to take over. */
   readonly isInSync: boolean;
   readonly bytes: number;
-  /** Since it said so; null: never. */
+  /** Age of the host's report, or null if it has never reported. */
   readonly ageMs: number | null;
-  /** Why it could not be copied; null: it could. */
+  /** Why replication to this host failed, or null if it did not. */
   readonly reason: string | null;
-  /** There is something under the path, or a whole copy beside it; null: it does not say. */
+  /** Whether the host has files at the path or a complete replica next to it. Null if the host does not report this. */
   readonly hasFiles: boolean | null;
-  /** Of all hosts the highest ran on it last; 0: never. */
+  /** A usage counter. The host with the highest value used the storage last, and 0 means that this host never did. */
   readonly use: number;
-  /** Files remain under the path of a storage that was removed. Absent: there are none, or the host does not say. */
+  /**
+   * Set if files remain at the path of a removed storage. Omitted if there are none or the host does not report them.
+   */
   readonly isLeft?: true;
-  /** Describes a long copy that is in progress. Absent: there is none. */
+  /** The progress of a long-running copy. Omitted if none is running. */
   readonly progress?: string;
-  /** Newest first. */
+  /** The quarantined data on this host, newest first. */
   readonly asides: readonly AsideRow[];
 }
 
 export interface StorageRow {
-  /** Of storage that is wanted no more its path. */
+  /** The storage's name, or its path if the storage was removed. */
   readonly name: string;
-  /** '': it is wanted no more, and some of it was set aside, or stays where it was. */
+  /** The storage's ID, or '' if it was removed but some of its files remain or are quarantined. */
   readonly id: string;
   readonly driver: string;
   readonly role: string;
   readonly path: string;
-  /** All hosts see the same directory. */
+  /** Whether all hosts see the same directory. */
   readonly shared: boolean;
-  /** 'storage dbdata'; null: it is not exclusive. */
+  /** The display name of the storage's lease, such as 'storage dbdata'. Null if the storage is not exclusive. */
   readonly lease: string | null;
-  /** Host that holds it; null: nobody that this host knows of. */
+  /** The host that holds the storage's lease, or null if this host knows of none. */
   readonly active: string | null;
-  /** Of the holder; 0: never held. */
+  /** The holder's epoch, or 0 if the lease has never been held. */
   readonly epoch: number;
-  /** Names of the services that use it. */
+  /** The names of the services that use the storage. */
   readonly services: readonly string[];
-  /** Hosts of its role, by name. */
+  /** The storage's state on each host of its role, sorted by host name. */
   readonly hosts: readonly StorageCopyRow[];
-  /** 'snapshots' or 'rsync'. Absent: it is not replicated, or has never been active. */
+  /**
+   * The replication method: 'snapshots' or 'rsync'. Omitted if the storage is not replicated or has never been active.
+   */
   readonly method?: string;
-  /** Absent: no host has writes that the last failover left behind. */
+  /** The writes that the last failover left behind. Omitted if no host has any. */
   readonly lostWrites?: LostWrites;
 }
 
 export interface LostWrites {
   /** The previous primary, which has the writes. */
   readonly host: string;
-  /** Holds the data of that host; null until the host has returned. */
+  /** The name of the quarantined data that contains the writes. Null until the previous primary is back online. */
   readonly aside: string | null;
-  /** When the failover happened, ISO 8601. */
+  /** When the failover happened, in ISO 8601. */
   readonly at: string;
-  /** The storage continued with the data of this time; null: not known. */
+  /** The time of the data that the storage continued from, or null if unknown. */
   readonly dataAt: string | null;
-  /** An estimate of the period whose writes are missing; null: not known. */
+  /** The estimated length of the period whose writes are missing, or null if unknown. */
   readonly missingMs: number | null;
   readonly text: string;
   readonly todo: string;
 }
 
 export interface SnapshotRow {
-  /** The same on every host: '20261226T165820.123Z'. */
+  /** The snapshot's ID, which is the same on every host, such as '20261226T165820.123Z'. */
   readonly id: string;
-  /** '' if it has none. */
+  /** The snapshot's label, or '' if it has none. */
   readonly label: string;
-  /** ISO 8601, by the clock of the host that took it. */
+  /** When the snapshot was taken, in ISO 8601 by the clock of the host that took it. */
   readonly at: string;
-  /** Why it is kept: 'manual', 'before-update', 'before-rollback', 'hourly', 'daily', 'latest' or 'replication'. */
+  /**
+   * Why the snapshot is kept: 'manual', 'before-update', 'before-rollback', 'hourly', 'daily', 'latest' or
+   * 'replication'.
+   */
   readonly reason: string;
   readonly hosts: readonly string[];
 }
 
 export interface SnapshotsAnswer {
   readonly name: string;
-  /** Oldest first. */
+  /** The snapshots, oldest first. */
   readonly snapshots: readonly SnapshotRow[];
-  /** Hosts whose snapshots are not listed. */
+  /** The hosts that did not respond, whose snapshots are not listed. */
   readonly unreachable: readonly UnheardHost[];
 }
 
 export interface SnapshotAnswer {
   readonly name: string;
-  /** With the hosts on which it was taken or deleted. Absent in the dry run of taking one. */
+  /** The snapshot, with the hosts on which it was taken or deleted. Omitted in a dry run of taking a snapshot. */
   readonly snapshot?: SnapshotRow;
-  /** After a deletion: hosts that may still have the snapshot. */
+  /** After a deletion, the hosts that may still have the snapshot. */
   readonly unreachable?: readonly UnheardHost[];
-  /** With `dryRun`: what would be done, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
 }
 
 export interface RollbackAnswer {
   readonly name: string;
-  /** The primary. */
+  /** The storage's primary host. */
   readonly host: string;
   readonly snapshot: SnapshotRow;
-  /** ID of the snapshot that holds the replaced data. Absent in a dry run. */
+  /** The ID of the snapshot that contains the replaced data. Omitted in a dry run. */
   readonly undo?: string;
-  /** With `dryRun`: what would be done, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
 }
 
 export interface ConvertAnswer {
   readonly name: string;
-  /** The primary. */
+  /** The storage's primary host. */
   readonly host: string;
-  /** 'snapshots' or 'rsync'. */
+  /** The target replication method: 'snapshots' or 'rsync'. */
   readonly method: string;
-  /** False in a dry run, and if the storage already uses the method. */
+  /** Whether the method was changed. False in a dry run, or if the storage already uses that method. */
   readonly isChanged: boolean;
-  /** Holds the previous files on `host`. Absent: there were none. */
+  /** The name of the quarantined data that contains the previous files on `host`. Omitted if there were no files. */
   readonly aside?: string;
-  /** With `dryRun`: what would be done, one line each. Absent: nothing. */
+  /** With `dryRun`, one line for each action that would be taken. Omitted if there is nothing to do. */
   readonly plan?: readonly string[];
 }
 
-/** Of `restore`, too. */
+/** Response of `storage discard` and `storage restore`. */
 export interface DiscardAnswer {
   readonly host: string;
   readonly name: string;
   readonly aside: string;
-  /** With `dryRun`: what would be done, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
 }

@@ -1,4 +1,4 @@
-/** `trellis storage restore` and `discard`: people decide what becomes of files that were set aside. */
+/** `trellis storage restore` and `trellis storage discard`: restore or delete quarantined data. */
 import { z } from 'zod';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
@@ -18,12 +18,12 @@ import type { Operation, OperationContext } from '../operation.ts';
 import type { DiscardAnswer } from './storage-answers.ts';
 import type { HostTools } from '../tools.ts';
 
-/** Files that were set aside may be millions. */
+/** The timeout is long because quarantined data may contain millions of files. */
 const asideLimitMs = 3_600_000;
 
 const asideParams = params({
   ...envParam,
-  /** A name, or the path of what is wanted no more. */
+  /** The storage's name, or its path if the storage was removed. */
   name: z.string().min(1).max(512),
   aside: z.string().min(1).max(200),
   host: z.string().min(1).max(64).optional(),
@@ -36,11 +36,11 @@ type Aside = NonNullable<StorageFact['asides']>[number];
 
 interface Deed {
   readonly command: 'restore' | 'discard';
-  /** One sentence for a dry run. */
+  /** Describes the action in one sentence for a dry run. */
   readonly plan: (host: HostView, aside: Aside) => string;
-  /** While it does it. */
+  /** The verb for the progress message. */
   readonly doing: string;
-  /** Throws when it may not be done there. */
+  /** Throws if the action is not allowed on that host. */
   readonly check: (node: NodeApi, host: HostView) => void;
   readonly act: (aside: Aside) => Promise<void>;
 }
@@ -92,7 +92,7 @@ function wordsOf({ path, name, atMs, bytes }: Aside): string {
   return `${path}: ${name}, set aside at ${at} UTC (${size})`;
 }
 
-/** On the host that has it, which is asked when it is another one. */
+/** Restores or discards quarantined data on the host that has it, forwarding the call if that is another host. */
 async function decide(
   context: OperationContext,
   given: Given,
@@ -158,7 +158,10 @@ function asidesNamed(
     );
 }
 
-/** Only what is active is copied from, and no program may write while its files are replaced. */
+/**
+ * Allows a restore only on the primary, because replicas are copied from it, and only while no service can write to the
+ * files being replaced.
+ */
 function assertMayRestore(
   context: OperationContext,
   given: Given,
@@ -201,7 +204,10 @@ function assertMayRestore(
   );
 }
 
-/** Commands that stop these services, and that start them again: one each where they are all of a Compose project. */
+/**
+ * Returns the commands that stop and restart these services. If they make up a whole Compose project, one command
+ * covers each.
+ */
 function pauseOf(
   node: NodeApi,
   project: string,
@@ -216,7 +222,7 @@ function pauseOf(
   return [work.map(stop), work.map(start)];
 }
 
-/** Services that run on it, or may be started at any moment. */
+/** Returns the services that are running on the storage or could start at any time. */
 function usersOf(node: NodeApi, { name }: Storage): readonly string[] {
   const running = new Set(
     instanceRows(node, {}).flatMap(({ service, state }) => (state === 'running' ? [service] : [])),

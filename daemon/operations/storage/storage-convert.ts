@@ -25,7 +25,7 @@ import { isBeforeConvert } from './set-aside.ts';
 import type { ConvertAnswer } from './storage-answers.ts';
 import { explained, storagePluginOf } from './storage-plugin.ts';
 
-/** All data is copied, and read again for the verification. */
+/** The timeout is long because all data is copied and then read again for verification. */
 const timeLimitMs = 24 * 3_600_000;
 const progressIntervalMs = 500;
 
@@ -70,7 +70,8 @@ function assertSupported(node: NodeApi, storage: Storage, primary: HostView): vo
     const details = { needs: snapshotsLevel, env: node.env, level };
     throw new ClusterError('LEVEL_TOO_LOW', { field: 'replication with snapshots', ...details });
   }
-  // The primary's row may still say why an earlier attempt failed. It checks its path again itself.
+  // Ignore the primary's row, which may still show why an earlier attempt failed. The primary checks its path again
+  // itself.
   const problems = snapshotProblems(
     reportsOn(node, storage).map((one) =>
       one.host.id === primary.id ? { ...one, row: undefined } : one,
@@ -101,7 +102,7 @@ function planOf(
   ];
 }
 
-/** On the primary. */
+/** Runs the conversion on the primary and reports its progress. */
 async function convert(
   context: OperationContext,
   tools: HostTools,

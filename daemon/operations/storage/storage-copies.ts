@@ -1,4 +1,7 @@
-/** Copies of a storage with their hosts and ages, for people who are about to lose some of it. */
+/**
+ * Lists a storage's replicas with their hosts and ages, for operators who are about to take an action that may lose
+ * data.
+ */
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
@@ -12,21 +15,21 @@ export interface CopyOn {
   readonly name: string;
   readonly isAlive: boolean;
   readonly hasFiles: boolean;
-  /** This host may take over. */
+  /** Whether the replica is recent enough for this host to take over. */
   readonly isInSync: boolean;
-  /** The original, whose directory is gone by the word of its own host, which answers. */
+  /** Whether this is the primary and its host, which is online, reports that the directory is missing. */
   readonly isLost: boolean;
-  /** By which its host knows the copy to be behind; null: it does not know. */
+  /** How far behind the replica is according to its host, or null if unknown. */
   readonly lagMs: number | null;
-  /** For people: 'epoch 4, 8 s behind'. */
+  /** A description for users, such as 'a replica at epoch 4, 8 s behind'. */
   readonly words: string;
-  /** Compared in order; the highest has the newest. */
+  /** A sort key, compared element by element. The highest value has the newest data. */
   readonly age: readonly [number, number];
 }
 
 type Row = StorageFact['storage'][number];
 
-/** Of hosts that are members, the newest first, then by name. */
+/** Returns a storage's replicas on current members, newest first and then by host name. */
 export function copiesOf(
   node: NodeApi,
   storage: Pick<Storage, 'id' | 'driver'>,
@@ -41,7 +44,7 @@ export function copiesOf(
     .toSorted((a, b) => newer(b, a) || compareText(a.name, b.name));
 }
 
-/** Above 0: `a` has newer files than `b`. */
+/** Compares two replicas. The result is positive if `a` has newer files than `b`. */
 export function newer(a: CopyOn, b: CopyOn): number {
   const has = Number(a.hasFiles) - Number(b.hasFiles);
   return has || a.age[0] - b.age[0] || a.age[1] - b.age[1];
@@ -87,8 +90,8 @@ export function spanOf(ms: number): string {
 }
 
 /**
- * Files that only this host has, one line each: those of which no live host has a copy that may take over, and those set aside. All
- * of it stays on the host's disk.
+ * Lists the data that exists only on this host, one line each: storage without an up-to-date replica on an online host,
+ * and quarantined data. All of it stays on the host's disk.
  */
 export function onlyHere(node: NodeApi, self: HostView): readonly string[] {
   const alone = [...node.envView().storage.values()].filter((storage) => {

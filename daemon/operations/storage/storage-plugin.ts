@@ -1,4 +1,4 @@
-/** Calls of this host's storage plugin on behalf of an operator. */
+/** Helpers for calling this host's storage plugin on behalf of an operator. */
 import type { RunningStorage } from '../../../plugins/storage/running-storage.ts';
 import { ClusterError, reasonOf } from '../../errors.ts';
 import type { HostTools } from '../tools.ts';
@@ -7,7 +7,7 @@ export function storagePluginOf(tools: Pick<HostTools, 'plugin'>): RunningStorag
   return tools.plugin('storage') as RunningStorage;
 }
 
-/** The plugin rejects with a reason for the operator. `action` completes 'cannot …'. */
+/** Converts a plugin failure to a CONFLICT error that includes the plugin's reason. `action` completes 'cannot …'. */
 export async function explained<T>(action: string, work: Promise<T>): Promise<T> {
   try {
     return await work;

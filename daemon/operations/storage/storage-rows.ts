@@ -1,4 +1,7 @@
-/** Storage as answers show it: which host has the original, how far the copies are, and what was set aside. */
+/**
+ * Builds the API rows for storage: which host is the primary, how far behind the replicas are, and what data is
+ * quarantined.
+ */
 import { compareText } from '../../../crdt/codec.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
@@ -12,7 +15,7 @@ import { lostWrites } from './lost-writes.ts';
 import { methodIn, reportsOn, servicesOn } from './replicas.ts';
 import type { AsideRow, StorageCopyRow, StorageRow } from './storage-answers.ts';
 
-/** Storage that is wanted, by name, then what is left of other storage, by path. */
+/** Lists the configured storage by name, followed by the remains of removed storage by path. */
 export function storageRows(world: LeaseWorld): StorageRow[] {
   const wanted = [...world.view.storage.values()].toSorted((a, b) => compareText(a.name, b.name));
   const ids = new Set<string>(wanted.map(({ id }) => id));
@@ -54,7 +57,10 @@ function storageRow(world: LeaseWorld, storage: Storage): StorageRow {
   };
 }
 
-/** Storage that needs no lease has no holder, so that its hosts call it absent: it is in use where work ran on it last. */
+/**
+ * Storage without a lease has no holder, so its hosts report it as absent. Show it as active on the host that used it
+ * last.
+ */
 function withUse(hosts: readonly StorageCopyRow[]): readonly StorageCopyRow[] {
   const newest = Math.max(1, ...hosts.map(({ use }) => use));
   return hosts.map((copy) => {
@@ -74,7 +80,7 @@ function leftRow(world: LeaseWorld, path: string): StorageRow {
   return { ...none, name: path, path, shared: false, hosts };
 }
 
-/** Null: a host that has nothing to do with it. */
+/** Builds a host's row for a storage, or returns null if the host is not involved with it. */
 function copyRow(world: LeaseWorld, host: HostView, storage: Storage): StorageCopyRow | null {
   const copy = copyOf(world.node, host, storage.id);
   const asides = asidesOf(world.node, host, (aside) => aside.storage === storage.id);

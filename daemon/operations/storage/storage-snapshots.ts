@@ -25,7 +25,7 @@ import { findSnapshot, listSnapshots, snapshotRow } from './snapshot-list.ts';
 import type { RollbackAnswer, SnapshotAnswer, SnapshotRow } from './storage-answers.ts';
 import { explained, storagePluginOf } from './storage-plugin.ts';
 
-/** Services may have a long grace period. */
+/** The timeout is long because services may have a long stop grace period. */
 const timeLimitMs = 3_600_000;
 const nextSnapshotWaitMs = 10_000;
 
@@ -85,7 +85,7 @@ export function snapshotOperations(tools: HostTools): readonly Operation[] {
   ];
 }
 
-/** Throws unless the storage uses snapshots. */
+/** Finds a storage by name, and throws unless it is replicated with snapshots. */
 function storageOf(
   context: OperationContext,
   given: { readonly env?: string | undefined; readonly name: string },
@@ -146,7 +146,7 @@ async function remove(
     const params = { name, rm: snapshot.id, here: true };
     await runOn(context, host, { group: 'storage', command: 'snapshot', params });
   };
-  // The primary goes first, or it could send the snapshot to a standby again.
+  // Delete on the primary first, or it could send the snapshot to a standby again.
   assertAnswered(primary, unreachable);
   const hosts: string[] = snapshot.hosts.filter((host) => host === primary.name);
   if (hosts.length > 0) await removeOn(primary);
@@ -169,7 +169,7 @@ async function removeHere(
 ): Promise<void> {
   const plugin = storagePluginOf(tools);
   const { name } = localSnapshot(tools, storage, id);
-  // A standby's newest snapshot is its replica, until the one that the primary has just taken arrives.
+  // A standby's newest snapshot is its replica, so wait for the primary's next snapshot to arrive before deleting it.
   if (plugin.facts().storage.find((row) => row.id === storage.id)?.state !== 'active')
     await until(context, {
       timeoutMs: nextSnapshotWaitMs,
@@ -194,7 +194,8 @@ async function rollBack(
   const primary = primaryFor(context, storage, given.here);
   const list = await listSnapshots(context, tools, storage, given.here);
   assertAnswered(primary, list.unreachable);
-  // A transfer base on a standby is about to expire, and is not worth a move.
+  // Skip replication snapshots that exist only on a standby. They are about to expire and are not worth moving the
+  // storage for.
   const snapshots = list.snapshots.filter(
     ({ id, reason, hosts }) =>
       reason !== 'replication' || id === given.to || hosts.includes(primary.name),
