@@ -94,10 +94,10 @@ function onHost(one: ResolvedSite, { host, fact, isOfNow }: Carrying): Omit<Host
   if (host.liveness === 'dead')
     return down(
       'daemon',
-      `${name} does not answer`,
-      `if it is off, take ${host.address ?? 'its address'} out of DNS`,
+      `${name} is not responding`,
+      `if the host is down, remove ${host.address ?? 'its address'} from DNS`,
     );
-  if (fact?.state === 'installing') return coming(`${name} installs haproxy`);
+  if (fact?.state === 'installing') return coming(`${name} is installing haproxy`);
   if (fact !== null && fact.reason !== '' && (!isOfNow || fact.state === 'failed'))
     return down('balancer', `${name}: ${fact.reason}`, fact.todo);
   // An unrelated new plan must not make a site that is down appear to be starting.
@@ -105,7 +105,7 @@ function onHost(one: ResolvedSite, { host, fact, isOfNow }: Carrying): Omit<Host
     fact?.down.some((check) => check.pool === poolKey(one)) === true &&
     fact.empty.includes(poolKey(one) ?? '');
   if (fact === null || (!isOfNow && !isStillDown))
-    return coming(`${name} has not taken up the plan yet`);
+    return coming(`${name} has not applied the plan yet`);
   const taken = fact.taken.find(({ port }) => listenedFor(one).includes(port));
   const words = taken === undefined ? null : takenWords(taken.port, taken.by, name);
   if (words !== null) return down('balancer', `${name}: ${words.reason}`, words.todo);
@@ -113,36 +113,29 @@ function onHost(one: ResolvedSite, { host, fact, isOfNow }: Carrying): Omit<Host
   if (leftOut !== undefined)
     return down(
       'balancer',
-      `haproxy on ${name} refuses its include: ${leftOut.reason}`,
-      'correct it',
+      `haproxy on ${name} rejects the site's included lines: ${leftOut.reason}`,
+      "correct the site's `include` setting",
     );
-  if (one.fault !== null) return down('balancer', one.fault, 'correct the site, or its service');
+  if (one.fault !== null)
+    return down('balancer', one.fault, 'correct the configuration of the site or its service');
   const pool = poolKey(one);
   const { service, protocol = 'http' } = one.site;
   if (fact.failing.includes(one.site.name))
     return down(
       'errors',
-      `the latest requests to ${service} all failed with a 5xx status`,
-      `look at \`trellis logs ${service}\`; if its port does not speak ${protocol}, run \`trellis site add '${one.site.name}' --protocol http|https|h2c\``,
+      `all recent requests to ${service} failed with a 5xx status`,
+      `check \`trellis logs ${service}\`; if its port does not use ${protocol}, run \`trellis site add '${one.site.name}' --protocol http|https|h2c\``,
     );
   if (!fact.empty.includes(pool ?? ''))
     return { state: 'serving', cause: null, reason: null, todo: null };
   if (one.service?.isEnabled === false)
-    return down(
-      'service',
-      `${service} is stopped`,
-      `start it: \`trellis service start ${service}\``,
-    );
+    return down('service', `${service} is stopped`, `run \`trellis service start ${service}\``);
   const answers = fact.down
     .filter((check) => check.pool === pool)
     .map((check) => `${check.host}: ${check.answer}`);
   const said = answers.length === 0 ? '' : ` (${listed(answers)})`;
-  const reason = `no instance of ${service} answers on port ${one.port?.container}${said}`;
-  return down(
-    'service',
-    reason,
-    `look at \`trellis ps ${service}\` and \`trellis logs ${service}\``,
-  );
+  const reason = `no instance of ${service} is responding on port ${one.port?.container}${said}`;
+  return down('service', reason, `check \`trellis ps ${service}\` and \`trellis logs ${service}\``);
 }
 
 function overall(
@@ -153,7 +146,7 @@ function overall(
     return {
       state: 'down',
       reason: `no host has role ${role}`,
-      todo: `give it to one: \`trellis role add ${role} --host HOST\``,
+      todo: `assign the role with \`trellis role add ${role} --host HOST\``,
     };
   const others = hosts.filter(({ state }) => state !== 'serving');
   const worst = others.find(({ state }) => state === 'down') ?? others[0];

@@ -21,7 +21,7 @@ export function siteTroubles(node: NodeApi, nowMs: number): readonly HostFault[]
     );
     const { reason, todo } = unchecked ?? row;
     if (hosts.length > 0 && one.fault === null && unchecked === undefined) return [];
-    const text = `site ${row.name} is not served${unchecked === undefined ? '' : ` by ${unchecked.host}`}: ${reason}`;
+    const text = `site ${row.name} is unavailable${unchecked === undefined ? '' : ` on ${unchecked.host}`}: ${reason}`;
     return [{ subject: `site ${row.name}`, text, todo: todo ?? '', holdMs }];
   });
 }

@@ -37,7 +37,7 @@ export function siteOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'site',
       command: 'ls',
-      summary: 'list sites with their balancers and certificates',
+      summary: 'List sites with their load balancers and certificates',
       access: 'viewer',
       privilege: 'none',
       isMutation: false,
@@ -50,7 +50,8 @@ export function siteOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'site',
       command: 'show',
-      summary: 'one site: balancers, requests, checks, certificates and DNS records',
+      summary:
+        "Show a site's load balancers, requests, health checks, certificates and DNS records",
       access: 'viewer',
       privilege: 'none',
       isMutation: false,
@@ -60,7 +61,7 @@ export function siteOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'site',
       command: 'rm',
-      summary: 'remove a site; its service goes on',
+      summary: 'Remove a site and leave its service running',
       access: 'operator',
       privilege: 'none',
       isMutation: true,
@@ -135,13 +136,13 @@ async function remove(
   if (name !== siteName(given.site))
     throw new ClusterError('CONFLICT', {
       reason: `${siteName(given.site)} is an alias of site ${name}`,
-      todo: `take its aliases away with \`trellis site add ${name} --alias none\`, or name the site itself`,
+      todo: `remove the aliases with \`trellis site add ${name} --alias none\`, or specify the site's main name`,
     });
   const puts: LeafPut[] = [
     { object: id, pointer: '/deleted', value: true },
     { object: 'names', pointer: pointerOf('site', name), value: null },
   ];
-  const deeds = [`remove site ${name}; service ${service} goes on`];
+  const deeds = [`remove site ${name}; service ${service} keeps running`];
   const answer = await editAndPlan(
     context,
     { ...given, deeds },
@@ -153,7 +154,7 @@ async function remove(
     ...answer,
     warnings: [
       ...(answer.warnings ?? []),
-      `${source} still has it, and brings it back when it is applied`,
+      `the site is still defined in ${source} and will be recreated when that is applied again`,
     ],
   };
 }

@@ -52,7 +52,7 @@ export async function waitForSites(
       if (hopeless !== undefined && !isPatient && forMs >= certainAfterMs)
         throw failed(hopeless.site, hopeless);
       const line =
-        missing[0] === undefined ? '' : `site ${missing[0].site} waits: ${missing[0].reason}`;
+        missing[0] === undefined ? '' : `waiting for site ${missing[0].site}: ${missing[0].reason}`;
       if (line !== '' && forMs >= quietMs && !told.has(line) && told.size < toldMax) {
         told.add(line);
         context.progress(line);
@@ -63,7 +63,7 @@ export async function waitForSites(
       new ClusterError('TIMED_OUT', {
         what: `waiting for site ${missing[0]?.site}`,
         seconds: roundedSeconds(timeoutMs),
-        todo: `${missing[0]?.reason}; the change is made, ${missing[0]?.todo ?? 'and it goes on by itself'}`,
+        todo: `${missing[0]?.reason}; the change was saved; ${missing[0]?.todo ?? 'it continues in the background'}`,
       }),
   });
 }
@@ -73,7 +73,7 @@ function failed(
   { reason, todo }: Pick<HostStanding, 'reason' | 'todo'>,
 ): ClusterError {
   return new ClusterError('SERVICE_FAILED', {
-    reason: `site ${site} is not served: ${reason}`,
+    reason: `site ${site} is unavailable: ${reason}`,
     todo,
     sites: [site],
   });

@@ -47,7 +47,7 @@ function spaceWarnings(node: NodeApi, storage: Storage): readonly string[] {
     const floorBytes = Math.min(floorBytesMax, disk.totalBytes * floorShare);
     const usableBytes = Math.max(0, disk.freeBytes - floorBytes);
     if (usableBytes > neededBytes) return [];
-    return `${host.name} has too little space to replicate ${storage.name}: ${method === 'rsync' ? 'rsync needs up to' : 'snapshots need'} ${sizeOf(neededBytes)} more in ${disk.mount}, and ${sizeOf(usableBytes)} is available; free some space there`;
+    return `${host.name} does not have enough space to replicate ${storage.name}: ${method === 'rsync' ? 'rsync needs up to' : 'snapshots need'} ${sizeOf(neededBytes)} more in ${disk.mount}, but only ${sizeOf(usableBytes)} is available; free up space there`;
   });
 }
 

@@ -56,8 +56,8 @@ export async function firstHosts(
     if (full.length > count) {
       const names = full.map(({ name }) => name).join(' and ');
       throw new ClusterError('CONFLICT', {
-        reason: `${names} have files in ${storage.path}, where storage ${storage.name} is to begin`,
-        todo: 'say whose files count with `--begin-on HOST`',
+        reason: `${names} have files in ${storage.path}, where storage ${storage.name} would be initialized`,
+        todo: 'choose whose files to use with `--begin-on HOST`',
       });
     }
     const [only] = full;
@@ -82,8 +82,8 @@ async function refuseEmpty(
   const [other] = full;
   if (other === undefined) return;
   throw new ClusterError('CONFLICT', {
-    reason: `${named.name} has no files in ${storage.path}, where storage ${storage.name} is to begin, and ${full.map(({ name }) => name).join(' and ')} has`,
-    todo: `begin there with \`--begin-on ${other.name}\`; to begin empty, move those away first`,
+    reason: `${named.name} has no files in ${storage.path}, where storage ${storage.name} would be initialized, but there are files on ${full.map(({ name }) => name).join(' and ')}`,
+    todo: `use those files with \`--begin-on ${other.name}\`, or move them away first to start empty`,
   });
 }
 
@@ -136,7 +136,7 @@ export async function lookOn(
   } catch (error) {
     const { code, message } = asClusterError(error);
     context.log.info('storage.not-looked', { host: host.name, path, code });
-    context.progress(`${host.name} does not say what it has in ${path}: ${message}`);
+    context.progress(`could not check ${path} on ${host.name}: ${message}`);
     return null;
   }
 }

@@ -35,7 +35,7 @@ export async function formerStorage(
     if ((await withFiles(context, hosts.filter(isThere), storage.path)).length > 0) continue;
     found.set(storage.name, former);
     context.progress(
-      `${storage.name} ran before, and ${away.join(', ')} may have its files and does not answer: it goes on with those, or with a copy that is new enough (\`trellis storage ls\`)`,
+      `${storage.name} existed before, and its files may be on an unreachable host (${away.join(', ')}): it will resume from those files or from a sufficiently recent replica; see \`trellis storage ls\``,
     );
   }
   return found;

@@ -36,8 +36,6 @@ export function lostOriginals(node: NodeApi): readonly LostOriginal[] {
 
 /** Describes a replica's age, in words that complete 'the replica on h1 …'. */
 export function ageWords({ lagMs }: Pick<CopyOn, 'lagMs'>): string {
-  if (lagMs === null) return 'is older than anybody knows';
-  return lagMs === 0
-    ? 'has what was written last'
-    : `is of ${spanOf(lagMs)} before it was last written`;
+  if (lagMs === null) return 'is of unknown age';
+  return lagMs === 0 ? 'has the latest writes' : `is ${spanOf(lagMs)} behind the last write`;
 }

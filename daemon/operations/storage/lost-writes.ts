@@ -42,10 +42,10 @@ export function lostWrites(node: NodeApi, storage: Storage): LostWrites | null {
     at: isoOf(atMs),
     dataAt: dataAtMs === null ? null : isoOf(dataAtMs),
     missingMs,
-    text: `failed over to ${primary.host.name} with ${data}; ${writes} ${aside === undefined ? `may be missing, which only ${host} has` : `are missing, which ${host} has in ${aside}`}`,
+    text: `failed over to ${primary.host.name} with ${data}; ${writes} ${aside === undefined ? `may be missing and exist only on ${host}` : `are missing and are quarantined on ${host} in ${aside}`}`,
     todo:
       aside === undefined
-        ? `bring ${host} back, which keeps those writes for you to inspect`
+        ? `bring ${host} back online; it will quarantine those writes for you to inspect`
         : `return to that data with \`trellis storage restore ${which}\`, or delete it with \`trellis storage discard ${which}\``,
   };
 }

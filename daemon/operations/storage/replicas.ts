@@ -76,7 +76,7 @@ export function assertReplicated({ name, driver }: Storage): void {
   if (driver === 'sync') return;
   throw new ClusterError('CONFLICT', {
     reason: `storage ${name} is not replicated`,
-    todo: 'snapshots and conversion need `driver: sync`',
+    todo: 'snapshots and conversion require `driver: sync`',
   });
 }
 

@@ -31,9 +31,9 @@ export function replicationNote(node: NodeApi, storage: Storage): ReplicationNot
   const problems = snapshotProblems(reports);
   const obstacle =
     replication === 'rsync'
-      ? 'its file says `replication: rsync`'
+      ? 'its file sets `replication: rsync`'
       : level < snapshotsLevel
-        ? `snapshots need \`trellis env set level ${snapshotsLevel}\``
+        ? `snapshots require \`trellis env set level ${snapshotsLevel}\``
         : problems.length > 0
           ? `snapshots are not available (${problems.join('; ')})`
           : null;

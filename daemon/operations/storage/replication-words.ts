@@ -3,7 +3,7 @@ import { listed } from '../../../crdt/listed.ts';
 import type { ReplicationNote } from '../desired/apply-answers.ts';
 
 const rsyncLimits =
-  'rsync is limited to 200,000 files and 1 GB of constantly changing files, and pauses services to copy those';
+  'rsync is limited to 200,000 files and 1 GB of constantly changing files, and pauses services while it copies the changing files';
 
 /** Formats the notes as lines. Storage with the same method and reason shares a line. */
 export function replicationLines(notes: readonly ReplicationNote[]): readonly string[] {

@@ -84,19 +84,19 @@ function wordsOf(name: string, all: readonly Found[], isWanted: boolean): Omit<S
   });
   const [first] = found;
   const which = `${name} ${first?.aside.name ?? ''} --host ${first?.host ?? ''}`;
-  const restore = isWanted ? `go on with it: \`trellis storage restore ${which}\`; or ` : '';
+  const restore = isWanted ? `restore it with \`trellis storage restore ${which}\`, or ` : '';
   const since = isoOf(Math.max(...found.map(({ aside }) => aside.atMs)));
   if (isBeforeConvert(first?.aside.name ?? ''))
     return {
       kind: 'converted',
-      text: `the files from before its conversion are still kept: ${firstOf(named, namedMax)}`,
+      text: `the files from before the conversion are still kept: ${firstOf(named, namedMax)}`,
       todo: `once its services work as expected, free the space with \`trellis storage discard ${which}\``,
       since,
     };
   return {
     kind: 'set-aside',
-    text: `files that may be nowhere else were set aside and take room: ${firstOf(named, namedMax)}`,
-    todo: `${restore}delete it for good: \`trellis storage discard ${which}\``,
+    text: `quarantined data that may exist nowhere else is using disk space: ${firstOf(named, namedMax)}`,
+    todo: `${restore}delete it permanently with \`trellis storage discard ${which}\``,
     since,
   };
 }

@@ -7,7 +7,7 @@ import type { SettledStorage } from '../desired/apply-answers.ts';
 export function settledWords({ storage, hosts, beginOn, isCopied }: SettledStorage): string {
   const stays = hosts.length === 0 ? '' : ` and stays on ${hosts.join(' and ')}`;
   const todo = isCopied
-    ? `\`trellis lease switch ${storage} --to ${beginOn}\` moves it`
-    : `\`trellis storage begin ${storage} --on ${beginOn}\` has it go on with the files of ${beginOn}`;
-  return `storage ${storage} is there already${stays}: ${todo}`;
+    ? `run \`trellis lease switch ${storage} --to ${beginOn}\` to move it`
+    : `run \`trellis storage init ${storage} --on ${beginOn}\` to use the files on ${beginOn} instead`;
+  return `storage ${storage} already exists${stays}: ${todo}`;
 }

@@ -58,13 +58,13 @@ export function asideOperations(tools: HostTools): readonly Operation[] {
     define({
       ...shared,
       command: 'restore',
-      summary: 'go on with what was set aside; what is there now is set aside for it',
+      summary: 'Restore quarantined data and quarantine the current data in its place',
       run: (context, given) =>
         decide(context, given, {
           command: 'restore',
           plan: ({ name }, aside) =>
-            `${name} goes on with ${wordsOf(aside)}; what lies in ${aside.path} now is set aside`,
-          doing: 'taking back',
+            `restore ${wordsOf(aside)} on ${name}, and quarantine the current contents of ${aside.path}`,
+          doing: 'restoring',
           check: (node, host) => assertMayRestore(context, given, node, host),
           act: (aside) => tools.restoreAside(aside.storage, aside.name),
         }),
@@ -72,12 +72,12 @@ export function asideOperations(tools: HostTools): readonly Operation[] {
     define({
       ...shared,
       command: 'discard',
-      summary: 'delete what was set aside beside a storage, for good',
+      summary: "Permanently delete a storage's quarantined data",
       run: (context, given) =>
         decide(context, given, {
           command: 'discard',
           plan: ({ name }, aside) =>
-            `delete from ${name} what may be nowhere else, ${wordsOf(aside)}`,
+            `permanently delete ${wordsOf(aside)} from ${name}; this data may exist nowhere else`,
           doing: 'deleting',
           check: () => undefined,
           act: (aside) => tools.removeAside(aside.path, aside.name),
@@ -87,9 +87,9 @@ export function asideOperations(tools: HostTools): readonly Operation[] {
 }
 
 function wordsOf({ path, name, atMs, bytes }: Aside): string {
-  const size = bytes === null ? 'not counted yet' : sizeOf(bytes);
+  const size = bytes === null ? 'size not measured yet' : sizeOf(bytes);
   const at = isoOf(atMs).slice(0, 16).replace('T', ' ');
-  return `${path}: ${name}, set aside at ${at} UTC (${size})`;
+  return `${name} of ${path} (quarantined at ${at} UTC, ${size})`;
 }
 
 /** Restores or discards quarantined data on the host that has it, forwarding the call if that is another host. */
@@ -174,12 +174,12 @@ function assertMayRestore(
   const storage = node.envView().storage.get(given.name);
   if (storage === undefined)
     return refuse(
-      `no storage has ${given.name} now`,
-      'apply the file of its project again, then restore by the name of the storage',
+      `no storage currently uses ${given.name}`,
+      "apply the project's file again, then restore using the storage's name",
     );
   const { name } = storage;
   if (storage.driver !== 'sync')
-    refuse(`${name} is not copied`, `put the files under ${storage.path} by hand`);
+    refuse(`${name} is not replicated`, `move the files to ${storage.path} manually`);
   const world = leaseWorld(context, given);
   const subject = world.subjects.find((one) => one.storage === name);
   const holder = subject === undefined ? null : holderOf(world, subject.name);
@@ -188,7 +188,9 @@ function assertMayRestore(
   if (!isElsewhere && users.length === 0) return;
   const who = holder === null ? 'nobody' : hostName(world, holder.host);
   const reasons = [
-    ...(isElsewhere ? [`${who} has ${name} now, and ${host.name} what was set aside`] : []),
+    ...(isElsewhere
+      ? [`${name} is active on ${who}, but the quarantined data is on ${host.name}`]
+      : []),
     ...(users.length === 0 ? [] : [`${name} is in use`]),
   ];
   const [stops, starts] = pauseOf(node, name, users);
@@ -200,7 +202,7 @@ function assertMayRestore(
   ].map((step) => `\`${step}\``);
   refuse(
     reasons.join(', and '),
-    `do all of this in turn: ${steps.join(', ')}; what was written since is set aside then, and not lost`,
+    `run these commands in order: ${steps.join(', ')}; newer writes are then quarantined, not lost`,
   );
 }
 

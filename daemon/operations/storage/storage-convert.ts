@@ -33,7 +33,7 @@ export function convertOperation(tools: HostTools): Operation {
   return define({
     group: 'storage',
     command: 'convert',
-    summary: 'change the replication method of a storage',
+    summary: 'Change the replication method of a storage',
     access: 'operator',
     privilege: 'none',
     isMutation: true,
@@ -80,7 +80,7 @@ function assertSupported(node: NodeApi, storage: Storage, primary: HostView): vo
   if (problems.length === 0) return;
   throw new ClusterError('CONFLICT', {
     reason: `not all hosts of role ${storage.role} can use snapshots (${problems.join('; ')})`,
-    todo: `see \`trellis doctor --host HOST\`, fix that, and run \`trellis storage convert ${storage.name}\` again`,
+    todo: `run \`trellis doctor --host HOST\`, fix the problem, and run \`trellis storage convert ${storage.name}\` again`,
   });
 }
 
@@ -96,8 +96,8 @@ function planOf(
     `copy ${storage.path} on ${primary.name} into ${target}, and keep the previous files`,
     ...(services.length === 0
       ? []
-      : [`stop ${listed(services)} for the last pass and the checksum verification`]),
-    ...(to === 'rsync' ? ['delete the automatic snapshots, and set the manual ones aside'] : []),
+      : [`stop ${listed(services)} during the final pass and the checksum verification`]),
+    ...(to === 'rsync' ? ['delete the automatic snapshots and quarantine the manual ones'] : []),
     'copy all data to the other hosts again; they cannot take over until that is done',
   ];
 }

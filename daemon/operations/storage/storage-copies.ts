@@ -56,7 +56,7 @@ function copyOn(node: NodeApi, host: HostView, row: Row, isCopied: boolean): Cop
   const isLost = isCopied && isAlive && row.isLost === true;
   const hasFiles = isCopied ? isWhole && !isLost && row.hasFiles !== false : row.hasFiles === true;
   const saidMs = node.fact(storageTopic, host.node)?.ageMs ?? null;
-  const since = isAlive || saidMs === null ? '' : `, as it said ${spanOf(saidMs)} ago`;
+  const since = isAlive || saidMs === null ? '' : `, as reported ${spanOf(saidMs)} ago`;
   return {
     host: host.id,
     name: host.name,
@@ -68,7 +68,7 @@ function copyOn(node: NodeApi, host: HostView, row: Row, isCopied: boolean): Cop
     words: hasFiles
       ? `${contentOf(row, isCopied)}${since}`
       : isLost
-        ? 'nothing, since its directory is gone'
+        ? 'no data (its directory is missing)'
         : 'nothing',
     age: isCopied ? [row.epoch, row.version] : [row.use ?? 0, 0],
   };
@@ -77,9 +77,9 @@ function copyOn(node: NodeApi, host: HostView, row: Row, isCopied: boolean): Cop
 function contentOf(row: Row, isCopied: boolean): string {
   if (!isCopied)
     return row.use === undefined || row.use === 0 ? 'files that were never used' : 'its files';
-  if (row.state === 'active') return `the original of epoch ${row.epoch}`;
-  const lag = row.lagMs === null ? 'nobody knows how far behind' : `${spanOf(row.lagMs)} behind`;
-  return `a copy of epoch ${row.epoch}, ${lag}`;
+  if (row.state === 'active') return `the primary data at epoch ${row.epoch}`;
+  const lag = row.lagMs === null ? 'lag unknown' : `${spanOf(row.lagMs)} behind`;
+  return `a replica at epoch ${row.epoch}, ${lag}`;
 }
 
 export function spanOf(ms: number): string {
@@ -112,12 +112,12 @@ export function onlyHere(node: NodeApi, self: HostView): readonly string[] {
   return [
     ...alone.map(
       ({ name, path }) =>
-        `no other host has storage ${name}: it stays in ${path}, and runs nowhere`,
+        `no other host has storage ${name}: its files stay in ${path}, and its services cannot run`,
     ),
     ...mounted.map(
       (storage) =>
-        `${alone.includes(storage) ? '' : 'unless another host takes it over, '}the files of ${storage.name} stay readable in ${storage.path}, which /etc/fstab mounts from btrfs; keep the x-trellis lines there, and the pool that they name`,
+        `${alone.includes(storage) ? '' : 'unless another host takes over, '}the files of ${storage.name} stay readable in ${storage.path}, which /etc/fstab mounts from btrfs; keep the x-trellis lines in that file and the pool that they refer to`,
     ),
-    ...asides.map(({ path, name }) => `what was set aside beside ${path} stays there: ${name}`),
+    ...asides.map(({ path, name }) => `the quarantined data next to ${path} is kept: ${name}`),
   ];
 }

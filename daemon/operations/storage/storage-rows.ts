@@ -101,7 +101,7 @@ function copyOf(node: NodeApi, host: HostView, storage: string): StorageCopyRow 
     isInSync: copy?.isInSync ?? false,
     bytes: copy?.bytes ?? 0,
     ageMs: entry === null ? null : Math.round(entry.ageMs),
-    reason: copy?.isLost === true ? 'its directory is gone' : (copy?.reason ?? null),
+    reason: copy?.isLost === true ? 'its directory is missing' : (copy?.reason ?? null),
     hasFiles: copy?.hasFiles ?? null,
     use: copy?.use ?? 0,
     ...(copy?.progress !== undefined && { progress: copy.progress }),

@@ -36,7 +36,7 @@ const snapshotParams = params({
   ...common,
   label: z
     .string()
-    .regex(labelPattern, 'must be at most 40 letters, digits, dots and dashes')
+    .regex(labelPattern, 'must be at most 40 letters, digits, dots and hyphens')
     .optional(),
   /** The ID or label of a snapshot to delete. */
   rm: snapshotParam.optional(),
@@ -56,7 +56,7 @@ export function snapshotOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'storage',
       command: 'snapshots',
-      summary: 'list the snapshots of a storage',
+      summary: 'List the snapshots of a storage',
       access: 'viewer',
       privilege: 'none',
       isMutation: false,
@@ -70,7 +70,7 @@ export function snapshotOperations(tools: HostTools): readonly Operation[] {
     define({
       ...mutation,
       command: 'snapshot',
-      summary: 'take a snapshot of a storage, or delete one',
+      summary: 'Take or delete a snapshot of a storage',
       params: snapshotParams,
       run: (context, given) =>
         given.rm === undefined ? take(context, tools, given) : remove(context, tools, given),
@@ -78,7 +78,7 @@ export function snapshotOperations(tools: HostTools): readonly Operation[] {
     define({
       ...mutation,
       command: 'rollback',
-      summary: 'replace the data of a storage with a snapshot',
+      summary: "Roll back a storage's data to a snapshot",
       params: rollbackParams,
       run: (context, given) => rollBack(context, tools, given),
     }),
@@ -130,7 +130,7 @@ async function remove(
   const { name, label, rm = '' } = given;
   if (label !== undefined)
     throw new ClusterError('USAGE', {
-      reason: 'give either a label or --rm',
+      reason: 'specify either a label or --rm',
       command: 'storage snapshot',
     });
   const node = nodeOf(context, given);
@@ -176,8 +176,8 @@ async function removeHere(
       check: () => (plugin.snapshots(storage.id).at(-1)?.name === name ? null : true),
       timedOut: () =>
         new ClusterError('CONFLICT', {
-          reason: 'the snapshot is still the replica of that host',
-          todo: 'wait until it has caught up',
+          reason: 'that host still uses the snapshot as its replica',
+          todo: 'wait until the host has caught up',
         }),
     });
   await explained(`delete snapshot ${id}`, plugin.removeSnapshot(storage.id, name));
@@ -203,7 +203,7 @@ async function rollBack(
   const snapshot = findSnapshot({ ...list, snapshots }, given.to, context.clock.wallMs());
   if (!snapshot.hosts.includes(primary.name))
     throw new ClusterError('CONFLICT', {
-      reason: `${name} is active on ${primary.name}, and ${describe(snapshot)} is only on ${listed(snapshot.hosts)}`,
+      reason: `${name} is active on ${primary.name}, but ${describe(snapshot)} exists only on ${listed(snapshot.hosts)}`,
       todo: `run \`trellis lease switch ${name} --to ${snapshot.hosts[0] ?? ''}\` first`,
     });
   const answer = { name, host: primary.name, snapshot };
@@ -212,7 +212,7 @@ async function rollBack(
     const plan = [
       `replace the data of ${name} on ${primary.name} with ${describe(snapshot)}`,
       'keep the current data as a snapshot',
-      ...(services.length === 0 ? [] : [`stop ${listed(services)} meanwhile`]),
+      ...(services.length === 0 ? [] : [`stop ${listed(services)} during the rollback`]),
     ];
     return { ...answer, plan };
   }
@@ -243,7 +243,10 @@ function assertAnswered(primary: HostView, unreachable: SnapshotAnswer['unreacha
   const silent = unreachable?.find(({ host }) => host === primary.name);
   if (silent === undefined) return;
   const reason = `the primary ${silent.host} ${silent.reason}`;
-  throw new ClusterError('CONFLICT', { reason, todo: 'try again, or run the command there' });
+  throw new ClusterError('CONFLICT', {
+    reason,
+    todo: 'try again, or run the command on that host',
+  });
 }
 
 function describe({ id, label, at }: SnapshotRow): string {
