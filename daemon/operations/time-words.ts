@@ -1,6 +1,6 @@
-/** Times as answers and messages give them. */
+/** Formats times for API responses and messages. */
 
-/** For words: 2.5, not 2.4999. */
+/** Converts milliseconds to seconds, rounded to one decimal place for messages. */
 export function roundedSeconds(ms: number): number {
   return Math.round(ms / 100) / 10;
 }

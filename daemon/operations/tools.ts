@@ -1,4 +1,4 @@
-/** Tools of this very process that some operations use besides the node; `daemon/main.ts` makes them. */
+/** Host-level functions that some operations need in addition to the node. `daemon/main.ts` provides them. */
 import type { HostId, NodeId, ObjectId } from '../../crdt/ids.ts';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import type { RunningPlugin } from '../../plugins/api.ts';
@@ -11,56 +11,73 @@ import type { SeenHead, AuditHead, AuditLine } from './audit/audit-line.ts';
 import type { StrangerLine } from './audit/stranger-log.ts';
 
 export interface HostTools {
-  /** Signs and spreads that a member is out; durable when it resolves. Fails with LOGIN_REQUIRED, FORBIDDEN, DISK_FULL. */
+  /**
+   * Signs and publishes the removal of a member. The record is on disk when this resolves. Fails with LOGIN_REQUIRED,
+   * FORBIDDEN or DISK_FULL.
+   */
   removeMember(
     session: EditSession,
     member: { readonly node: NodeId; readonly host: HostId },
     reason: string,
   ): Promise<void>;
-  /** Takes the inventory of this host now and publishes it. Fails with PLUGIN_FAILED. */
+  /** Rescans this host's inventory now and publishes it. Fails with PLUGIN_FAILED. */
   rescanInventory(): Promise<InventoryFact>;
-  /** Accepts whatever is under its path here now: another disk, or nothing where there were files. Fails with PLUGIN_FAILED. */
+  /**
+   * Accepts the current contents of the storage's path on this host, even if it is a different disk or is now empty.
+   * Fails with PLUGIN_FAILED.
+   */
   acceptStorage(id: ObjectId): Promise<void>;
-  /** Looks under a path of this host, before any storage is there. `full`: directories in it that have something in them. */
+  /** Inspects a path on this host before any storage uses it. `full` lists its non-empty subdirectories. */
   lookAtPath(
     path: string,
   ): Promise<{ readonly hasFiles: boolean; readonly full?: readonly string[] }>;
-  /** Of these directories and devices those that are not on this host; null: a daemon in a container does not see them. */
+  /**
+   * Returns those of the directories and devices that this host does not have. Null if the daemon runs in a container
+   * and cannot see them.
+   */
   missingParts(paths: readonly string[]): readonly string[] | null;
-  /** Puts files that were set aside in the place of the active ones, which are set aside in turn. Fails with PLUGIN_FAILED. */
+  /** Replaces the active files with quarantined data, and quarantines the active files. Fails with PLUGIN_FAILED. */
   restoreAside(storage: string, name: string): Promise<void>;
-  /** Deletes what was set aside beside a path, for good. Fails with PLUGIN_FAILED. */
+  /** Permanently deletes quarantined data next to a path. Fails with PLUGIN_FAILED. */
   removeAside(path: string, name: string): Promise<void>;
-  /** Of this host, newest first. */
+  /** Returns this host's audit log lines, newest first. */
   auditLines(max: number): readonly AuditLine[];
   strangerLines(max: number): readonly StrangerLine[];
-  /** Fault of this host's audit log, also by what others have seen of it; null: none. */
+  /**
+   * Verifies this host's audit log, including against the heads that other hosts have seen. Returns the problem, or
+   * null.
+   */
   auditFault(seen: readonly AuditHead[]): Promise<string | null>;
-  /** Heads of another host's audit log that this one has seen. */
+  /** Returns the heads of another host's audit log that this host has recorded. */
   auditHeadsOf(node: NodeId): readonly SeenHead[];
-  /** Tries to reach each 'address:port' over TCP; null when it answered, else why not. */
+  /** Tries a TCP connection to the address and port. Returns null on success, or the reason for the failure. */
   probe(address: string, port: number, timeoutMs: number): Promise<string | null>;
-  /** Runs a program that only looks, such as `iptables -S`. Null when it succeeded, else why not. */
+  /** Runs a read-only command such as `iptables -S`. Returns null on success, or the reason for the failure. */
   tryProgram(program: string, args: readonly string[]): Promise<string | null>;
-  /** For people: how this host's distribution installs these programs. */
+  /** Returns the command that installs these programs on this host's distribution, to show to the user. */
   installCommand(programs: readonly string[]): string;
-  /** In which keys and passphrase lie since the cluster was founded without a terminal. */
+  /** Returns the files that still contain the recovery key and passphrase from an unattended cluster creation. */
   keysFiles(): readonly string[];
-  /** Troubles around this host now, without those that are told of a service. */
+  /** Returns this host's current problems, excluding those that are reported for a service. */
   faults(): readonly HostFault[];
   stateDir(): string;
-  /** Free bytes where the state directory is. */
+  /** Returns the free bytes on the disk that contains the state directory. */
   stateDiskFreeBytes(): number;
-  /** Of the disk with that directory; null: there is none here. */
+  /**
+   * Returns the free bytes on the disk that contains a directory, or null if the directory does not exist on this host.
+   */
   freeBytes(directory: string): number | null;
-  /** On which services write, looked at now. */
+  /** Returns the current state of the disks that services write to. */
   dataDisks(): Promise<readonly DataDisk[]>;
-  /** Of this host in the last hour. Fails with DAEMON_STARTING. */
+  /** Returns this host's CPU and memory usage over the last hour. Fails with DAEMON_STARTING. */
   load(): LoadHistory;
-  /** A plugin of this host, for its own operations. Fails with DAEMON_STARTING, PLUGIN_FAILED. */
+  /**
+   * Returns one of this host's plugins, for operations that are specific to it. Fails with DAEMON_STARTING or
+   * PLUGIN_FAILED.
+   */
   plugin(name: string): RunningPlugin;
-  /** Of this host's sites. Fails with DAEMON_STARTING. */
+  /** Returns the certificate manager for this host's sites. Fails with DAEMON_STARTING. */
   certificates(): Pick<Certificates, 'upload' | 'renew'>;
-  /** Of this host's guard: root may speak with it there. */
+  /** Returns the path of the socket on which root can reach this host's guard process. */
   guardSocket(): string;
 }

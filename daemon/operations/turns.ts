@@ -1,11 +1,14 @@
-/** Work on many edits in steps, so that the daemon answers others in between. */
+/** Helpers that split long work into steps and yield to the event loop, so that the daemon stays responsive. */
 
-/** Some milliseconds of a slow processor. */
+/** Fields to process before yielding, which takes a few milliseconds on a slow CPU. */
 const fieldsPerTurn = 1_000;
-/** An edit of one field takes as long as this many fields of a large one. */
+/** The fixed cost of processing one edit, expressed as a number of fields. */
 const fieldsPerEdit = 5;
 
-/** Says how many fields were just looked at; goes on when the others had their turn. */
+/**
+ * Returns a function to call with the number of fields just processed. It yields to the event loop when enough work has
+ * accumulated.
+ */
 export function takeTurns(): (fields: number) => Promise<void> {
   let left = fieldsPerTurn;
   return async (fields) => {
@@ -16,7 +19,7 @@ export function takeTurns(): (fields: number) => Promise<void> {
   };
 }
 
-/** The daemon answers others before it goes on with what takes long. */
+/** Yields to the event loop, so that the daemon can handle other requests during long work. */
 export function breathe(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -1,5 +1,5 @@
 export interface UnheardHost {
   readonly host: string;
-  /** Follows the name in a sentence. */
+  /** Why the host returned no result, worded to follow the host's name in a sentence. */
   readonly reason: string;
 }

@@ -1,7 +1,7 @@
-/** Said of an edit on a host that hears too few others: it is made here, and nobody else acts on it yet. */
+/** Warns when an edit is made on a host that cannot reach most other hosts, which therefore do not act on it yet. */
 import type { NodeApi } from '../node-api.ts';
 
-/** Null: most hosts answer. */
+/** Returns the warning, or null if a majority of the hosts is reachable. */
 export function unheardWords(node: NodeApi): string | null {
   const all = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
   const silent = all.filter(({ id, liveness }) => id !== node.self.host && liveness !== 'alive');

@@ -1,4 +1,4 @@
-/** Waiting for a change of the cluster, with a deadline. */
+/** Helpers that wait for a change in the cluster, with a timeout. */
 import type { Hash } from '../../crdt/ids.ts';
 import { ClusterError } from '../errors.ts';
 import { hostNames } from '../host-names.ts';
@@ -9,8 +9,8 @@ import { roundedSeconds } from './time-words.ts';
 const recheckIntervalMs = 250;
 
 /**
- * Resolves with the first non-null answer of `check`, which is asked now, after every change of the node and every
- * quarter of a second (some facts only grow old). Throws what `timedOut` gives at the deadline.
+ * Resolves with the first non-null result of `check`, which runs immediately, after every node change, and every 250 ms
+ * because some conditions depend only on time. Rejects with the error from `timedOut` at the deadline.
  */
 export function until<T>(
   context: OperationContext,
@@ -51,7 +51,7 @@ export function until<T>(
   });
 }
 
-/** Names of the live members that have it, once all do. */
+/** Waits until all online members have received an edit, and returns their names. */
 export function waitForSpread(
   context: OperationContext,
   hash: Hash,

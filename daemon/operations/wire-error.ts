@@ -1,4 +1,7 @@
-/** Errors on the wire: code, words and details travel; the cause stays in the log of the host where it happened. */
+/**
+ * Serializes errors for transmission. The code, message and details are sent, and the cause stays in the log of the
+ * host where the error occurred.
+ */
 import { asClusterError, ClusterError, errorTable } from '../errors.ts';
 import type { ErrorCode } from '../errors.ts';
 import type { WireError } from './wire.ts';
@@ -8,7 +11,10 @@ export function toWireError(error: unknown): WireError {
   return { code, message, details };
 }
 
-/** Codes that a newer host knows and we do not become INTERNAL, with that host's words. */
+/**
+ * Rebuilds an error from another host. An unknown code from a newer release becomes INTERNAL and keeps that host's
+ * message.
+ */
 export function fromWireError(error: Partial<WireError> | undefined): ClusterError {
   const code = String(error?.code);
   const isKnown = Object.hasOwn(errorTable, code);

@@ -1,6 +1,6 @@
 /**
- * `trellis storage …`: where each storage is active and how far its copies are, which host begins with its files, and the end of
- * what was set aside.
+ * `trellis storage …`: shows where each storage is active and how far behind its replicas are, initializes storage from
+ * one host's files, and manages quarantined data.
  */
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { z } from 'zod';
@@ -28,9 +28,9 @@ import { snapshotOperations } from './storage-snapshots.ts';
 import type { HostTools } from '../tools.ts';
 
 const hostParam = z.string().min(1).max(64);
-/** A name, or the path of what is wanted no more. */
+/** The storage's name, or its path if the storage was removed. */
 const storageParam = z.string().min(1).max(512);
-/** Passed on to a host that is slow to answer. */
+/** The timeout is long because the call may be forwarded to a slow host. */
 const beginLimitMs = 3_600_000;
 
 export function storageOperations(tools: HostTools): readonly Operation[] {
@@ -85,7 +85,7 @@ export function storageOperations(tools: HostTools): readonly Operation[] {
   ];
 }
 
-// ---- Begin ----------------------------------------------------------------------------------------------------------
+// ---- Initialization ----
 
 interface BeginGiven {
   readonly env?: string | undefined;
@@ -108,11 +108,11 @@ async function begin(
   assertMayBegin(node, storage, host);
   const deeds = beginPlan(node, storage, host);
   const isHere = host.id === node.self.host;
-  // Passed on it comes without a plan, and has no edit.
+  // A forwarded call has no plan ID and writes no edit.
   const puts = [beginPut(node, storage, host)];
   refuseUnseen(node, given, puts);
   if (isHere && !given.dryRun) await tools.acceptStorage(storage.id);
-  // Passed on: the edit is made where the operator is logged in.
+  // For a forwarded call, the edit is written on the host where the operator is logged in.
   if (given.here) return { hash: null, changed: 0, plan: deeds };
   if (!isHere && !given.dryRun) {
     const call = { name: storage.name, on: host.name, here: true };
@@ -125,7 +125,7 @@ async function begin(
   );
 }
 
-/** As if that host had run on it last. */
+/** Builds the write that marks a host as the most recent user of the storage. */
 export function beginPut(
   node: NodeApi,
   storage: Pick<Storage, 'id' | 'begin'>,
@@ -164,7 +164,7 @@ function assertMayBegin(node: NodeApi, storage: Storage, host: HostView): void {
     );
 }
 
-/** Words on what becomes of the files that are there. */
+/** Describes what initialization does with the existing files on each host. */
 function beginPlan(node: NodeApi, storage: Storage, host: HostView): readonly string[] {
   const { name, path, id } = storage;
   const said = (one: HostView) => storageFactOf(node, one)?.storage.find((row) => row.id === id);
