@@ -7,6 +7,6 @@ export function unheardWords(node: NodeApi): string | null {
   const silent = all.filter(({ id, liveness }) => id !== node.self.host && liveness !== 'alive');
   if (silent.length * 2 < all.length) return null;
   return silent.length === all.length - 1
-    ? 'no other host has this change yet: none answers here; they get it when they do'
-    : `${silent.length} of ${all.length} hosts do not have this change yet: they do not answer here, and get it when they do`;
+    ? 'no other host has this change yet: all of them are unreachable and will receive it when they reconnect'
+    : `${silent.length} of ${all.length} hosts do not have this change yet: they are unreachable and will receive it when they reconnect`;
 }

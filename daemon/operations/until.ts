@@ -31,7 +31,10 @@ export function until<T>(
     const abort = () =>
       finish(() =>
         reject(
-          new ClusterError('COMMAND_FAILED', { command: 'waiting', reason: 'it was broken off' }),
+          new ClusterError('COMMAND_FAILED', {
+            command: 'waiting',
+            reason: 'the request was canceled',
+          }),
         ),
       );
     signal.addEventListener('abort', abort);
@@ -70,9 +73,9 @@ export function waitForSpread(
     },
     timedOut: () =>
       new ClusterError('TIMED_OUT', {
-        what: `spreading the edit to ${named(node.spread(hash).missing).join(', ')}`,
+        what: `replicating the change to ${named(node.spread(hash).missing).join(', ')}`,
         seconds: roundedSeconds(timeoutMs),
-        todo: 'it is kept and reaches them later',
+        todo: 'the change is saved and will reach them later',
         hash,
       }),
   });

@@ -38,7 +38,7 @@ export function storageOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'storage',
       command: 'ls',
-      summary: 'storage, where it is active, and how far the copies are',
+      summary: 'List storage, where it is active, and its replication status',
       access: 'viewer',
       privilege: 'none',
       isMutation: false,
@@ -49,7 +49,7 @@ export function storageOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'storage',
       command: 'look',
-      summary: 'what lies under a path of this host',
+      summary: 'Check whether this host has files at a path',
       access: 'operator',
       privilege: {
         of: ({ path }) => (needsAdmin(path) ? `list the system directory ${path}` : null),
@@ -66,7 +66,7 @@ export function storageOperations(tools: HostTools): readonly Operation[] {
     define({
       group: 'storage',
       command: 'begin',
-      summary: 'say on which host a storage begins, with what that has under its path now',
+      summary: 'Initialize storage from the files on one host',
       access: 'operator',
       privilege: 'none',
       isMutation: true,
@@ -121,7 +121,7 @@ async function begin(
   return editAndPlan(
     context,
     { ...given, deeds },
-    { message: `storage ${storage.name} begins on ${host.name}`, puts },
+    { message: `initialize storage ${storage.name} on ${host.name}`, puts },
   );
 }
 
@@ -146,7 +146,11 @@ function assertMayBegin(node: NodeApi, storage: Storage, host: HostView): void {
     throw new ClusterError('CONFLICT', { reason, todo });
   };
   const { name, role } = storage;
-  if (storage.isShared === true) refuse(`all hosts see the same ${name}`, 'nothing is to be said');
+  if (storage.isShared === true)
+    refuse(
+      `storage ${name} is shared, so all hosts see the same files`,
+      'it does not need to be initialized',
+    );
   if (!host.roles.includes(role))
     refuse(
       `${host.name} ${roleless(role)}`,
@@ -159,8 +163,8 @@ function assertMayBegin(node: NodeApi, storage: Storage, host: HostView): void {
     );
   if (storage.driver === 'sync' && isCopied)
     refuse(
-      `${name} has begun, and has copies`,
-      `let another host take over: \`trellis lease switch ${name}\`, or with its holder gone \`trellis lease force-active ${name}\``,
+      `${name} is already initialized and has replicas`,
+      `move it with \`trellis lease switch ${name}\` or, if its holder is lost, with \`trellis lease force-active ${name}\``,
     );
 }
 
@@ -170,12 +174,12 @@ function beginPlan(node: NodeApi, storage: Storage, host: HostView): readonly st
   const said = (one: HostView) => storageFactOf(node, one)?.storage.find((row) => row.id === id);
   const here = said(host)?.hasFiles;
   const with_ =
-    here === undefined ? 'what is there' : here ? 'the files that are there' : 'no files';
+    here === undefined ? 'any files that exist there' : here ? 'the existing files' : 'no files';
   const followers = [...node.envView().services.values()].filter(({ follows }) => follows === name);
   const who = followers.length === 0 ? name : followers.map((one) => one.name).join(', ');
   const others = node
     .hosts()
     .filter((one) => one.id !== host.id && said(one)?.hasFiles === true)
-    .map((one) => `what ${one.name} has in ${path} stays there, and is not used`);
-  return [`${who} begins on ${host.name}, in ${path}, with ${with_}`, ...others];
+    .map((one) => `the files in ${path} on ${one.name} are kept but not used`);
+  return [`${who} will start on ${host.name} in ${path}, with ${with_}`, ...others];
 }
