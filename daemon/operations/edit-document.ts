@@ -38,7 +38,7 @@ export async function editDocument(
 /** Validates an edit with the same result and errors as `editDocument`, but writes nothing. */
 export function tryDocument(context: OperationContext, edit: Edit, doc?: DocName): EditReceipt {
   const node = nodeOf(context);
-  const session = sessionOf(context, 'editing');
+  const session = sessionOf(context, 'changing the configuration');
   let changed = 0;
   for (const puts of piecesOf(edit.puts)) {
     const result = node.tryEdit(session, doc ?? envDoc(node), { ...edit, puts });
@@ -50,7 +50,7 @@ export function tryDocument(context: OperationContext, edit: Edit, doc?: DocName
 
 function editAtOnce(context: OperationContext, edit: Edit, doc?: DocName): Promise<EditReceipt> {
   const node = nodeOf(context);
-  const session = sessionOf(context, 'editing');
+  const session = sessionOf(context, 'changing the configuration');
   return new Promise((resolve, reject) => {
     node.edit(session, doc ?? envDoc(node), edit, (result) => {
       if (result instanceof ClusterError) reject(result);

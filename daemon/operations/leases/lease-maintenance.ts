@@ -287,7 +287,7 @@ function copyLines(copies: readonly CopyOn[], target: string): string[] {
   const own = copies.find(({ name }) => name === target);
   const others = copies.filter((copy) => copy !== own && copy.hasFiles);
   return [
-    `the storage starts from the data on ${target}: ${own?.words ?? 'nothing'}`,
+    `the storage starts from the data on ${target}: ${own?.words ?? 'no data'}`,
     ...others.map(
       ({ name, words, isAlive }) =>
         `${name} has ${words}${isAlive ? '' : ' (not responding)'}; data that exists only there will be quarantined on that host`,

@@ -108,7 +108,8 @@ function troubleOf(
   const { holder, quorum } = seen;
   const lines = placeless(world, subject);
   if (holder === null && subject.objects.length > 0 && !isStopped(world, subject)) {
-    lines.push('no host holds the lease');
+    // The web UI matches this text in `ui/views/leases.tsx` to avoid showing it twice.
+    lines.push('nobody holds it');
     if (!orderedRows(world, subject).some((row) => row.mayTake))
       lines.push('no host is eligible to take over');
   }

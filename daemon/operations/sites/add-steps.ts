@@ -69,7 +69,7 @@ export async function addSteps(
     ...(await balancerSteps(context, adding)),
     ...certificateSteps(nodeOf(context), adding),
     ...others.map((line) => ({
-      who: 'besides',
+      who: 'also',
       what: `${line.name}: ${line.what}`,
       why: line.how,
     })),

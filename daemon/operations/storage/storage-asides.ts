@@ -124,7 +124,7 @@ function findAside(
   const [first] = found;
   if (first === undefined)
     throw new ClusterError('NOT_FOUND', {
-      kind: 'aside',
+      kind: 'quarantined data',
       name: `${given.aside} of ${given.name}`,
       list: 'trellis storage ls',
     });
@@ -186,7 +186,7 @@ function assertMayRestore(
   const isElsewhere = holder?.host !== host.id;
   const users = usersOf(node, storage);
   if (!isElsewhere && users.length === 0) return;
-  const who = holder === null ? 'nobody' : hostName(world, holder.host);
+  const who = holder === null ? 'no host' : hostName(world, holder.host);
   const reasons = [
     ...(isElsewhere
       ? [`${name} is active on ${who}, but the quarantined data is on ${host.name}`]

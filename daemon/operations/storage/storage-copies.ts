@@ -69,7 +69,7 @@ function copyOn(node: NodeApi, host: HostView, row: Row, isCopied: boolean): Cop
       ? `${contentOf(row, isCopied)}${since}`
       : isLost
         ? 'no data (its directory is missing)'
-        : 'nothing',
+        : 'no data',
     age: isCopied ? [row.epoch, row.version] : [row.use ?? 0, 0],
   };
 }
