@@ -1,6 +1,6 @@
 /**
- * `networks`, `container_name`, `hostname` and `links`: the names by which the other services of a project find this one. A
- * service without `networks` is in the project's default one.
+ * Reads `networks`, `container_name`, `hostname` and `links`, which define the names that other services of a project
+ * use to reach this one. A service without `networks` joins the project's default network.
  */
 import { isHostName } from '../containers/settings/setting.ts';
 import { fieldsOf, join } from '../file/file-tree.ts';
@@ -15,9 +15,9 @@ import type { DeclaredNetwork } from './top-networks.ts';
 
 interface Joined {
   readonly network: DeclaredNetwork;
-  /** Further names there. */
+  /** Additional names of the service in this network. */
   readonly aliases: readonly string[];
-  /** Null: any. */
+  /** The static IP address, or null to let Docker assign one. */
   readonly address: string | null;
 }
 
@@ -40,7 +40,7 @@ export function networksOf(service: ServiceReading): DesiredFields {
       'container_name',
       'must be a name of at most 63 letters, digits, dashes and dots: others find the service by it',
     );
-  // A fault in one of these names is reported at its own field.
+  // Invalid names are skipped here and reported on the field that defines them.
   const own = [container, name, whole].filter((one) => one !== undefined && isHostName(one));
   if (!isHostName(service.name))
     service.warn(
@@ -73,7 +73,7 @@ export function networksOf(service: ServiceReading): DesiredFields {
   };
 }
 
-/** Undefined: there is none, or only Docker Swarm could make one of it. */
+/** Reads `hostname`. Returns undefined if it is unset or contains a template that only Docker Swarm can expand. */
 function hostNameOf(service: ServiceReading): string | undefined {
   const name = service.text('hostname');
   const template = swarmTemplate(name ?? '');
@@ -85,7 +85,7 @@ function hostNameOf(service: ServiceReading): string | undefined {
 
 const hostNameCharsMax = 63;
 
-/** 'mail.example.com' of a name and a domain. */
+/** Joins `hostname` and `domainname` into a fully qualified name such as 'mail.example.com'. */
 function wholeName(service: ServiceReading, name: string | undefined): string | undefined {
   const domain = service.text('domainname');
   if (domain === undefined) return undefined;

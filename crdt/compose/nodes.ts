@@ -1,4 +1,4 @@
-/** Looking into, and changing, the tree of a Compose file. */
+/** Helpers that read and modify the syntax tree of a Compose file. */
 import type { FileNode, MapEntry, MapNode, Place } from '../file/file-tree.ts';
 
 export function textOf(node: FileNode): string | undefined {
@@ -9,7 +9,7 @@ export function entryOf(node: FileNode | undefined, key: string): MapEntry | und
   return node?.kind === 'map' ? node.entries.find((entry) => entry.key === key) : undefined;
 }
 
-/** Undefined: it is not there, empty, or no text. */
+/** Returns the string under a map key, or undefined if it is missing, null or not a scalar. */
 export function textIn(node: FileNode | undefined, key: string): string | undefined {
   const entry = entryOf(node, key);
   return entry === undefined ? undefined : textOf(entry.value);
@@ -24,7 +24,7 @@ export function withoutEntry(map: MapNode, key: string): MapNode {
   return { ...map, entries: map.entries.filter((entry) => entry.key !== key) };
 }
 
-/** Of a value that stands alone, the only one; of nothing none. */
+/** Returns a node as a list: a single value becomes one item, and a missing or null value becomes an empty list. */
 export function itemsOf(node: FileNode | undefined): readonly FileNode[] {
   if (node === undefined) return [];
   if (node.kind === 'list') return node.items;

@@ -1,4 +1,4 @@
-/** One Compose file as a tree that knows its places, with its variables replaced. */
+/** Parses one Compose file into a tree with source positions, and interpolates its variables. */
 import { FileErrors, parseTree, textBytesMax } from '../file/file-tree.ts';
 import type { FileNode, MapNode } from '../file/file-tree.ts';
 import { mergeTags } from './merge.ts';
@@ -9,7 +9,7 @@ import type { Variables } from './variables.ts';
 
 export interface ComposeText {
   readonly text: string;
-  /** As people know it: from the directory of the project on. */
+  /** The file name shown in messages, relative to the project directory. */
   readonly fileName: string;
 }
 
@@ -18,23 +18,25 @@ export interface Loading {
   readonly files: ProjectFiles;
   readonly errors: FileErrors;
   readonly warnings: ComposeWarning[];
-  /** Variables that are named without a default and have no value. */
+  /** Variables that are referenced without a default and are not set. */
   readonly unset: Set<string>;
-  /** Characters that variables have added so far, and the warnings that were given about them. */
+  /** The number of characters added by interpolation so far, and the warnings already issued. */
   readonly expansion: { chars: number; readonly warned: Set<string> };
-  /** Of these files; an included project has more of its own. */
+  /** The variables for these files. An included project can define additional ones. */
   readonly variables: Variables;
-  /** Directory that the paths of these files begin in, from that of the project on; '' is that one. */
+  /**
+   * The base directory for paths in these files, relative to the project directory; '' is the project directory itself.
+   */
   readonly base: string;
-  /** Files that have led here by `include`. */
+  /** The chain of files that included this one. */
   readonly trail: readonly string[];
-  /** 'services.db', where it came with variables of its own. */
+  /** The variables of declarations that came from an included project, by path, such as 'services.db'. */
   readonly owners: Map<string, Variables>;
 }
 
-/** Null: it is no YAML, and the errors say why. */
+/** Parses a Compose file. Returns null and reports errors if it is not valid YAML. */
 export function treeOf({ text, fileName }: ComposeText, errors: FileErrors): FileNode | null {
-  // Each is read to its end, whatever is wrong with the others.
+  // Each file gets its own error list, so that errors in other files do not cut its parsing short.
   const own = new FileErrors(fileName);
   const tree = parseTree(text, own, { tags: mergeTags, file: fileName });
   errors.take(own.sorted());
@@ -55,7 +57,7 @@ const nameMaps: ReadonlySet<string> = new Set([
   'volumes',
 ]);
 
-/** In every text, but not in the keys of maps, nor in what is for other programs. */
+/** Interpolates variables in all string values, except in map keys and in `x-` extensions meant for other tools. */
 export function withVariables(tree: FileNode, loading: Loading): FileNode {
   const { errors, warnings, unset, variables, expansion } = loading;
   const replace = (node: FileNode, key = ''): FileNode => {
@@ -95,5 +97,5 @@ export function withVariables(tree: FileNode, loading: Loading): FileNode {
   return replace(tree);
 }
 
-/** Fields of the file that are for Trellis alone. */
+/** The extension key for Trellis-specific settings in a Compose file. */
 export const ours = 'x-trellis';

@@ -1,4 +1,4 @@
-/** `depends_on` and `links`: what is started first, and how far it must be. */
+/** Reads `depends_on` and `links`, which define the services to start first and the state they must reach. */
 import { fieldsOf, join } from '../file/file-tree.ts';
 import type { FileNode, Place } from '../file/file-tree.ts';
 import { textOf } from './nodes.ts';
@@ -20,7 +20,7 @@ export function orderOf(service: ServiceReading): DesiredFields {
     const target = services.get(name);
     const profiles = idle.get(name);
     if (condition === 'healthy') warnOfNoCheck(service, name, at);
-    // Of what is switched off there is nothing to wait for.
+    // Services scaled to zero are never waited for.
     if (off.has(name)) continue;
     if (target !== undefined) waitFor[target] = condition;
     else if (!isRequired) service.warn(at, 'depends_on', `names ${name}, which is not run`);
@@ -35,7 +35,10 @@ export function orderOf(service: ServiceReading): DesiredFields {
   return Object.keys(waitFor).length === 0 ? {} : { waitFor };
 }
 
-/** Docker Compose ends with an error there, once the containers are made. */
+/**
+ * Warns when a service waits for a healthy dependency that has no health check. Docker Compose fails in this case after
+ * creating the containers.
+ */
 function warnOfNoCheck(service: ServiceReading, name: string, at: Dependency['at']): void {
   const { checks, images, imageChecks, checkedImages } = service.project;
   const check = checks.get(name);
@@ -59,7 +62,10 @@ interface Dependency {
   readonly isRequired: boolean;
 }
 
-/** Services find each other without; a further name is one for all of the network. */
+/**
+ * Treats `links` as start dependencies. Services can reach each other without links, and a link alias is visible to the
+ * entire network.
+ */
 function linked(service: ServiceReading): Dependency[] {
   const node = service.node('links');
   if (node === undefined) return [];

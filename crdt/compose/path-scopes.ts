@@ -1,4 +1,4 @@
-/** `x-trellis: { paths }` at the top of a file: bind mounts that do not pin the project to one host. */
+/** Reads the top-level `x-trellis: { paths }`, which declares bind mounts that do not pin the project to one host. */
 import { join } from '../file/file-tree.ts';
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
 import { entryOf, textOf } from './nodes.ts';
@@ -26,7 +26,9 @@ export function readPathScopes(top: MapEntry | undefined, errors: FileErrors): P
   return scopes;
 }
 
-/** A declaration also covers the paths below it; the longest one wins. */
+/**
+ * Returns the declared scope of a host path. A declaration also covers the paths below it, and the longest match wins.
+ */
 export function scopeOf(scopes: PathScopes, path: string): PathScope | undefined {
   const covering = [...scopes.keys()].filter(
     (declared) => declared === '/' || `${path}/`.startsWith(`${declared}/`),

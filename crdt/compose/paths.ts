@@ -1,18 +1,21 @@
-/** Paths that stand in Compose files. Relative ones begin with './' or '../' here, or are '.'. Pure. */
+/** Path helpers for Compose files. A normalized relative path is '.' or starts with './' or '../'. */
 
-/** './data' of a file in './sub' is './sub/data'. What is absolute, or begins at somebody's home, stays as it is. */
+/**
+ * Resolves a path against a base directory: './data' in './sub' becomes './sub/data'. Paths that start with '/' or '~'
+ * are unchanged.
+ */
 export function joined(base: string, path: string): string {
   return /^[/~]/.test(path) ? path : plainPath(`${base === '' ? '.' : base}/${path}`);
 }
 
-/** './sub' for 'sub/a.yaml', '' for 'a.yaml'. */
+/** Returns the directory of a path: './sub' for 'sub/a.yaml', and '' for 'a.yaml'. */
 export function directoryOf(path: string): string {
   const end = path.lastIndexOf('/');
   const directory = end < 0 ? '.' : plainPath(path.slice(0, end) || '/');
   return directory === '.' ? '' : directory;
 }
 
-/** './b' for 'a/../b/'. */
+/** Normalizes a path: 'a/../b/' becomes './b'. */
 export function plainPath(path: string): string {
   const isAbsolute = path.startsWith('/');
   const names: string[] = [];
@@ -26,7 +29,7 @@ export function plainPath(path: string): string {
   return names[0] === '..' ? names.join('/') : `./${names.join('/')}`;
 }
 
-/** Of two absolute paths: how the second is reached from the directory `from`. */
+/** Returns the relative path from the absolute directory `from` to the absolute path `to`. */
 export function relativePath(from: string, to: string): string {
   const [start, end] = [from, to].map((path) => plainPath(path).split('/').filter(Boolean));
   const same = (start ?? []).findIndex((name, at) => name !== end?.[at]);
@@ -35,7 +38,7 @@ export function relativePath(from: string, to: string): string {
   return plainPath([...up, ...(end ?? []).slice(shared)].join('/'));
 }
 
-/** Without the './' that says nothing to people. */
+/** Strips the leading './' from a path for display. */
 export function shownPath(path: string): string {
   return path.replace(/^\.\/(?=.)/, '');
 }

@@ -1,8 +1,13 @@
-/** Faults of a desired-state file, said of the Compose file that it was made from. */
+/**
+ * Maps validation errors in a generated desired-state file back to the fields and lines of the original Compose file.
+ */
 import type { FileError, MapEntry } from '../file/file-tree.ts';
 import type { Project } from './reading.ts';
 
-/** Where a field comes from when it has another name there; the first that the service has. */
+/**
+ * The Compose fields that a differently named desired-state field can come from. The first one present in the service
+ * is used.
+ */
 const origins: Readonly<Record<string, readonly string[]>> = {
   addresses: ['networks'],
   capAdd: ['cap_add'],
@@ -49,7 +54,7 @@ const origins: Readonly<Record<string, readonly string[]>> = {
 
 const intoFile = 'move the data to a file, and mount it with `configs` or `volumes`';
 
-/** Alternatives for a value that exceeds a limit, by the field of the Compose file. */
+/** Suggestions for a value that exceeds a limit, by Compose field. */
 const alternatives: Readonly<Record<string, string>> = {
   command: 'move it to a script, and mount that with `configs` or `volumes`',
   configs: 'mount one directory that contains the files',
@@ -69,7 +74,9 @@ const alternatives: Readonly<Record<string, string>> = {
 };
 const exceeded = / (more|longer) than \d| must be between \d| number from \d+ to /;
 
-/** An error that belongs to none of the file's services has no line there, and gets 0. */
+/**
+ * Rewrites errors to use Compose field names and positions. An error that does not belong to any service gets line 0.
+ */
 export function inComposeWords(
   errors: readonly FileError[],
   project: Project,

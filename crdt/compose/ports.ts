@@ -1,7 +1,7 @@
 /**
- * `ports` and `expose`. A port with a number on the host is answered by every host of the environment, as by the one host that
- * people know; one with `mode: host` by the host where the service runs, and one that is bound to 127.0.0.1 only on that host. One that
- * is bound to another address is answered there alone, by the host that has it.
+ * Reads `ports` and `expose`. A published port is reachable on every host of the environment, so the cluster behaves
+ * like a single Docker host. With `mode: host`, or when bound to 127.0.0.1, it is reachable only on the host that runs
+ * the service. A port bound to another IP address is reachable only at that address, on whichever host has it.
  */
 import { fieldsOf, join } from '../file/file-tree.ts';
 import type { FileNode } from '../file/file-tree.ts';
@@ -14,7 +14,7 @@ import type { DesiredFields, ServiceReading } from './reading.ts';
 
 interface Published {
   readonly container: number;
-  /** Null: found under the service's own number only. */
+  /** The published host port, or null if the port is only reachable through its service number. */
   readonly host: number | null;
   readonly protocol: string;
   readonly reach: PortReach | 'host';
@@ -53,7 +53,10 @@ export function portsOf(service: ServiceReading): DesiredFields {
   return { ports: service.text('network_mode') === 'host' ? ofHost(service, all) : named(all) };
 }
 
-/** The distinct ports of all entries. Far beyond the limit it stops and keeps the duplicates, so that the limit is reported. */
+/**
+ * Expands all entries into distinct ports. Far above the limit, it stops early and keeps duplicates so that the limit
+ * error is still reported.
+ */
 function expand<T>(entries: readonly T[], read: (entry: T) => Published[]): Published[] {
   const ports: Published[] = [];
   for (const entry of entries) if (ports.push(...read(entry)) > expandedMax) return ports;
@@ -67,7 +70,7 @@ function distinct(ports: readonly Published[]): Published[] {
   return [...new Map(ports.map((port) => [keyOf(port), port])).values()];
 }
 
-/** In the network of its host a program has its ports there, under their own numbers. */
+/** Converts ports for host networking, where the process listens directly on its container ports. */
 function ofHost(service: ServiceReading, ports: readonly Published[]): DesiredFields[] {
   for (const { container, host } of ports)
     if (host !== null && host !== container)
@@ -80,7 +83,10 @@ function ofHost(service: ServiceReading, ports: readonly Published[]): DesiredFi
   return named(plain).map((port) => ({ ...port, host: port['container'] }));
 }
 
-/** 'p80', 'p53-udp'; of several for one port inside the further ones also say theirs outside. */
+/**
+ * Gives ports names such as 'p80' and 'p53-udp'. If a container port is published more than once, later names also
+ * include the host port or address.
+ */
 function named(ports: readonly Published[]): DesiredFields[] {
   const names = new Set<string>();
   return ports.flatMap(({ container, host, protocol, reach }, i) => {
@@ -102,7 +108,7 @@ function named(ports: readonly Published[]): DesiredFields[] {
   });
 }
 
-/** `[[ADDRESS:]HOST:]CONTAINER[/PROTOCOL]`, where both may be ranges. */
+/** Parses the short syntax `[[ADDRESS:]HOST:]CONTAINER[/PROTOCOL]`. Both ports can be ranges. */
 function shortPort(service: ServiceReading, node: FileNode): Published[] {
   const text = (textOf(node) ?? '').trim().toLowerCase();
   const match = /^(?:(?:(.*):)?([\d-]*):)?(\d+(?:-\d+)?)(?:\/(tcp|udp|sctp))?$/.exec(text);
@@ -120,7 +126,7 @@ function shortPort(service: ServiceReading, node: FileNode): Published[] {
   }
   const containers = range(inside);
   const hosts = outside === '' ? null : range(outside);
-  // One of a range that is free: the first is as good as any.
+  // A host range for a single container port means any free port in the range, so use the first.
   if (containers.length === 1 && hosts !== null) hosts.splice(1);
   if (reach === null || !isAnswered(service, node, { reach, protocol })) return [];
   if (!isEven(service, node, { text, containers, hosts })) return [];
@@ -157,7 +163,7 @@ function longPort(service: ServiceReading, node: FileNode): Published[] {
   return [{ container, host, protocol, reach: isHostOnly ? 'host' : reach }];
 }
 
-/** Port 0 asks for any port, like no port at all. */
+/** Treats host port 0 like an omitted host port: both mean any port. */
 function fixedPort(text: string): string {
   return text === '0' ? '' : text;
 }
@@ -173,7 +179,10 @@ function exposedPort(service: ServiceReading, text: string): Published[] {
   return range(inside).map((container) => ({ container, host: null, protocol, reach: 'host' }));
 }
 
-/** Null: reported. An address is answered by the host that has it, wherever the project runs. */
+/**
+ * Determines from its bind address where a port is reachable. A specific address is served by the host that has it,
+ * wherever the project runs. Returns null after reporting an error.
+ */
 function reachOf(
   service: ServiceReading,
   node: FileNode,
@@ -222,7 +231,7 @@ function isEven(
   return isGood;
 }
 
-/** Empty when it is none. */
+/** Expands a port or port range. Returns an empty list if it is invalid. */
 function range(text: string): number[] {
   const [first = Number.NaN, last = first] = text.split('-').map(Number);
   const length = last - first + 1;

@@ -1,4 +1,7 @@
-/** Power over the host: `privileged`, devices, graphics cards, further capabilities and profiles that are switched off. */
+/**
+ * Reads the Compose fields that grant access to the host: `privileged`, devices, GPUs, the runtime and security
+ * options.
+ */
 import { fieldsOf, join } from '../file/file-tree.ts';
 import type { FileNode } from '../file/file-tree.ts';
 import { isOfOneHost, notHere } from './host-paths.ts';
@@ -32,7 +35,7 @@ function devicesOf(service: ServiceReading): readonly string[] | undefined {
     const text = deviceIn(service, item);
     const [source = ''] = text.split(':');
     if (isOfOneHost(source)) service.project.bound.add(source);
-    // Devices of a vendor's list have no path.
+    // CDI devices are named by vendor and have no path to check.
     if (source.startsWith('/') && service.project.files.kind(source) === 'missing')
       service.warn(item, 'devices', `${source} ${notHere}`);
     return text;
@@ -48,7 +51,7 @@ function deviceIn(service: ServiceReading, item: FileNode): string {
   return parts.filter((part) => part !== undefined).join(':');
 }
 
-/** 'all', a number, or 'ids:0,1'. */
+/** Reads the GPU request as 'all', a count, or a list of IDs such as 'ids:0,1'. */
 function gpusOf(service: ServiceReading): string | undefined {
   const gpus = service.node('gpus');
   if (gpus !== undefined && textOf(gpus) === 'all') return 'all';
@@ -102,12 +105,14 @@ function securityOf(service: ServiceReading): DesiredFields {
   };
 }
 
-/** The engine takes the text of the profile, in one line. Null: it is none. */
+/**
+ * Compacts a seccomp profile to the single line of JSON that Docker expects. Returns null if it is missing or invalid.
+ */
 function profileIn(text: string | null): string | null {
   try {
     return text === null ? null : JSON.stringify(JSON.parse(text));
   } catch {
-    // Told by the caller, who knows the place.
+    // The caller reports the error, because it knows the source position.
     return null;
   }
 }

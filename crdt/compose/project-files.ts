@@ -1,25 +1,34 @@
-/** The directory of the Compose file, as whoever calls the reader sees it. Paths are relative to it, or absolute. */
+/** Gives the Compose reader access to the project directory. Paths are absolute or relative to that directory. */
 export interface ProjectFiles {
-  /** Null: no such file. */
+  /** Returns the contents of a file, or null if it does not exist. */
   text(path: string): string | null;
-  /** './data' for a path of the host that lies in the directory; null: it lies elsewhere. */
+  /**
+   * Converts an absolute path inside the project directory to a relative one such as './data'. Returns null for paths
+   * outside it.
+   */
   inside(path: string): string | null;
   kind(path: string): 'file' | 'directory' | 'empty directory' | 'other' | 'missing';
-  /** Of a file as it lies here; null: it is not to be had. Absent: nobody can say. */
+  /**
+   * Returns the mode and owner of a local file, or null if they cannot be read. Omitted if the implementation has no
+   * such information.
+   */
   rights?(path: string): Required<Rights> | null;
-  /** Puts a file, or a directory with all that is in it, aside for the cluster and names it by its hash. */
+  /** Archives a file or directory for upload to the cluster and returns its hash. */
   pack(path: string, rights?: Rights): { readonly hash: string } | PackRefusal;
-  /** The same with a file that has no path. */
+  /** Archives a string as a file for upload to the cluster and returns its hash. */
   packText(text: string, rights: Rights): { readonly hash: string } | PackRefusal;
 }
 
 export interface PackRefusal {
   readonly refusal: string;
-  /** There is more in it than may travel. Absent: something else is wrong. */
+  /** Set if packing failed because the contents exceed the size limit. */
   readonly isTooLarge?: true;
 }
 
-/** Of a file inside. What is absent stays as the file has it, or is for everybody to read where it is a text. */
+/**
+ * The mode and owner of a file inside the container. Omitted values are taken from the source file; inline content is
+ * world-readable by default.
+ */
 export interface Rights {
   readonly mode?: number;
   readonly uid?: number;

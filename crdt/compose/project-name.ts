@@ -1,4 +1,4 @@
-/** Name of a project: from the command line, a variable, the file, or its directory. */
+/** Determines a project's name from the command line, an environment variable, the Compose file or its directory. */
 import { labelPattern, labelWords } from '../file/field-reader.ts';
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
 import { hash32 } from '../hash32.ts';
@@ -6,26 +6,29 @@ import type { Service } from '../objects.ts';
 import { textOf } from './nodes.ts';
 import type { Variables } from './variables.ts';
 
-/** Where the storage of all projects lies, on every host. */
+/** The directory that contains the storage of all Compose projects on every host. */
 export const projectsDir = '/srv/trellis';
 
-/** Services of a Compose file follow the storage that has the name of their project. */
+/** Whether a service came from a Compose file. Such services follow the storage named after their project. */
 export function isOfCompose({ source, follows }: Pick<Service, 'source' | 'follows'>): boolean {
   return follows !== undefined && follows === source;
 }
 
-/** 'shop-db' for service `db` of project shop: two projects may both have one. */
+/**
+ * Returns a service's cluster-wide name, such as 'shop-db' for service `db` of project shop. The prefix keeps projects
+ * apart.
+ */
 export function clusterName(project: string, key: string): string {
   const name = `${project}-${key.toLowerCase().replaceAll(/[._]/g, '-')}`;
   if (name.length <= serviceCharsMax) return name;
-  // A hash of the whole name keeps long names apart that begin alike.
+  // A hash of the full name distinguishes long names that have the same prefix.
   return `${name.slice(0, serviceCharsMax - 9).replace(/-+$/, '')}-${hash32(name).toString(16).padStart(8, '0')}`;
 }
 
-/** As of every name in DNS. */
+/** The maximum length of a DNS label. */
 const serviceCharsMax = 63;
 
-/** Room is left for the names of services behind it. */
+/** The maximum length of a project name, which leaves space for the service name that is appended. */
 const charsMax = 40;
 
 interface NameSources {
@@ -34,7 +37,7 @@ interface NameSources {
   readonly directory: string;
 }
 
-/** Undefined: nobody has said one, and it is that of the directory. */
+/** Returns the explicitly configured project name, or undefined if the directory name should be used. */
 export function saidName(from: NameSources, entry: MapEntry | undefined): string | undefined {
   return (
     from.projectName ??
@@ -51,7 +54,8 @@ export function projectName(
   const said = saidName(from, entry);
   const at = entry?.at ?? { line: 1, column: 1 };
   if (said !== undefined) {
-    // Compose takes capitals in the file for small letters, and refuses them in a name that somebody asks for.
+    // Docker Compose lowercases a name from the file, but rejects uppercase in a name from the command line or
+    // environment.
     const isOfFile = saidName(from, undefined) === undefined;
     const name = (isOfFile ? said.toLowerCase() : said).replaceAll('_', '-');
     if (labelPattern.test(name) && name.length <= charsMax) return name;
@@ -59,7 +63,7 @@ export function projectName(
       ? `has more than ${charsMax} characters; choose a shorter one with --project NAME`
       : labelWords;
     errors.add(at, 'name', `the project's name ${JSON.stringify(said)} ${words}`);
-    // Read on with a good name, so that services are not reported for the project's.
+    // Continue with a valid name so that the services do not each get an error for the project name.
     return plainName(said) || 'project';
   }
   const name = plainName(from.directory);
@@ -73,7 +77,7 @@ export function projectName(
   return 'project';
 }
 
-/** 'my-shop' for a directory `My_Shop`, and for the project that Docker Compose has made of it. */
+/** Normalizes a directory name or Docker Compose project name: `My_Shop` becomes 'my-shop'. */
 export function plainName(text: string): string {
   return text
     .toLowerCase()

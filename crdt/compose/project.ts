@@ -1,4 +1,7 @@
-/** Facts that the services of a Compose file have to know of each other, and of what stands beside them at the top. */
+/**
+ * Collects the project-wide information that is needed to read each service: the other services and the top-level
+ * declarations.
+ */
 import type { FileNode, MapEntry } from '../file/file-tree.ts';
 import { builtName } from './build.ts';
 import { isOff } from './copies.ts';
@@ -20,7 +23,7 @@ export function projectOf(
   found: {
     readonly name: string;
     readonly loading: Loading;
-    /** Name in the file to name in the cluster. */
+    /** Maps Compose service names to cluster names. */
     readonly services: ReadonlyMap<string, string>;
     readonly active: readonly MapEntry[];
     readonly idle: readonly MapEntry[];
@@ -79,7 +82,10 @@ function textsIn(service: FileNode, field: string): readonly string[] {
   return itemsOf(entryOf(service, field)?.value).flatMap((item) => textOf(item) ?? []);
 }
 
-/** Names that no other service has already: everybody in a network would be led to the wrong one. */
+/**
+ * Collects `links` aliases by service. An alias that another service already uses is skipped, because it would
+ * misdirect every client on the network.
+ */
 function linksIn(
   services: readonly MapEntry[],
   containers: ReadonlyMap<string, string>,

@@ -1,9 +1,9 @@
 /**
- * A Compose file as a desired-state file: text and variables in, text of `trellis/v1` out, with every error and warning by its
- * line. Pure, so that a page can do the same with a folder that is dropped on it; no daemon ever reads a Compose file.
+ * Converts a Compose file to a `trellis/v1` desired-state file, reporting errors and warnings with line numbers. The
+ * conversion does no I/O, so it can also run in a browser. The daemon never reads Compose files itself.
  *
- * A project is a unit. It has one storage, which all of its services follow, so that it runs on one host and moves as a whole with
- * its data. Read `fields.ts` for what becomes of each field.
+ * All services of a project follow one storage, so the project runs on one host and moves as a unit with its data. See
+ * `fields.ts` for how each field is handled.
  */
 import { parseDesiredFile } from '../file/desired-file.ts';
 import { labelPattern } from '../file/field-reader.ts';
@@ -35,68 +35,73 @@ import { volumePart } from './volumes.ts';
 import { withWriters } from './written-files.ts';
 
 export interface ComposeInput extends ComposeText {
-  /** Laid over the first, one after the other. */
+  /** Override files, merged over the first file in order. */
   readonly more?: readonly ComposeText[];
-  /** Directory of the first, in which all their paths begin, from where `files` looks. Absent: there. */
+  /**
+   * The directory of the first file, relative to the root of `files`. Paths in all files are resolved against it.
+   * Defaults to that root.
+   */
   readonly base?: string;
-  /** The directory's own name, from which a project has its name when nobody says another. */
+  /** The name of the project directory, used as the default project name. */
   readonly directory: string;
   readonly files: ProjectFiles;
-  /** Of the caller, with those of `.env` below them. */
+  /** The caller's environment variables, merged over those from `.env`. */
   readonly variables: Variables;
-  /** Services of these are run too; '*' is all. */
+  /** The profiles to enable; '*' enables all. */
   readonly profiles: readonly string[];
-  /** Wins over all other names. */
+  /** A project name that overrides all other sources. */
   readonly projectName?: string | undefined;
   readonly role: string;
-  /** False: hosts of the role cannot hold leases, and the data stays where it is. */
+  /** False if the role's hosts cannot hold leases, in which case the project's data stays on one host. */
   readonly mayMove: boolean;
-  /** Does an image bring a health check? Absent: nobody has looked. */
+  /** Whether each image defines a health check. Omitted if the images have not been inspected. */
   readonly imageChecks?: ReadonlyMap<string, boolean>;
 }
 
 export interface ComposeVolume {
-  /** As the file calls it. */
+  /** The volume's key in the Compose file. */
   readonly name: string;
-  /** As the file wants an engine to call it; null: it does not say. */
+  /** The Docker volume name set in the file, or null if none is set. */
   readonly engineName: string | null;
-  /** Where the project's storage has it. */
+  /** The volume's path within the project's storage. */
   readonly part: string;
 }
 
 export interface ComposeProject {
   readonly name: string;
-  /** Somebody has said the name; false: it is that of the directory. */
+  /** Whether the project name was set explicitly instead of derived from the directory. */
   readonly isNamed: boolean;
-  /** A desired-state file, as JSON. */
+  /** The generated desired-state file, as JSON. */
   readonly text: string;
   readonly warnings: readonly ComposeWarning[];
-  /** Commands that create the sites which the file declares for another reverse proxy. */
+  /** Suggested commands that create the sites which the file configures for another reverse proxy. */
   readonly siteHints: readonly SiteHint[];
-  /** Of all that the file declares. */
+  /** All volumes that the file declares. */
   readonly volumes: readonly ComposeVolume[];
-  /** Variables that are named without a default and have no value. */
+  /** Variables that are referenced without a default and are not set. */
   readonly unset: readonly string[];
-  /** Variables that containers are to get under their own names, and that have no value. */
+  /** Variables that should be passed through to containers but are not set. */
   readonly unpassed: readonly string[];
   readonly images: {
-    /** In their order. */
+    /** The images to build, in build order. */
     readonly builds: readonly ImageBuild[];
     readonly looks: ReadonlyMap<string, ImageLook>;
   };
-  /** Images of which it matters whether they bring a health check: somebody waits for their services to be healthy. */
+  /** Images to inspect for a health check, because another service waits for their service to be healthy. */
   readonly checkedImages: readonly string[];
-  /** Paths and devices of a host that its services use: it can only be there. */
+  /** Host paths and devices that pin the project to one host. */
   readonly bound: readonly string[];
-  /** Directories among them that are not here. */
+  /** The directories in `bound` that do not exist on this host. */
   readonly missing: readonly string[];
-  /** Profiles of services that are left out. */
+  /** The profiles of services that are not enabled. */
   readonly idleProfiles: readonly string[];
-  /** Errors that somebody else finds in `text`, said of the file. */
+  /** Maps errors found later in the generated `text` back to the Compose file. */
   inFile(errors: readonly FileError[]): readonly FileError[];
 }
 
-/** `unset`: warnings about variables that have no value, which may be why a field is wrong. */
+/**
+ * The converted project, or its errors. `unset` lists warnings about unset variables, which may have caused the errors.
+ */
 type ComposeResult =
   | { readonly ok: ComposeProject }
   | { readonly errors: readonly FileError[]; readonly unset: readonly ComposeWarning[] };
@@ -171,7 +176,7 @@ export function readCompose(input: ComposeInput): ComposeResult {
   };
 }
 
-/** All faults: those of the result too, unless they come of one that is told already. */
+/** Adds the validation errors of the generated file, except those on a line that already has an error. */
 function withLater(errors: FileErrors, later: readonly FileError[]): readonly FileError[] {
   const told = errors.sorted();
   const isTold = ({ file, line }: FileError): boolean =>
@@ -185,7 +190,7 @@ function desiredFile(
   project: {
     readonly name: string;
     readonly named: readonly Named[];
-    /** False: nobody wants copies of its data. */
+    /** False if the project's data should not be replicated. */
     readonly copied: boolean;
     readonly replication: Readonly<Record<string, unknown>>;
   },
@@ -215,7 +220,7 @@ function readService(
   const fields = isService(entry, all, project.errors)
     ? fieldsOf(entry.value, path, project.errors, rules)
     : null;
-  // Others may name it, and are not to blame.
+  // Keep an empty placeholder so that services that refer to this one do not get errors too.
   if (fields === null) return [[project.services.get(entry.key) ?? entry.key, {}]];
   const service = new ServiceReading(project, entry, fields);
   if (service.node('image') === undefined && service.node('build') === undefined)
@@ -225,7 +230,7 @@ function readService(
   return copiesOf(service, desired);
 }
 
-/** A service with profiles is left out unless one of them is asked for. */
+/** Whether a service is enabled. A service with profiles is only enabled if one of them is selected. */
 function isActive(service: FileNode, asked: readonly string[]): boolean {
   const profiles = itemsOf(entryOf(service, 'profiles')?.value).map((node) => textOf(node) ?? '');
   return (
@@ -233,7 +238,7 @@ function isActive(service: FileNode, asked: readonly string[]): boolean {
   );
 }
 
-/** `x-trellis: { copies: 0 }`: the data is on one host alone. */
+/** Reads the storage settings in the top-level `x-trellis`. `copies: 0` keeps the data on a single host. */
 function storageSettings(
   entry: MapEntry | undefined,
   errors: FileErrors,
@@ -272,7 +277,7 @@ function namesIn(
   return names;
 }
 
-/** Two names of the file may be one in the cluster, also that of a further instance. */
+/** Reports Compose services that map to the same cluster name, including the generated names of extra replicas. */
 function checkTwins(
   services: readonly MapEntry[],
   copies: readonly (readonly Named[])[],

@@ -1,4 +1,4 @@
-/** Tools and state that the readers of a Compose file's fields share. */
+/** State and helpers shared by the readers of Compose fields. */
 import { flagOf } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
 import type { FileErrors, FileNode, MapEntry, Place } from '../file/file-tree.ts';
@@ -14,71 +14,74 @@ import { warnAt } from './warnings.ts';
 import type { ComposeWarning } from './warnings.ts';
 import { rewrittenType, valueText } from './yaml-values.ts';
 
-/** `image`: as its image says, which may be not at all. */
+/** The source of a service's health check. `image` means the image's check, which may not exist. */
 export type HealthCheck = 'own' | 'image' | 'none';
 
 export interface Project {
   readonly name: string;
-  /** Fields that a service may have. */
+  /** The valid field names of a service. */
   readonly fieldNames: readonly string[];
   readonly errors: FileErrors;
   readonly warnings: ComposeWarning[];
-  /** See `proxies/site-hints.ts`. */
+  /** Suggested commands for reverse proxy routes; see `proxies/site-hints.ts`. */
   readonly siteHints: ComposeWarning[];
-  /** Variables that are named without a default and have no value. */
+  /** Variables that are referenced without a default and are not set. */
   readonly unset: Set<string>;
-  /** Variables that containers are to get under their own names, and that have no value. */
+  /** Variables that should be passed through to containers but are not set. */
   readonly unpassed: Set<string>;
-  /** Values for names that are left without one at 'services.db', say: an included project has some of its own. */
+  /**
+   * Returns the variables that apply at a path such as 'services.db'. Services from an included project also see that
+   * project's variables.
+   */
   variablesAt(path: string): Variables;
   readonly files: ProjectFiles;
-  /** Name in the file to name in the cluster, of all services that are run. */
+  /** Maps the Compose name of each enabled service to its cluster name. */
   readonly services: ReadonlyMap<string, string>;
-  /** Of those that are not: profiles that nobody has asked for. */
+  /** The profiles of each service that is not enabled. */
   readonly idle: ReadonlyMap<string, readonly string[]>;
-  /** Of those that are run: there are to be none of them. */
+  /** Enabled services that are scaled to zero. */
   readonly off: ReadonlySet<string>;
-  /** Where the health check of each service that is run comes from. */
+  /** The source of each enabled service's health check. */
   readonly checks: ReadonlyMap<string, HealthCheck>;
-  /** Images of the services that are run. */
+  /** The image of each enabled service. */
   readonly images: ReadonlyMap<string, string>;
-  /** Does an image bring a health check? Without those that nobody has looked at. */
+  /** Whether each inspected image defines a health check. */
   readonly imageChecks: ReadonlyMap<string, boolean>;
-  /** Images of which it matters. */
+  /** Images that must be inspected for a health check. */
   readonly checkedImages: Set<string>;
-  /** Images to be made before the project is applied, as far as their services are read. */
+  /** The images to build before applying the project, collected as services are read. */
   readonly builds: SaidBuild[];
-  /** Images whose tags are looked up in another way than usual. */
+  /** Images with a non-default tag lookup policy. */
   readonly looks: Map<string, ImageLook>;
-  /** `container_name` to the service that has it. */
+  /** Maps each `container_name` to its service. */
   readonly containers: ReadonlyMap<string, string>;
-  /** Services in whose network, processes or memory others of them are. */
+  /** Services whose network, PID or IPC namespace is joined by another service. */
   readonly inhabited: ReadonlySet<string>;
-  /** Further names that others give a service by `links`. */
+  /** The aliases that each service gets from other services' `links`. */
   readonly links: ReadonlyMap<string, readonly string[]>;
   readonly volumes: ReadonlyMap<string, DeclaredVolume>;
   readonly pathScopes: PathScopes;
   readonly networks: ReadonlyMap<string, DeclaredNetwork>;
   readonly secrets: ReadonlyMap<string, DeclaredFile>;
   readonly configs: ReadonlyMap<string, DeclaredFile>;
-  /** Paths and devices that belong to one host, and so does the project. */
+  /** Host paths and devices that pin the project to one host. */
   readonly bound: Set<string>;
-  /** Directories among them that are not here, and that an engine would make. */
+  /** The directories in `bound` that do not exist on this host and that Docker would create. */
   readonly missing: Set<string>;
 }
 
-/** Fields of a service of the desired-state file. */
+/** The fields of a service in a desired-state file. */
 export type DesiredFields = Readonly<Record<string, unknown>>;
 export type Named = readonly [name: string, fields: DesiredFields];
 
 export class ServiceReading {
   readonly project: Project;
-  /** As it stands in the file. */
+  /** The service's key and position in the Compose file. */
   readonly entry: Pick<MapEntry, 'key' | 'at'>;
   readonly fields: ReadonlyMap<string, MapEntry>;
   readonly path: string;
 
-  /** `path`: of fields below those of the service. */
+  /** Pass `path` to read a nested section of the service, such as `build`. */
   constructor(
     project: Project,
     entry: Pick<MapEntry, 'key' | 'at'>,
@@ -91,12 +94,12 @@ export class ServiceReading {
     this.path = path;
   }
 
-  /** As the file writes it. */
+  /** The service's name in the Compose file. */
   get name(): string {
     return this.entry.key;
   }
 
-  /** Name in the cluster. */
+  /** The service's name in the cluster. */
   get service(): string {
     return this.project.services.get(this.name) ?? this.name;
   }
@@ -127,7 +130,7 @@ export class ServiceReading {
     warnAt(this.project.warnings, at, path, `${path} ${words}`);
   }
 
-  /** Where a field stands; the service, if it does not. */
+  /** Returns the source position of a field, or of the service if the field is not set. */
   at(field: string): Place {
     return this.fields.get(field)?.at ?? this.entry.at;
   }
@@ -136,7 +139,9 @@ export class ServiceReading {
     return this.project.variablesAt(`services.${this.name}`);
   }
 
-  /** Undefined: not there, empty as that of a variable may be, or reported. */
+  /**
+   * Reads a string field. Returns undefined if it is missing, invalid, or empty, as after expanding an unset variable.
+   */
   text(field: string): string | undefined {
     const node = this.node(field);
     if (node === undefined) return undefined;
@@ -150,7 +155,7 @@ export class ServiceReading {
     return flagOf(textOf(node) ?? '') ?? this.error(node, field, 'must be true or false');
   }
 
-  /** One text, or a list of them. */
+  /** Reads a field that is a string or a list of strings. */
   texts(field: string): string[] | undefined {
     const node = this.node(field);
     if (node === undefined) return undefined;
@@ -161,7 +166,7 @@ export class ServiceReading {
       : this.error(node, field, 'must be a text or a list of texts');
   }
 
-  /** A map, or a list of NAME=VALUE; null: a name without a value. */
+  /** Reads a field that is a map or a list of NAME=VALUE. A name without a value maps to null. */
   pairs(field: string): [string, string | null][] | undefined {
     const node = this.node(field);
     if (node === undefined) return undefined;
@@ -192,7 +197,7 @@ export class ServiceReading {
   }
 }
 
-/** An object to spread: nothing when there is no value. */
+/** Returns `{ [name]: value }` for spreading, or an empty object if the value is undefined. */
 export function given(name: string, value: unknown): DesiredFields {
   return value === undefined ? {} : { [name]: value };
 }

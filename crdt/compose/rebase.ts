@@ -1,10 +1,13 @@
-/** A Compose file that lies, or belongs, in another directory than the project: its relative paths, as they are from the project on. */
+/**
+ * Rewrites the relative paths of a Compose file from another directory so that they are relative to the project
+ * directory.
+ */
 import type { FileNode } from '../file/file-tree.ts';
 import { joined } from './paths.ts';
 
 type Change = (node: FileNode) => FileNode;
 
-/** `base`: the directory that its paths begin in; '' is that of the project. */
+/** Resolves a file's relative paths against `base`, where '' is the project directory. */
 export function rebased(tree: FileNode, base: string): FileNode {
   if (base === '') return tree;
   const path = text((value) => joined(base, value));
@@ -40,7 +43,7 @@ function text(change: (value: string) => string): Change {
   };
 }
 
-/** Every value of a map or a list; one that stands alone is the only one. */
+/** Applies a transformation to every value of a map or list, or to a single scalar. */
 function each(change: Change): Change {
   return (node) => {
     if (node.kind === 'list') return { ...node, items: node.items.map(change) };
@@ -50,7 +53,7 @@ function each(change: Change): Change {
   };
 }
 
-/** `short`: for the form that is one text. */
+/** Applies a transformation to each named field of a map. `short` handles the short string syntax. */
 function fields(changes: Readonly<Record<string, Change>>, short: Change = (node) => node): Change {
   return (node) => {
     if (node.kind !== 'map') return short(node);
@@ -62,12 +65,12 @@ function fields(changes: Readonly<Record<string, Change>>, short: Change = (node
   };
 }
 
-/** A repository, an image or another service. */
+/** Whether a build context is a repository, an image or another service instead of a local path. */
 function isElsewhere(context: string): boolean {
   return /^([a-z+-]+:|git@|github\.com\/)/.test(context);
 }
 
-/** `NAME=./directory` in the form of a list. */
+/** Rewrites an additional build context, including the list form `NAME=./directory`. */
 function contextIn(context: Change): Change {
   return (node) => {
     const [, name, value] = node.kind === 'scalar' ? (/^(\w+=)(.*)$/s.exec(node.text) ?? []) : [];
@@ -77,7 +80,7 @@ function contextIn(context: Change): Change {
   };
 }
 
-/** Left out, it is the directory of the file. */
+/** Adds the default build context, which is the directory of the Compose file. */
 function withContext(build: FileNode): FileNode {
   if (build.kind !== 'map' || build.entries.some(({ key }) => key === 'context')) return build;
   const { line, column, file } = build;
@@ -86,7 +89,7 @@ function withContext(build: FileNode): FileNode {
   return { ...build, entries: [...build.entries, { key: 'context', at, value }] };
 }
 
-/** `seccomp=./profile.json` names a file. */
+/** Rewrites the file path in a `seccomp=./profile.json` option. */
 function profileIn(path: Change): Change {
   return (node) => {
     const [, option, value] =

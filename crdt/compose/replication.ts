@@ -1,4 +1,7 @@
-/** The replication settings of a project's storage, which a Compose file has in its top-level `x-trellis`. */
+/**
+ * Reads and exports the replication settings of a project's storage, which are in the top-level `x-trellis` of a
+ * Compose file.
+ */
 import { FieldReader } from '../file/field-reader.ts';
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
 import type { Form } from '../kinds/field.ts';
@@ -6,7 +9,7 @@ import { storageKind } from '../kinds/storage.ts';
 import type { Storage } from '../objects.ts';
 import { ours } from './one-file.ts';
 
-/** Fields of a storage by their names in a file. */
+/** Maps keys in the file to storage fields. */
 const fields = {
   replication: 'replication',
   interval: 'intervalMs',
@@ -16,7 +19,7 @@ const fields = {
 
 export const replicationKeys = Object.keys(fields);
 
-/** As a desired-state file has them. */
+/** Reads the replication settings and returns them in desired-state file format. */
 export function readReplication(
   entries: ReadonlyMap<string, MapEntry>,
   errors: FileErrors,

@@ -1,6 +1,7 @@
 /**
- * `restart`, and `deploy.restart_policy` where that is not said. Left out, a program is done when it ends well, and is started again
- * after an error, a reboot or a failover: some are jobs, and most only forgot to say.
+ * Reads `restart`, falling back to `deploy.restart_policy`. Without either, a process that exits successfully is
+ * considered done, and it is restarted after an error, a reboot or a failover. This suits both one-off jobs and
+ * services whose author forgot to set a policy.
  */
 import { fieldsOf } from '../file/file-tree.ts';
 import { entryOf, textIn } from './nodes.ts';
@@ -25,7 +26,7 @@ export function restartOf(service: ServiceReading): DesiredFields {
   return {};
 }
 
-/** In the words of `restart`; '': it says nothing. */
+/** Converts `deploy.restart_policy` to the equivalent `restart` value, or '' if it is not set. */
 function policyOf(service: ServiceReading): string {
   const policy = entryOf(service.node('deploy'), 'restart_policy')?.value;
   if (policy === undefined) return '';

@@ -1,13 +1,14 @@
-/** Modes of files, which people write in octal and some tools write back in decimal. */
+/** Parses file modes, which users write in octal and some tools rewrite in decimal. */
 
-/** '0440' for 0440, 440 and 288, which are all the same. */
+/** Formats a file mode in octal: 0440, 440 and 288 all become '0440'. */
 export function modeText(written: string): string {
   return `0${modeOf(written)?.toString(8) ?? written}`;
 }
 
 /**
- * Null: it is none. A number that makes sense in octal is meant so, since YAML 1.2 has no other way to write one; 288 and 420, which tools
- * make of 0440 and 0644, do not.
+ * Parses a file mode, or returns null if it is invalid. A number that is a plausible octal mode is read as octal,
+ * because YAML 1.2 does not treat a leading zero as octal. Others, such as 288 and 420, which tools write for 0440 and
+ * 0644, are read as decimal.
  */
 export function modeOf(written: string): number | null {
   const digits = written.replace(/^0o?(?=.)/, '');
@@ -19,7 +20,7 @@ export function modeOf(written: string): number | null {
   return isOctal ? octal : decimal <= 0o7777 ? decimal : null;
 }
 
-/** Everybody who may do something with the file may read it, its owner first. */
+/** Whether a mode is plausible: the owner can read, and so can anyone else who has any permission. */
 function isSensible(mode: number): boolean {
   const [owner = 0, group = 0, others = 0] = [6, 3, 0].map((shift) => (mode >> shift) & 7);
   const mayRead = (rights: number): boolean => rights === 0 || (rights & 4) !== 0;

@@ -1,6 +1,6 @@
 const sizePattern = /^((?:\d+(?:\.\d*)?|\.\d+)(?:e\d+)?)\s*([kmgtp]?)i?b?$/i;
 
-/** A size as Docker reads it: '64m' is 64 × 2²⁰ bytes, and fractions of a byte are dropped. */
+/** Parses a size as Docker does: '64m' is 64 × 2²⁰ bytes, and fractions of a byte are dropped. */
 export function sizeText(text: string): number | null {
   const [, amount, unit = ''] = sizePattern.exec(text.trim()) ?? [];
   const power = unit === '' ? 0 : 'kmgtp'.indexOf(unit.toLowerCase()) + 1;

@@ -1,6 +1,6 @@
 /**
- * `{{.Node.Hostname}}`, `{{.Task.Slot}}` and their like, which Docker Swarm alone fills in, and only in some fields. Elsewhere, and with
- * other names, such as `{{.Names}}`, they are for the program that gets them.
+ * Warns about templates such as `{{.Node.Hostname}}` and `{{.Task.Slot}}`, which only Docker Swarm expands, and only in
+ * some fields. Templates in other fields or with other names, such as `{{.Names}}`, are meant for the application.
  */
 import type { FileNode } from '../file/file-tree.ts';
 import type { EnvLine } from './env-text.ts';
@@ -10,12 +10,12 @@ import type { ComposeWarning } from './warnings.ts';
 
 const template = /\{\{[^{}]*\.(?:Node|Service|Task)\.[A-Z][^{}]*\}\}/;
 
-/** Null: there is none. */
+/** Returns the first Docker Swarm template in a string, or null. */
 export function swarmTemplate(text: string): string | null {
   return template.exec(text)?.[0] ?? null;
 }
 
-/** `hostname` has words of its own, since no host name can have braces. */
+/** The fields to check for templates. `hostname` has a separate warning, because a host name cannot contain braces. */
 const filled = ['environment', 'volumes'] as const;
 
 export function warnOfTemplates(service: ServiceReading): void {
@@ -35,7 +35,7 @@ export function warnOfTemplates(service: ServiceReading): void {
   }
 }
 
-/** The same of the lines of an `env_file`. */
+/** Returns warnings for Docker Swarm templates in an `env_file`. */
 export function templatesIn(lines: readonly EnvLine[], file: string): ComposeWarning[] {
   return lines.flatMap(({ name, value, line }) => {
     const found = swarmTemplate(value ?? '');

@@ -1,4 +1,4 @@
-/** Routes in the labels of caddy-docker-proxy. */
+/** Extracts routes from caddy-docker-proxy labels. */
 import { itemsIn } from './route.ts';
 import type { Route, Settings } from './route.ts';
 

@@ -1,4 +1,4 @@
-/** Routes in the environment variables that nginx-proxy reads. */
+/** Extracts routes from the environment variables of nginx-proxy. */
 import { itemsIn } from './route.ts';
 import type { Route, Settings } from './route.ts';
 

@@ -1,12 +1,12 @@
-/** A route that a Compose file declares for another reverse proxy, in the terms of `trellis site add`. */
+/** A route that a Compose file declares for another reverse proxy, expressed as options of `trellis site add`. */
 export interface Route {
-  /** `DOMAIN` or `DOMAIN/path`, as the file has it. */
+  /** `DOMAIN` or `DOMAIN/path`, as written in the file. */
   readonly site: string;
-  /** Inside the container. Undefined: the proxy detects it. */
+  /** The container port, or undefined if the proxy detects it automatically. */
   readonly port: string | undefined;
   readonly isPlainHttp: boolean;
   readonly allow?: readonly string[];
-  /** Spoken by the service. Undefined: HTTP. */
+  /** The protocol that the service speaks. Defaults to HTTP. */
   readonly protocol?: string | undefined;
   readonly isPrefixStripped?: boolean;
   /** Settings of the route that the suggested command does not reproduce. */
@@ -16,7 +16,7 @@ export interface Route {
 /** The labels or the environment variables of a service. */
 export type Settings = ReadonlyMap<string, string>;
 
-/** The items of a list that is separated by commas or spaces. */
+/** Splits a list at commas and spaces. */
 export function itemsIn(text: string | undefined): string[] {
   return (text ?? '').split(/[\s,]+/).filter((item) => item !== '');
 }

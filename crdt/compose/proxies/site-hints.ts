@@ -1,4 +1,7 @@
-/** Trellis does not route by the settings of other reverse proxies. These hints give the commands that create the same sites. */
+/**
+ * Trellis ignores the routing configuration of other reverse proxies. This module suggests the commands that create
+ * equivalent sites.
+ */
 import { readSiteName } from '../../sites/site-name.ts';
 import type { DesiredFields, ServiceReading } from '../reading.ts';
 import { warnAt } from '../warnings.ts';
@@ -11,10 +14,10 @@ import { nginxProxyRoutes } from './nginx-proxy.ts';
 import type { Route } from './route.ts';
 import { traefikRoutes } from './traefik.ts';
 
-/** `path` is the name of the site, or empty if the route has no equivalent. */
+/** A suggested `trellis site add` command. `path` is the site name, or empty if the route has no equivalent. */
 export type SiteHint = ComposeWarning;
 
-/** `fields`: the service as desired state. */
+/** Adds a hint for each reverse proxy route of a service. `fields` is the service in desired-state format. */
 export function addSiteHints(service: ServiceReading, fields: DesiredFields): void {
   const { labels = {}, env = {} } = fields as Record<string, Record<string, string> | undefined>;
   const ofSwarm = labelsIn(entryOf(service.node('deploy'), 'labels')?.value);
@@ -42,7 +45,7 @@ export function addSiteHints(service: ServiceReading, fields: DesiredFields): vo
   }
 }
 
-/** A site often has one route for HTTPS and one that only redirects to it. */
+/** Groups routes by site, preferring HTTPS. A site often has a second route that only redirects to HTTPS. */
 function bySite(routes: readonly Route[]): ReadonlyMap<string, Route> {
   const found = new Map<string, Route>();
   for (const route of routes) {

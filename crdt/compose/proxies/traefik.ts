@@ -1,4 +1,4 @@
-/** Routes in the Docker labels of Traefik 1, 2 and 3. */
+/** Extracts routes from the Docker labels of Traefik 1, 2 and 3. */
 import { itemsIn } from './route.ts';
 import type { Route, Settings } from './route.ts';
 
@@ -18,7 +18,7 @@ const unknownRoute = { port: undefined, isPlainHttp: false, untranslated: [] } a
 
 function httpRoutes(labels: Settings, router: string, rule: string): Route[] {
   const service = labels.get(`${router}.service`)?.toLowerCase();
-  // Traefik's own dashboard.
+  // Skip Traefik's own dashboard.
   if (service?.endsWith('@internal') === true) return [];
   const backend = (setting: string): string | undefined =>
     [...labels].find(([name]) => {
@@ -58,14 +58,17 @@ function middlewaresOf(
       isPrefixStripped = true;
     else if (labels.has(`${own}.basicauth.users`))
       untranslated.push(`middleware ${name} (use --basic-auth)`);
-    // Every site with a certificate redirects to HTTPS.
+    // An HTTPS redirect needs no translation, because every site with a certificate already redirects.
     else if (labels.get(`${own}.redirectscheme.scheme`) !== 'https')
       untranslated.push(`middleware ${name}`);
   }
   return { allow, isPrefixStripped, untranslated };
 }
 
-/** Sites for a rule of `Host` and `PathPrefix` matchers. Any other rule is returned whole, and is no valid site name. */
+/**
+ * Converts a rule of `Host` and `PathPrefix` matchers to site names. Any other rule is returned as text that is not a
+ * valid site name.
+ */
 function sitesOf(rule: string): string[] {
   const matchers = [...rule.matchAll(/(!?\w+)\(([^()]*)\)/g)];
   const valuesOf = (matcher: string, text: string): string[] =>
@@ -95,7 +98,7 @@ function alternativesOf(rule: string): string[] {
   return parts;
 }
 
-/** Traefik 1: `Host:a.example.com,b.example.com;PathPrefix:/api`. */
+/** Parses a Traefik 1 rule such as `Host:a.example.com,b.example.com;PathPrefix:/api`. */
 function frontendRoutes(labels: Settings, prefix: string, rule: string): Route[] {
   const matchers = new Map(
     rule.split(';').map((part) => [part.split(':')[0]?.trim(), itemsIn(part.split(':')[1])]),
