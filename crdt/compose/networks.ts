@@ -30,7 +30,7 @@ export function networksOf(service: ServiceReading): DesiredFields {
   if (!['bridge', 'default'].includes(mode)) {
     const networks = service.node('networks');
     if (networks !== undefined)
-      service.error(networks, 'networks', `and network_mode (${mode}) exclude each other`);
+      service.error(networks, 'networks', `and network_mode (${mode}) are mutually exclusive`);
     return given('hostname', hostname);
   }
   const container = service.text('container_name');
@@ -38,7 +38,7 @@ export function networksOf(service: ServiceReading): DesiredFields {
     service.error(
       service.at('container_name'),
       'container_name',
-      'must be a name of at most 63 letters, digits, dashes and dots: others find the service by it',
+      'must be a name of at most 63 letters, digits, dashes and dots: other services use it as a DNS name',
     );
   // Invalid names are skipped here and reported on the field that defines them.
   const own = [container, name, whole].filter((one) => one !== undefined && isHostName(one));
@@ -46,7 +46,7 @@ export function networksOf(service: ServiceReading): DesiredFields {
     service.warn(
       service.at('networks'),
       'networks',
-      'cannot resolve the name of the service, which is too long for DNS; add a shorter alias',
+      'cannot resolve the service name because it is too long for DNS; add a shorter alias',
     );
   const names = [...[service.name].filter(isHostName), ...own, ...(links.get(service.name) ?? [])];
   const all = joined(service);
@@ -78,7 +78,7 @@ function hostNameOf(service: ServiceReading): string | undefined {
   const name = service.text('hostname');
   const template = swarmTemplate(name ?? '');
   if (template === null) return name;
-  const words = `is not used: only Docker Swarm fills ${template} in`;
+  const words = `is ignored: only Docker Swarm expands ${template}`;
   service.warn(service.at('hostname'), 'hostname', words);
   return undefined;
 }
@@ -95,7 +95,9 @@ function wholeName(service: ServiceReading, name: string | undefined): string | 
     service.warn(
       service.at('domainname'),
       'domainname',
-      whole === '' ? 'is not used without `hostname`' : 'is not used: the whole name is too long',
+      whole === ''
+        ? 'is ignored without `hostname`'
+        : 'is ignored: the fully qualified name is too long',
     );
   return undefined;
 }
@@ -111,7 +113,7 @@ function joined(service: ServiceReading): readonly Joined[] {
       service.error(
         at,
         'networks',
-        `names ${name}, which is not declared under \`networks\` at the top`,
+        `refers to ${name}, which is not declared in the top-level \`networks\` section`,
       );
   };
   if (node === undefined || isNothing(node)) add(service.at('image'), defaultNetwork);
@@ -125,7 +127,7 @@ function joined(service: ServiceReading): readonly Joined[] {
           service.warn(
             fields.get(field)?.at ?? at,
             join(join('networks', key), field),
-            'is not used: the engine chooses it',
+            'is ignored: Docker assigns this value',
           );
       const address = fields?.get('ipv4_address')?.value;
       const aliases = itemsOf(fields?.get('aliases')?.value).flatMap((item) => textOf(item) ?? []);

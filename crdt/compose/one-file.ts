@@ -68,7 +68,7 @@ export function withVariables(tree: FileNode, loading: Loading): FileNode {
     const text = replaceVariables(node.value, variables, {
       unset: (name) => {
         unset.add(name);
-        const message = `${unsetWords(name)}; write $$ if a $ is meant`;
+        const message = `${unsetWords(name)}; write $$ for a literal $`;
         const { line, file } = node;
         const warning = `${file}:${line} ${name}`;
         if (expansion.warned.has(warning)) return;
@@ -82,7 +82,7 @@ export function withVariables(tree: FileNode, loading: Loading): FileNode {
       errors.add(
         node,
         '',
-        `the variables of this project expand to more than ${textBytesMax >> 20} MiB; put such data into a file`,
+        `the variables of this project expand to more than ${textBytesMax >> 20} MiB; move the data to a file`,
       );
     return { ...node, value: text, text, isPlain: false };
   };

@@ -23,13 +23,15 @@ export function orderOf(service: ServiceReading): DesiredFields {
     // Services scaled to zero are never waited for.
     if (off.has(name)) continue;
     if (target !== undefined) waitFor[target] = condition;
-    else if (!isRequired) service.warn(at, 'depends_on', `names ${name}, which is not run`);
-    else if (profiles === undefined) service.error(at, 'depends_on', `there is no service ${name}`);
+    else if (!isRequired)
+      service.warn(at, 'depends_on', `refers to ${name}, which will not be started`);
+    else if (profiles === undefined)
+      service.error(at, 'depends_on', `refers to unknown service ${name}`);
     else
       service.error(
         at,
         'depends_on',
-        `names ${name}, which is left out without \`--profile ${profiles[0]}\``,
+        `refers to ${name}, which is only enabled with \`--profile ${profiles[0]}\``,
       );
   }
   return Object.keys(waitFor).length === 0 ? {} : { waitFor };
@@ -47,11 +49,11 @@ function warnOfNoCheck(service: ServiceReading, name: string, at: Dependency['at
   if (image !== '') checkedImages.add(image);
   const isChecked = image === '' ? false : imageChecks.get(image);
   if (isChecked === true) return;
-  const unless = isChecked === undefined ? ', unless its image has one' : '';
+  const unless = isChecked === undefined ? ' (unless its image defines one)' : '';
   service.warn(
     at,
     'depends_on',
-    `waits for ${name} to be healthy, which has no health check${unless}: it counts as healthy as soon as it runs`,
+    `waits for ${name} to be healthy, but that service has no health check${unless}: it counts as healthy as soon as it is running`,
   );
 }
 
@@ -73,7 +75,11 @@ function linked(service: ServiceReading): Dependency[] {
     const [name = '', alias = name] = text.split(':');
     const names = service.project.links.get(name) ?? [];
     if (alias !== name && !names.includes(alias))
-      service.error(node, 'links', `${alias} for ${name}: another service has that name`);
+      service.error(
+        node,
+        'links',
+        `cannot use alias ${alias} for ${name}: another service already has that name`,
+      );
     return [{ name, at: node, condition: 'started', isRequired: true }];
   });
 }
@@ -95,14 +101,18 @@ function dependencies(service: ServiceReading, node: FileNode): Dependency[] {
       return found === undefined ? undefined : textOf(found);
     };
     if (of('restart') === 'true')
-      service.warn(at, join('depends_on', key), `does not restart it when ${key} is restarted`);
+      service.warn(
+        at,
+        join('depends_on', key),
+        `does not restart this service when ${key} is restarted`,
+      );
     const word = of('condition') ?? 'service_started';
     const condition = Object.hasOwn(conditions, word) ? conditions[word] : undefined;
     if (condition === undefined)
       service.error(
         value,
         join('depends_on', key),
-        `condition must be ${Object.keys(conditions).join(', ')}`,
+        `condition must be one of ${Object.keys(conditions).join(', ')}`,
       );
     return {
       name: key,

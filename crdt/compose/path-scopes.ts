@@ -14,7 +14,7 @@ export function readPathScopes(top: MapEntry | undefined, errors: FileErrors): P
   const entry = entryOf(top?.value, 'paths');
   if (entry === undefined) return scopes;
   const path = join(ours, 'paths');
-  const rule = `${path} must map absolute paths of the host to shared or local, such as { /mnt/backups: shared }`;
+  const rule = `${path} must map absolute host paths to shared or local, such as { /mnt/backups: shared }`;
   if (entry.value.kind !== 'map') errors.add(entry.at, path, rule);
   else
     for (const { key, at, value } of entry.value.entries) {

@@ -52,23 +52,23 @@ const origins: Readonly<Record<string, readonly string[]>> = {
   workingDir: ['working_dir'],
 };
 
-const intoFile = 'move the data to a file, and mount it with `configs` or `volumes`';
+const intoFile = 'move the data to a file and mount it with `configs` or `volumes`';
 
 /** Suggestions for a value that exceeds a limit, by Compose field. */
 const alternatives: Readonly<Record<string, string>> = {
-  command: 'move it to a script, and mount that with `configs` or `volumes`',
+  command: 'move it to a script and mount the script with `configs` or `volumes`',
   configs: 'mount one directory that contains the files',
   deploy: 'use a value within the limit, or remove the setting',
-  entrypoint: 'move it to a script, and mount that with `configs` or `volumes`',
+  entrypoint: 'move it to a script and mount the script with `configs` or `volumes`',
   env_file: intoFile,
   environment: intoFile,
-  extra_hosts: 'serve the names from a DNS server, and name it under `dns`',
+  extra_hosts: 'serve the names from a DNS server and list it under `dns`',
   healthcheck: 'use a value within the limit, or `disable: true`',
   label_file: intoFile,
   labels: intoFile,
   logging: 'keep fewer files with a larger max-size',
   secrets: 'mount one directory that contains the files',
-  security_opt: "shorten the profile, or set it as the engine's `seccomp-profile` in daemon.json",
+  security_opt: "shorten the profile, or set it as `seccomp-profile` in Docker's daemon.json",
   stop_grace_period: 'use 1h, and run longer work as a job',
   volumes: 'mount a common parent directory',
 };

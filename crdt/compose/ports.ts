@@ -22,7 +22,7 @@ interface Published {
 
 const portMax = 65_535;
 const expandedMax = 16 * portsMax;
-const portWords = `ports are numbers from 1 to ${portMax}, and ranges such as 8000-8010`;
+const portWords = `use a number from 1 to ${portMax} or a range such as 8000-8010`;
 
 export function portsOf(service: ServiceReading): DesiredFields {
   const ports = service.node('ports');
@@ -46,7 +46,7 @@ export function portsOf(service: ServiceReading): DesiredFields {
     const todo =
       field === 'ports'
         ? 'use a smaller range, or `network_mode: host` without `ports`'
-        : 'remove the range: services of one project reach each other on every port';
+        : 'remove the range: services in the same project can reach each other on any port';
     const words = `has more than ${portsMax} ports, the limit for one service; ${todo}`;
     return service.error(service.at(field), field, words) ?? {};
   }
@@ -77,7 +77,7 @@ function ofHost(service: ServiceReading, ports: readonly Published[]): DesiredFi
       service.warn(
         service.at('ports'),
         'ports',
-        `port ${host} is not opened: in the network of its host the program has port ${container} itself`,
+        `does not publish port ${host}: with host networking the process listens directly on port ${container}`,
       );
   const plain = distinct(ports.map((port) => ({ ...port, host: null })));
   return named(plain).map((port) => ({ ...port, host: port['container'] }));
@@ -113,7 +113,11 @@ function shortPort(service: ServiceReading, node: FileNode): Published[] {
   const text = (textOf(node) ?? '').trim().toLowerCase();
   const match = /^(?:(?:(.*):)?([\d-]*):)?(\d+(?:-\d+)?)(?:\/(tcp|udp|sctp))?$/.exec(text);
   if (match === null) {
-    service.error(node, 'ports', `${JSON.stringify(text)} is not [ADDRESS:][HOST:]CONTAINER`);
+    service.error(
+      node,
+      'ports',
+      `entry ${JSON.stringify(text)} does not match [ADDRESS:][HOST:]CONTAINER`,
+    );
     return [];
   }
   const [, address = '', written = '', inside = '', protocol = 'tcp'] = match;
@@ -121,7 +125,11 @@ function shortPort(service: ServiceReading, node: FileNode): Published[] {
   const reach = reachOf(service, node, address);
   const wrong = [outside, inside].find((one) => one !== '' && range(one).length === 0);
   if (wrong !== undefined) {
-    service.error(node, 'ports', `${JSON.stringify(text)}: ${wrong} is no port: ${portWords}`);
+    service.error(
+      node,
+      'ports',
+      `${JSON.stringify(text)}: ${wrong} is not a valid port: ${portWords}`,
+    );
     return [];
   }
   const containers = range(inside);
@@ -153,10 +161,10 @@ function longPort(service: ServiceReading, node: FileNode): Published[] {
   const protocol = of('protocol').toLowerCase() || 'tcp';
   const [host = null] = published === '' ? [] : range(published);
   if (published !== '' && host === null) {
-    service.error(node, 'ports', `${JSON.stringify(published)} is no port: ${portWords}`);
+    service.error(node, 'ports', `${JSON.stringify(published)} is not a valid port: ${portWords}`);
     return [];
   }
-  if (container === 0) service.error(node, 'ports', 'needs `target`, the port inside');
+  if (container === 0) service.error(node, 'ports', 'requires `target`, the container port');
   if (reach === null || container === 0) return [];
   if (!isAnswered(service, node, { reach, protocol })) return [];
   const isHostOnly = reach === 'cluster' && of('mode') === 'host';
@@ -173,7 +181,7 @@ function exposedPort(service: ServiceReading, text: string): Published[] {
     /^(\d+(?:-\d+)?)(?:\/(tcp|udp))?$/.exec(text.toLowerCase()) ?? [];
   const at = service.fields.get('expose')?.at ?? { line: 1, column: 1 };
   if (inside === undefined || range(inside).length === 0) {
-    service.error(at, 'expose', `${JSON.stringify(text)} is no port: ${portWords}`);
+    service.error(at, 'expose', `${JSON.stringify(text)} is not a valid port: ${portWords}`);
     return [];
   }
   return range(inside).map((container) => ({ container, host: null, protocol, reach: 'host' }));
@@ -190,14 +198,18 @@ function reachOf(
 ): Published['reach'] | null {
   if (['', '0.0.0.0', '[::]', '::'].includes(address)) return 'cluster';
   if (address.startsWith('127.') && address !== '127.0.0.1')
-    service.warn(node, 'ports', `${address} is not used: the port is opened at 127.0.0.1`);
+    service.warn(
+      node,
+      'ports',
+      `address ${address} is ignored: the port is published on 127.0.0.1`,
+    );
   if (/^127\.|^localhost$|^(\[::1\]|::1)$/.test(address)) return 'loopback';
   const found = readHostAddress(address);
   if (found === null)
     service.error(
       node,
       'ports',
-      `${JSON.stringify(address)} is no address of a host, such as 192.168.1.5`,
+      `${JSON.stringify(address)} is not a host IP address such as 192.168.1.5`,
     );
   return found;
 }
@@ -213,8 +225,8 @@ function isAnswered(
   service.unsupported(
     node,
     'ports',
-    `udp at ${reach}, an address of IPv6`,
-    'name an address of IPv4, or leave the address out, and every host answers',
+    `udp on the IPv6 address ${reach}`,
+    'use an IPv4 address, or omit the address to publish the port on every host',
   );
   return false;
 }
@@ -227,7 +239,11 @@ function isEven(
   const { text, containers, hosts } = ports;
   const isGood = hosts === null || hosts.length === containers.length;
   if (!isGood)
-    service.error(node, 'ports', `${JSON.stringify(text)}: both ranges must be equally long`);
+    service.error(
+      node,
+      'ports',
+      `${JSON.stringify(text)}: the host and container port ranges must be the same size`,
+    );
   return isGood;
 }
 

@@ -67,9 +67,9 @@ function gpusOf(service: ServiceReading): string | undefined {
   const { node, field } = wanted;
   const path = field === 'gpus' ? 'gpus' : 'deploy.resources.reservations.devices';
   const kinds = itemsOf(entryOf(node, 'capabilities')?.value).flatMap((kind) => textOf(kind) ?? []);
-  if (others.length > 0) service.warn(node, path, 'has several entries: the first one is used');
+  if (others.length > 0) service.warn(node, path, 'has several entries: only the first is used');
   if (field === 'deploy' && !kinds.some((kind) => ['gpu', 'nvidia', 'compute'].includes(kind))) {
-    service.unsupported(node, path, kinds.join(', '), 'name the device under `devices`');
+    service.unsupported(node, path, kinds.join(', '), 'list the device under `devices`');
     return undefined;
   }
   return countOf(service, node);
@@ -96,7 +96,8 @@ function securityOf(service: ServiceReading): DesiredFields {
     const [, file] = /^seccomp=((?:\.{0,2}\/).*|.*\.json)$/.exec(option) ?? [];
     if (file === undefined || node === undefined) return [option];
     const profile = profileIn(service.project.files.text(file));
-    if (profile === null) service.error(node, 'security_opt', `${file}: no such file, or no JSON`);
+    if (profile === null)
+      service.error(node, 'security_opt', `${file}: no such file, or not valid JSON`);
     return profile === null ? [] : [`seccomp=${profile}`];
   });
   return {

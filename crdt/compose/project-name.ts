@@ -62,7 +62,7 @@ export function projectName(
     const words = labelPattern.test(name)
       ? `has more than ${charsMax} characters; choose a shorter one with --project NAME`
       : labelWords;
-    errors.add(at, 'name', `the project's name ${JSON.stringify(said)} ${words}`);
+    errors.add(at, 'name', `the project name ${JSON.stringify(said)} ${words}`);
     // Continue with a valid name so that the services do not each get an error for the project name.
     return plainName(said) || 'project';
   }
@@ -71,8 +71,8 @@ export function projectName(
   const why =
     from.directory === ''
       ? 'the project has no name'
-      : `the project would be called like its directory ${JSON.stringify(from.directory)}, which has none of the letters a to z and no digit`;
-  const todo = 'choose a name with --project NAME, or for good with `name: NAME` in the file';
+      : `cannot derive a project name from the directory ${JSON.stringify(from.directory)}, which contains no letters a to z and no digits`;
+  const todo = 'choose a name with --project NAME, or set `name: NAME` in the file';
   errors.add({ line: 0, column: 0 }, 'name', `${why}; ${todo}`);
   return 'project';
 }

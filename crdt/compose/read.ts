@@ -133,7 +133,7 @@ export function readCompose(input: ComposeInput): ComposeResult {
   if (top === null) return refused();
   const all = top.get('services')?.value;
   if (all?.kind !== 'map') {
-    errors.add(all ?? tree, 'services', '`services` must be a map of names');
+    errors.add(all ?? tree, 'services', '`services` must be a map of service names to definitions');
     return refused();
   }
   const active = all.entries.filter(({ value }) => isActive(value, input.profiles));
@@ -252,7 +252,7 @@ function storageSettings(
     errors.add(
       entry.at,
       ours,
-      `${ours}.copies can only be 0: left out, every host of the role has a copy`,
+      `${ours}.copies can only be 0: omit it to replicate the data to every host of the role`,
     );
   return { copied: copies !== '0', replication: readReplication(fields ?? new Map(), errors) };
 }
@@ -270,7 +270,7 @@ function namesIn(
       errors.add(
         at,
         path,
-        `${path}: ${name} is no name for a service; rename it with letters, digits and dashes, ending in a letter or digit`,
+        `${path}: ${name} is not a valid service name; use letters, digits and dashes, and end with a letter or digit`,
       );
     names.set(key, name);
   }
@@ -292,7 +292,7 @@ function checkTwins(
         errors.add(
           at,
           path,
-          `${path}: ${other} and ${key} are both ${name} on the cluster; rename one`,
+          `${path}: ${other} and ${key} would both be named ${name} in the cluster; rename one of them`,
         );
       owners.set(name, key);
     }

@@ -145,7 +145,7 @@ export class ServiceReading {
   text(field: string): string | undefined {
     const node = this.node(field);
     if (node === undefined) return undefined;
-    if (node.kind !== 'scalar') return this.error(node, field, 'must be a text');
+    if (node.kind !== 'scalar') return this.error(node, field, 'must be a string');
     return node.text === '' ? undefined : node.text;
   }
 
@@ -163,7 +163,7 @@ export class ServiceReading {
     const found = items.flatMap((item) => textOf(item) ?? []);
     return found.length === items.length
       ? found
-      : this.error(node, field, 'must be a text or a list of texts');
+      : this.error(node, field, 'must be a string or a list of strings');
   }
 
   /** Reads a field that is a map or a list of NAME=VALUE. A name without a value maps to null. */
@@ -174,26 +174,28 @@ export class ServiceReading {
       return node.entries.flatMap(({ key, value }): [string, string | null][] => {
         if (value.kind === 'scalar') {
           const type = rewrittenType(value);
-          const words = `is passed on as written, but Docker Compose would reformat it as a ${type}; put the value in quotes`;
+          const words = `is passed through as written, but Docker Compose would reformat it as a ${type}; put the value in quotes`;
           if (type !== null) this.warn(value, join(field, key), words);
           return [[key, value.value === null ? null : valueText(value)]];
         }
         const isField = this.project.fieldNames.includes(key);
-        const hint = isField ? `; if it is \`${key}\` of the service, indent it less` : '';
-        this.error(value, join(field, key), `must be a text${hint}`);
+        const hint = isField
+          ? `; if you meant the service's \`${key}\` field, reduce its indentation`
+          : '';
+        this.error(value, join(field, key), `must be a string${hint}`);
         return [];
       });
     if (node.kind === 'list')
       return node.items.flatMap((item): [string, string | null][] => {
         const text = textOf(item);
         if (text === undefined) {
-          this.error(item, field, 'must hold texts such as NAME=VALUE');
+          this.error(item, field, 'must contain strings such as NAME=VALUE');
           return [];
         }
         const equals = text.indexOf('=');
         return equals < 0 ? [[text, null]] : [[text.slice(0, equals), text.slice(equals + 1)]];
       });
-    return this.error(node, field, 'must be a map, or a list of NAME=VALUE');
+    return this.error(node, field, 'must be a map or a list of NAME=VALUE strings');
   }
 }
 

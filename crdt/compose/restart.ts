@@ -16,7 +16,7 @@ export function restartOf(service: ServiceReading): DesiredFields {
   if (['always', 'unless-stopped'].includes(text)) return {};
   if (text === '' || text === 'on-failure' || times === '0') return { restart: 'on-error' };
   if (Number(times) > timesMax) {
-    const words = `allows at most ${timesMax} retries; write on-failure without a number for no limit`;
+    const words = `allows at most ${timesMax} retries; use on-failure without a number for unlimited retries`;
     return service.error(service.at('restart'), 'restart', words) ?? {};
   }
   if (times !== undefined) return { restart: `on-error:${times}` };

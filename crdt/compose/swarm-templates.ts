@@ -46,5 +46,5 @@ export function templatesIn(lines: readonly EnvLine[], file: string): ComposeWar
 }
 
 function wordsOf(found: string): string {
-  return `${found} stays as it is: only Docker Swarm fills it in`;
+  return `${found} stays as it is: only Docker Swarm expands this template`;
 }
