@@ -1,6 +1,6 @@
 /**
- * `secrets` and `configs`: files that services have inside, made of a file beside the Compose file, of a variable or of a text. They travel
- * packed and are named by their hash, so that nothing of them stands in what is stored or said.
+ * Reads the top-level `secrets` and `configs`, whose contents come from a local file, a variable or inline text. They
+ * are packed and referenced by hash, so their contents never appear in the desired state or in output.
  */
 import { join } from '../file/file-tree.ts';
 import type { FileErrors, MapEntry, Place } from '../file/file-tree.ts';
@@ -13,11 +13,11 @@ export interface DeclaredFile {
   readonly from:
     | { readonly path: string }
     | { readonly text: string }
-    /** Why it cannot be had. */
+    /** The reason why the contents are unavailable. */
     | { readonly fault: string; readonly todo?: string };
 }
 
-/** Of Docker Swarm, which makes the content with them. */
+/** Fields that only Docker Swarm uses to produce the contents. */
 const ofSwarm = ['driver', 'driver_opts', 'template_driver'] as const;
 
 const known = ['file', 'environment', 'content', 'external', 'name', 'labels', ...ofSwarm] as const;

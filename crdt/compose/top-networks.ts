@@ -1,6 +1,7 @@
 /**
- * `networks` at the top. Those of a project have its name in front. One with a name for the engine, or an external one, is known by that
- * name to all projects of the environment, and they meet there where they run on one host.
+ * Reads the top-level `networks`. A project's networks are prefixed with its name. A network that is external or has an
+ * explicit `name` is shared by all projects in the environment that use that name, as long as they run on the same
+ * host.
  */
 import { join } from '../file/file-tree.ts';
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
@@ -10,11 +11,11 @@ import type { ComposeWarning } from './warnings.ts';
 import { declared, isNothing } from './top.ts';
 
 export interface DeclaredNetwork {
-  /** In the cluster. */
+  /** The network's name in the cluster. */
   readonly name: string;
-  /** Range that it must have; null: any. */
+  /** The required subnet, or null to allow any. */
   readonly subnet: string | null;
-  /** Without a way out. */
+  /** Whether the network has no external connectivity. */
   readonly isInternal: boolean;
 }
 
@@ -76,7 +77,10 @@ export function readNetworks(
   return new Map([[defaultNetwork, { name, subnet: null, isInternal: false }], ...found]);
 }
 
-/** 'shop.back' for network `back` of project shop, and for `shop_back`, as an engine has it. */
+/**
+ * Returns a network's cluster name: 'shop.back' for network `back` of project shop, and also for its Docker name
+ * `shop_back`.
+ */
 function networkName(project: string, key: string, engineName: string | undefined): string {
   const own = `${project}.${plain(key)}`;
   if (engineName === undefined || plain(engineName) === plain(`${project}_${key}`)) return own;
@@ -91,7 +95,7 @@ function plain(name: string): string {
   return name.toLowerCase().replaceAll('_', '-');
 }
 
-/** Null: none is said, or it cannot be had. */
+/** Returns the first IPv4 subnet in `ipam`, or null if there is none. Warns about the settings that are ignored. */
 function subnetIn(entry: MapEntry | undefined, path: string, { warnings }: To): string | null {
   if (entry === undefined || isNothing(entry.value)) return null;
   const where = join(path, 'ipam');
@@ -113,7 +117,7 @@ function subnetIn(entry: MapEntry | undefined, path: string, { warnings }: To): 
   return subnet;
 }
 
-/** The engine takes the first address of a range for itself. */
+/** Whether an address is the first in its subnet, which Docker uses as the gateway anyway. */
 function isFirst(address: string, subnet: string | null): boolean {
   const first = subnet?.replace(/(\d+)\/\d+$/, (_, last: string) => String(Number(last) + 1));
   return first === address;

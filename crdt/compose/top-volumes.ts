@@ -1,4 +1,7 @@
-/** `volumes` at the top: parts of the project's storage, NFS and CIFS shares, or other names for host directories and memory. */
+/**
+ * Reads the top-level `volumes`. A volume is a part of the project's storage, an NFS or CIFS share, a host directory or
+ * a tmpfs.
+ */
 import { networkVolumeTypes } from '../containers/network-volume.ts';
 import { join } from '../file/file-tree.ts';
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
@@ -11,19 +14,22 @@ import type { ComposeWarning } from './warnings.ts';
 import { declared, isNothing } from './top.ts';
 
 export interface DeclaredVolume {
-  /** Said for an engine; null: none is. */
+  /** The explicit Docker volume name, or null if none is set. */
   readonly engineName: string | null;
-  /** Directory that it stands for; null: it is one of the project. */
+  /** The host directory that the volume binds, or null if it is not a bind mount. */
   readonly directory: string | null;
-  /** Options of a file system in memory; null: it is none. */
+  /** The tmpfs mount options, or null if the volume is not a tmpfs. */
   readonly memory: string | null;
-  /** Null: it is not an NFS or CIFS volume. */
+  /** The NFS or CIFS share, or null for other volumes. */
   readonly share: NetworkShare | null;
 }
 
 const known = ['driver', 'driver_opts', 'external', 'labels', 'name'] as const;
 
-/** Volumes of others, by `external`, are a project's own here: whoever applies is told of the files that Docker has in them. */
+/**
+ * Reads the declared volumes. An `external` volume becomes a private volume of the project; the CLI tells the user
+ * about files that Docker already has in it.
+ */
 export function readVolumes(
   entry: MapEntry | undefined,
   to: {

@@ -1,4 +1,4 @@
-/** Fields beside `services` at the top of a Compose file. */
+/** The top-level fields of a Compose file. */
 import { fieldsOf, join } from '../file/file-tree.ts';
 import type { FileErrors, FileNode, MapEntry } from '../file/file-tree.ts';
 import { insteadOf } from './instead.ts';
@@ -10,7 +10,7 @@ export const topFields = {
   instead: insteadOf,
 } as const;
 
-/** Declarations of one of these sections, by name. `read`: null fields are those of an entry that says nothing. */
+/** Reads the declarations in a top-level section by name. For an empty declaration, `read` gets no fields. */
 export function declared<T>(
   section: string,
   entry: MapEntry | undefined,
@@ -33,7 +33,7 @@ export function declared<T>(
   );
 }
 
-/** `docker compose config` writes out what is not there. */
+/** Whether a value is null, false or empty. `docker compose config` writes such values for fields that are not set. */
 export function isNothing(value: FileNode): boolean {
   if (value.kind !== 'scalar')
     return (value.kind === 'map' ? value.entries : value.items).length === 0;

@@ -1,9 +1,12 @@
-/** Secrets and configs that the user of a service may not read: they have the owner and the mode of the file that they are made of. */
+/**
+ * Warns about secrets and configs that a service's user cannot read, since they keep the owner and mode of their source
+ * file.
+ */
 import { itemsOf, textIn, textOf } from './nodes.ts';
 import type { Rights } from './project-files.ts';
 import type { ServiceReading } from './reading.ts';
 
-/** Only where the file says the user by number: names are those of the image. */
+/** Checks only numeric users, because user names are defined inside the image. */
 export function warnOfUnreadable(service: ServiceReading): void {
   const [, uid, gid] = /^(\d+)(?::(\d+))?$/.exec(service.text('user') ?? '') ?? [];
   if (uid === undefined || Number(uid) === 0) return;
@@ -13,7 +16,7 @@ export function warnOfUnreadable(service: ServiceReading): void {
     for (const item of itemsOf(service.node(section))) {
       const name = textOf(item) ?? textIn(item, 'source') ?? '';
       const from = all.get(name)?.from;
-      // Rights that the file states were chosen on purpose.
+      // Assume that explicit permissions in the Compose file are intentional.
       const isSaid = ['uid', 'gid', 'mode'].some((key) => textIn(item, key) !== undefined);
       if (from === undefined || !('path' in from) || isSaid) continue;
       const rights = files.rights?.(from.path) ?? null;

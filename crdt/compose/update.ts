@@ -1,6 +1,7 @@
 /**
- * `deploy.update_config` and `rollback_config`: how a service is replaced when it changes. Files say there what Swarm needs to be told;
- * fields that mean the same here are taken over, and for the others a warning says what happens instead. Nothing of it refuses a file.
+ * Reads `deploy.update_config` and `rollback_config`, which control rollouts in Docker Swarm. Fields with a Trellis
+ * equivalent are converted, and the others produce a warning that explains what happens instead. These fields never
+ * cause an error.
  */
 import { formatDuration } from '../durations.ts';
 import type { MapEntry } from '../file/file-tree.ts';
@@ -12,7 +13,10 @@ import type { DesiredFields, ServiceReading } from './reading.ts';
 
 const place = 'deploy.update_config';
 
-/** Null: the text is none that Compose knows. Undefined: our default is as good. */
+/**
+ * Converts one `update_config` value. Returns null if the value is invalid, or undefined if it matches the Trellis
+ * default.
+ */
 type Reader = (text: string) => DesiredFields | null | undefined;
 
 const failureActions: Readonly<Record<string, UpdateSettings['onFailure']>> = {
@@ -34,7 +38,7 @@ const readers: Readonly<Record<string, Reader>> = {
   },
 };
 
-/** Completes 'deploy.update_config.delay '. */
+/** Warnings for ignored fields. Each follows the field's path, such as 'deploy.update_config.delay'. */
 const instead: Readonly<Record<string, string>> = {
   delay:
     'is not used: the next instance is replaced as soon as the one before it serves; `monitor` says how long the first one is watched',
@@ -65,7 +69,7 @@ function read(service: ServiceReading, { key, at, value }: MapEntry): DesiredFie
   const text = textOf(value) ?? '';
   const words = instead[key];
   if (words !== undefined) {
-    // Nothing is lost of what says no more than that.
+    // A zero value matches what Trellis does anyway, so it needs no warning.
     if (!/^0(\.0*|n?s)?$/.test(text)) service.warn(at, field, words);
     return {};
   }

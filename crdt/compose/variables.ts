@@ -1,19 +1,19 @@
 /**
- * `$X` and `${X…}` in texts of a Compose file:
+ * Interpolates `$X` and `${X…}` in the strings of a Compose file:
  *
- * | form | gives |
+ * | Form | Result |
  * |---|---|
- * | `$X`, `${X}` | its value; nothing, with a warning, when it is not set |
- * | `${X:-text}`, `${X-text}` | text when it is empty or not set; when it is not set |
- * | `${X:?words}`, `${X?words}` | the words as an error in the same cases |
- * | `${X:+text}`, `${X+text}` | text when it is set and not empty; when it is set |
- * | `$$` | one `$` |
+ * | `$X`, `${X}` | the value, or an empty string and a warning if unset |
+ * | `${X:-text}`, `${X-text}` | `text` if empty or unset; `text` if unset |
+ * | `${X:?message}`, `${X?message}` | an error with that message in the same cases |
+ * | `${X:+text}`, `${X+text}` | `text` if set and not empty; `text` if set |
+ * | `$$` | a literal `$` |
  *
- * They nest. What is none of these stays as it is: `$2a$` begins the hash of a password and no variable.
+ * Forms can be nested. Anything else is left unchanged: `$2a$` starts a password hash, not a variable.
  */
 
 export interface VariableReport {
-  /** Not set, and no text in its place. */
+  /** Called for a variable that is not set and has no default. */
   unset(name: string): void;
   error(words: string): void;
 }
@@ -26,7 +26,9 @@ export type Variables = Readonly<Record<string, string>>;
 
 const name = /^[A-Za-z_][A-Za-z0-9_]*/;
 const depthMax = 16;
-/** Variables that refer to each other can double a value with every line. */
+/**
+ * Limits how much interpolation can grow a string. Variables that refer to each other can double a value on every line.
+ */
 const growthMax = 1 << 20;
 
 export function replaceVariables(text: string, values: Variables, report: VariableReport): string {

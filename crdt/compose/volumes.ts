@@ -1,7 +1,8 @@
 /**
- * `volumes` and `tmpfs`. All data of a project lies in its one storage: named volumes, directories beside the Compose file that
- * containers may write to, and volumes without a name. Files, and directories that are only read, travel with the service; a file that
- * may be written goes into the storage from there. Other paths of a host, and NFS and CIFS shares, are mounted from there.
+ * Reads a service's `volumes` and `tmpfs`. All data of a project is kept in its one storage: named volumes, anonymous
+ * volumes, and writable directories next to the Compose file. Files and read-only directories are distributed with the
+ * service, and a writable file is then copied into the storage. Other host paths and NFS and CIFS shares are mounted
+ * directly.
  */
 import { fieldsOf, join } from '../file/file-tree.ts';
 import type { FileNode } from '../file/file-tree.ts';
@@ -24,21 +25,21 @@ import { singleFiles } from './written-files.ts';
 
 interface Mount {
   readonly at: FileNode;
-  /** '' for a volume without a name. */
+  /** The volume name or host path, or '' for an anonymous volume. */
   readonly source: string;
   readonly target: string;
   readonly isReadOnly: boolean;
-  /** A new volume takes over what the image has there. */
+  /** Whether a new volume is initialized with the image's files at the mount point. */
   readonly isFilled: boolean;
-  /** Of a volume: only this directory in it. */
+  /** The subdirectory of the volume to mount, or '' for all of it. */
   readonly subpath: string;
-  /** Of a path of the host: 'rslave'; ''. */
+  /** The propagation mode of a bind mount, such as 'rslave', or '' for the default. */
   readonly propagation: string;
-  /** Of a directory that is not there: it is made. */
+  /** Whether a missing source directory is created. */
   readonly isMade: boolean;
 }
 
-/** Where a mount leads: into the storage, to what travels, to the host, to a file server, or into memory. */
+/** What backs a mount: the project's storage, a distributed file, a host path, a network share or a tmpfs. */
 type Placed =
   | StoragePart
   | { readonly carried: string; readonly kept?: string }
@@ -46,7 +47,10 @@ type Placed =
   | { readonly networkVolume: string }
   | { readonly memory: string };
 
-/** Settings of the host that mean the same everywhere: what is there now travels, like any other file. */
+/**
+ * Host configuration files that mean the same on every host. Their current contents are distributed like any other
+ * file.
+ */
 const sharedFiles: readonly string[] = ['/etc/localtime', '/etc/timezone'];
 const engineSocket = '/var/run/docker.sock';
 
@@ -84,7 +88,7 @@ export function volumesOf(service: ServiceReading): DesiredFields {
     else mounts[target] = formatStoragePart(placed);
   }
   return {
-    // Also without any mount: what the image declares as volumes must move with the project.
+    // Set even without any mounts, because volumes declared by the image must move with the project.
     imageVolumes: true,
     ...given('mounts', unlessEmpty(mounts)),
     ...given('carries', unlessEmpty(carries)),
@@ -109,7 +113,7 @@ function mountsOf(service: ServiceReading, tmpfs: string[]): Mount[] {
   );
 }
 
-/** `[SOURCE:]TARGET[:OPTIONS]`; labels of SELinux and hints for other systems mean nothing here. */
+/** Parses the short syntax `[SOURCE:]TARGET[:OPTIONS]`. SELinux labels and consistency hints are ignored. */
 function shortMount(service: ServiceReading, node: FileNode): Mount[] {
   const text = textOf(node) ?? '';
   const parts = text.split(':');
@@ -214,12 +218,12 @@ function longMount(service: ServiceReading, node: FileNode, tmpfs: string[]): Mo
   ];
 }
 
-/** The kernel accepts `64m`, but not `64mb` or `1.5g`. */
+/** Converts a tmpfs size to a form that the kernel accepts: `64m` is valid, but `64mb` and `1.5g` are not. */
 function tmpfsSize(text: string): string {
   return /^\d+[kmg]?$/i.test(text) ? text : String(sizeText(text) ?? text);
 }
 
-/** Null: reported. */
+/** Determines what backs a mount. Returns null after reporting an error. */
 function place(service: ServiceReading, mount: Mount): Placed | null {
   const { source, isReadOnly, isFilled, subpath } = mount;
   const begin = isFilled ? 'image' : 'nothing';
@@ -252,12 +256,14 @@ function place(service: ServiceReading, mount: Mount): Placed | null {
   return { part: `${volumePart(source)}${inside}`, isReadOnly, begin };
 }
 
-/** 'volumes/data'. */
+/** Returns the path of a named volume within the project's storage, such as 'volumes/data'. */
 export function volumePart(name: string): string {
   return `volumes/${partName(name)}`;
 }
 
-/** A path of the host, which may lie beside the Compose file. Null: reported. */
+/**
+ * Resolves a mount of a host path, which may be inside the project directory. Returns null after reporting an error.
+ */
 function ofHost(service: ServiceReading, mount: Mount): Placed | null {
   const { files } = service.project;
   const { at, target, isMade } = mount;
@@ -267,7 +273,8 @@ function ofHost(service: ServiceReading, mount: Mount): Placed | null {
     return null;
   }
   const written = mount.source.replace(/^~/, home ?? '~');
-  // `${PWD}/data`, and what `docker compose config` makes of ./data.
+  // Absolute paths inside the project directory count as relative. They come from `${PWD}/data` or from `docker compose
+  // config`.
   const source = written.startsWith('/') ? (files.inside(written) ?? plainPath(written)) : written;
   const kind = files.kind(source);
   const isOwn = source.startsWith('.');
@@ -280,7 +287,10 @@ function ofHost(service: ServiceReading, mount: Mount): Placed | null {
   return bindMount(service, { ...mount, source }, kind === 'missing');
 }
 
-/** A path outside the project's directory. It pins the project to this host, unless every host has it or the file declares it. */
+/**
+ * Resolves a bind mount outside the project directory. It pins the project to this host, unless every host has the path
+ * or the file declares its scope.
+ */
 function bindMount(service: ServiceReading, mount: Mount, isMissing: boolean): Placed | null {
   const { at, source, target, isReadOnly, propagation, isMade } = mount;
   const options = [isReadOnly ? 'ro' : '', propagation].filter(Boolean).join(',');
@@ -312,7 +322,7 @@ function beside(
     service.unsupported(at, 'volumes', `${source}, which is neither a file nor a directory`);
     return null;
   }
-  // An empty one too: its owner and mode are what the program needs.
+  // Pack empty directories too, because the process depends on their owner and mode.
   const packed = kind === 'missing' ? null : files.pack(source);
   if (packed !== null && 'refusal' in packed) {
     const todo = packed.isTooLarge === true ? wayFor(service, { source, target, kind }) : '';
@@ -320,7 +330,7 @@ function beside(
     return null;
   }
   if (packed !== null && kind === 'file') {
-    // A file of the host's settings is read by all, and written by none.
+    // Host configuration files are only ever read, so they need no copy in the storage.
     if (!source.startsWith('.')) return { carried: packed.hash };
     const kept = {
       part: `${singleFiles}/${partPath(source)}`,
@@ -334,7 +344,7 @@ function beside(
   return { part, isReadOnly, begin: packed === null ? 'nothing' : { blob: packed.hash } };
 }
 
-/** Of files that are too large to travel. */
+/** Suggests an alternative for files that are too large to distribute. */
 function wayFor(
   { project, service }: ServiceReading,
   { source, target, kind }: { source: string; target: string; kind: string },
@@ -350,7 +360,10 @@ function wayFor(
   return `; make it a volume, \`${volume}:${target}\`, and fill that once it runs, for instance with \`${fill}\``;
 }
 
-/** Compose would make a directory of that name, and the program would fail in its own words. */
+/**
+ * Whether a missing source path looks like a file. Docker Compose would create a directory instead, and the application
+ * would fail with a confusing error.
+ */
 function looksLikeFile(source: string, target: string): boolean {
   const extension = (path: string): string =>
     /[^/.][^/]*\.([A-Za-z0-9]{1,8})$/.exec(path)?.[1] ?? '';
@@ -358,10 +371,13 @@ function looksLikeFile(source: string, target: string): boolean {
   return ending !== '' && ending !== 'd' && ending === extension(target);
 }
 
-/** Above the directory of the Compose file. */
+/** Stands for '..' in a storage path, for sources above the project directory. */
 const up = '@up';
 
-/** './data/../x y' is 'x_y-1a2b': what cannot stand in a part is told apart by a hash of what was written. */
+/**
+ * Converts a source path to a storage path: './data/../x y' becomes 'x_y-1a2b'. Invalid characters are replaced, and a
+ * hash of the original name keeps the result unique.
+ */
 function partPath(path: string): string {
   const names: string[] = [];
   for (const name of path.split('/')) {

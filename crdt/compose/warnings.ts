@@ -1,8 +1,8 @@
 import type { Place } from '../file/file-tree.ts';
 
-/** A part of the file that works, but not quite as it says. */
+/** A warning about a setting that is accepted but does not behave exactly as written. */
 export interface ComposeWarning {
-  /** Absent: the first that was named. */
+  /** The file that the warning refers to. Omitted for the first Compose file. */
   readonly file?: string;
   readonly line: number;
   readonly path: string;

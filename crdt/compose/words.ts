@@ -1,6 +1,6 @@
-/** A command as one text, split into words as a shell does, but run by none: quotes and backslashes hold words together. */
+/** Splits and quotes command lines using shell rules for quotes and backslashes, without running a shell. */
 
-/** Null: a quote is not closed. */
+/** Splits a command line into arguments. Returns null if a quote is not closed. */
 export function splitWords(text: string): string[] | null {
   const words: string[] = [];
   let word: string | null = null;
@@ -9,7 +9,7 @@ export function splitWords(text: string): string[] | null {
     const letter = text[at] ?? '';
     if (letter === '\\' && quote !== "'" && at + 1 < text.length) {
       const next = text[++at] ?? '';
-      // Within double quotes a backslash is one of four that mean something, or stays.
+      // Inside double quotes, a backslash escapes only four characters and is otherwise kept.
       word = (word ?? '') + (quote === '"' && !'"\\$`'.includes(next) ? letter + next : next);
     } else if (quote !== '') {
       if (letter === quote) quote = '';
@@ -26,7 +26,7 @@ export function splitWords(text: string): string[] | null {
   return quote === '' ? words : null;
 }
 
-/** As a shell takes it for one word. */
+/** Quotes a string so that a shell treats it as one argument. */
 export function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }

@@ -1,16 +1,19 @@
 /**
- * Single files beside a Compose file that containers may write. They travel with the service, and lie in the storage of the project, where
- * what containers write stays. Pure.
+ * Handles writable bind mounts of single files next to a Compose file. They are distributed with the service and copied
+ * into the project's storage, so that changes made by containers persist.
  */
 import type { FileNode, Place } from '../file/file-tree.ts';
 import { parseStoragePart } from '../containers/mount-text.ts';
 import { itemsOf, textIn, textOf } from './nodes.ts';
 import type { DesiredFields, Named, ServiceReading } from './reading.ts';
 
-/** Apart from directories, which begin only where nothing of them is there. */
+/**
+ * The storage directory for single files. They are kept apart from mounted directories, which are only initialized
+ * while empty.
+ */
 export const singleFiles = 'single';
 
-/** By place inside: parts of the storage. */
+/** Maps the container path of each writable file to its path in the storage. */
 export function writtenFiles({ keeps = {} }: DesiredFields): ReadonlyMap<string, string> {
   return new Map(
     Object.entries(keeps as Readonly<Record<string, string>>).flatMap(([target, text]) => {
@@ -20,7 +23,10 @@ export function writtenFiles({ keeps = {} }: DesiredFields): ReadonlyMap<string,
   );
 }
 
-/** A service that only reads a file has what others of its project write to it; where nobody does, the file just travels. */
+/**
+ * Keeps a read-only file in the storage only if another service of the project writes to it, so that readers see the
+ * changes. Otherwise the file is just distributed.
+ */
 export function withWriters(services: readonly Named[]): readonly Named[] {
   const written = new Set(services.flatMap(([, fields]) => [...writtenFiles(fields).values()]));
   return services.map(([name, fields]): Named => {
@@ -33,7 +39,10 @@ export function withWriters(services: readonly Named[]): readonly Named[] {
   });
 }
 
-/** Of a service that may run on several hosts, none of which has the storage for it. */
+/**
+ * Makes single-file mounts read-only, with a warning, for a service that can run on hosts without the project's
+ * storage.
+ */
 export function withoutWriting(service: ServiceReading, fields: DesiredFields): DesiredFields {
   for (const target of writtenFiles(fields).keys())
     service.warn(

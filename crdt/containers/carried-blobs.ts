@@ -1,4 +1,7 @@
-/** Blobs that services need besides images: files that travel with them, initial contents of storage, and secret mount options. */
+/**
+ * Lists the blobs that a service needs besides its image: distributed files, initial storage contents and secret mount
+ * options.
+ */
 import type { ContainerSettings } from './container-settings.ts';
 import type { Hash } from '../ids.ts';
 import { parseStoragePart } from './mount-text.ts';

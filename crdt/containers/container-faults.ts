@@ -1,6 +1,7 @@
 /**
- * Contradictions in how containers are made: a network of its own beside that of somebody else, an address outside its
- * network, two services that want one address. Files and merged documents are checked with the same rules.
+ * Detects contradictory container settings, such as custom networks combined with another container's network, an
+ * address outside its subnet, or two services with the same address. The same rules validate files and merged
+ * documents.
  */
 import { compareText } from '../codec.ts';
 import type { ContainerSettings } from './container-settings.ts';
@@ -8,23 +9,26 @@ import type { Service } from '../objects.ts';
 import { joinedIn, joiningFields } from './shared-namespaces.ts';
 
 export interface ContainerFault {
-  /** By name. */
+  /** The name of the service. */
   readonly service: string;
-  /** As files name it. */
+  /** The field name as written in a file. */
   readonly field: string;
   readonly words: string;
 }
 
 type Fault = Omit<ContainerFault, 'service'>;
 
-/** Does it say anything that these rules are about? */
+/** Whether a service has any setting that these rules check. */
 export function isConcerned(service: ContainerSettings): boolean {
   return concerned.some((field) => service[field] !== undefined);
 }
 
 const concerned = [...joiningFields, 'utsMode', 'internal', 'addresses', 'subnets'] as const;
 
-/** `isElsewhere`: of services that are not among these, and there all the same. Sorted by service and field. */
+/**
+ * Returns the contradictions, sorted by service and field. `isElsewhere` identifies services that exist but are not in
+ * the list.
+ */
 export function containerFaults(
   services: readonly Service[],
   isElsewhere: (name: string) => boolean = () => false,
@@ -44,7 +48,7 @@ export function containerFaults(
   );
 }
 
-/** Fields that say something of a network of its own, which it has not. */
+/** Reports network settings that conflict with the service's `networkMode`, `utsMode` or `internal`. */
 function modeFaults(service: Service): Fault[] {
   const { networkMode, utsMode, internal, networks = {}, ports, health } = service;
   const faults: Fault[] = [];
@@ -100,7 +104,7 @@ function addressFaults({ addresses = {}, subnets = {}, networks = {} }: Service)
   ];
 }
 
-/** Settings that name another container, whose service must be on the same host. */
+/** Validates a setting that joins another service's namespace. Both services must run on the same host. */
 function joinFaults(
   service: Service,
   field: (typeof joiningFields)[number],
@@ -130,7 +134,7 @@ function joinFaults(
       ];
 }
 
-/** Between services that share a network. */
+/** Reports conflicting subnets and duplicate addresses among services that share a network. */
 function disagreements(services: readonly Service[]): ContainerFault[] {
   const ranges = new Map<string, { readonly service: string; readonly range: string }>();
   const owners = new Map<string, string>();
@@ -156,7 +160,7 @@ function disagreements(services: readonly Service[]): ContainerFault[] {
   return faults;
 }
 
-/** IPv4 only: other addresses are in no range. */
+/** Whether an IPv4 address is in a subnet. Always false for other addresses. */
 function isInside(address: string, range: string): boolean {
   const [base = '', bits = '32'] = range.split('/');
   const [a, b] = [numberOf(address), numberOf(base)];

@@ -1,10 +1,10 @@
 /**
- * How a service's container is made and run, beyond what every service says. One table: the reader of files, what is stored,
- * what is exported, what is checked of plans by peers, the words of plans and the reference of the file format all follow from it,
- * so that a further setting is one entry in a table of `settings/` and one in `plugins/docker/settings.ts`.
+ * The table of optional container settings. It drives file parsing, storage, export, validation of plans from peers,
+ * plan descriptions and the file format reference. Adding a setting takes one entry in a table under `settings/` and
+ * one in `plugins/docker/settings.ts`.
  *
- * Absent means that the service is run as it always was; nothing here has a default of its own. A leaf per setting, lists
- * whole, maps leaf by leaf.
+ * Settings have no defaults here: an omitted setting leaves the container's behavior unchanged. Each setting is one
+ * document leaf; lists are stored as a single value, and maps as one leaf per key.
  */
 import { hostSettings } from './settings/host.ts';
 import { limitSettings } from './settings/limits.ts';
@@ -12,7 +12,7 @@ import { networkSettings } from './settings/network.ts';
 import { ownSettings } from './settings/own.ts';
 import type { SettingValues } from './settings/setting.ts';
 
-/** In the order in which files and answers show them. */
+/** All container settings, in the order in which files and API responses list them. */
 export const containerSettings = {
   ...ownSettings,
   ...hostSettings,
@@ -26,7 +26,7 @@ export type ContainerSettings = { readonly [K in SettingName]?: SettingValues[Ta
 
 export const settingNames = Object.keys(containerSettings) as readonly SettingName[];
 
-/** Only the settings of an object that has others too. */
+/** Extracts the container settings from an object that also has other fields. */
 export function settingsOf(from: ContainerSettings): ContainerSettings {
   return Object.fromEntries(
     settingNames.flatMap((name) => (from[name] === undefined ? [] : [[name, from[name]]])),

@@ -1,11 +1,11 @@
-/** Health checks that images bring. */
+/** Detects health checks that are defined in images. */
 
-/** As engines have it: `NONE` switches off what the image below has. */
+/** Whether a Docker health check test is active. `NONE` disables the check inherited from the base image. */
 export function isHealthCheck(test: readonly string[] | null | undefined): boolean {
   return !['', 'NONE'].includes(test?.[0] ?? '');
 }
 
-/** By an image's configuration. */
+/** Whether an image's JSON configuration defines a health check. */
 export function hasHealthCheck(config: string): boolean {
   const { config: said } = JSON.parse(config) as {
     config?: { Healthcheck?: { Test?: readonly string[] | null } | null } | null;

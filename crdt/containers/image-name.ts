@@ -1,9 +1,9 @@
 /**
- * Names of images, as engines read them: `[REGISTRY[:PORT]/]PATH[:TAG][@DIGEST]`. What is no name must never reach an
- * engine: it becomes a part of the path of a request there, and an address of the web leads that request elsewhere.
+ * Validates image references of the form `[REGISTRY[:PORT]/]PATH[:TAG][@DIGEST]`. An invalid name must never reach the
+ * container engine: it becomes part of an API request path, and a URL would redirect that request.
  *
- * Grammar: github.com/distribution/reference, `regexp.go`. Differs: an engine's id (`sha256:…`, hexadecimal digits) is a
- * name too, because engines take it wherever they take one.
+ * The grammar is from `regexp.go` in github.com/distribution/reference. Image IDs (`sha256:…` or hexadecimal digits)
+ * are also accepted, because engines accept them wherever they accept a name.
  */
 const nameCharsMax = 300;
 const part = '[a-z0-9]+(?:(?:\\.|_|__|-+)[a-z0-9]+)*';
@@ -14,7 +14,9 @@ const wholeName = new RegExp(
     '(?:@[A-Za-z][A-Za-z0-9]*(?:[-_+.][A-Za-z][A-Za-z0-9]*)*:[0-9a-fA-F]{32,})?$',
 );
 
-/** Fault of an image's name and, where that can be guessed, the name that was meant; null: the name is right. */
+/**
+ * Returns the error for an invalid image name, with a suggested correction if possible, or null if the name is valid.
+ */
 export function imageNameFault(name: string): string | null {
   if (isImageName(name)) return null;
   const meant = meantBy(name);
@@ -22,7 +24,7 @@ export function imageNameFault(name: string): string | null {
   return `${whyNot(name)}${hint}`;
 }
 
-/** 'demo/site' of 'demo/site:7.1', whichever version of it that is. */
+/** Strips the tag and digest from an image name: 'demo/site:7.1' becomes 'demo/site'. */
 export function imageWithoutTag(name: string): string {
   return name.replace(/@.*$/, '').replace(/:[^/:]*$/, '');
 }
@@ -30,7 +32,7 @@ export function imageWithoutTag(name: string): string {
 function isImageName(name: string): boolean {
   if (name.length > nameCharsMax || !wholeName.test(name)) return false;
   const slash = name.indexOf('/');
-  // Without a dot, a port or `localhost` the first part is no registry, and must be as lower-case as the rest.
+  // A first component without a dot or port is not a registry, so it must be lowercase like the rest of the path.
   const first = name.slice(0, Math.max(0, slash));
   return first === first.toLowerCase() || /[.:]/.test(first);
 }
@@ -47,7 +49,7 @@ function whyNot(name: string): string {
   return 'must be the name of an image';
 }
 
-/** The name that somebody who wrote this was after; null: no guess. */
+/** Guesses the image name that the user meant, or returns null. */
 function meantBy(name: string): string | null {
   const bare = name
     .trim()

@@ -1,14 +1,18 @@
 /**
- * Ports that an image declares and its service does not. They are found at the service's own address, and nowhere else: hosts do not
- * publish them, and nobody complains when nothing listens there, as many images declare more than they use.
+ * Handles ports that an image exposes but its service does not list. They are reachable only at the service's IP
+ * address. Hosts do not publish them, and no warning is raised if nothing listens on them, because many images expose
+ * more ports than they use.
  */
 import type { ImageEntry } from '../model.ts';
 import type { Service, ServicePort } from '../objects.ts';
 
-/** Of one image, the lowest ones: some declare thousands, one for each call that they may pass on. */
+/**
+ * The maximum number of ports kept per image, lowest first. Some images expose thousands, such as one for each call
+ * they can relay.
+ */
 const imagePortsMax = 32;
 
-/** As '5432/tcp'; whatever else is in the list is passed over. Sorted by number. */
+/** Returns the valid ports, such as '5432/tcp', in a list, sorted by number. Other items are ignored. */
 export function readImagePorts(value: unknown): readonly string[] {
   if (!Array.isArray(value)) return [];
   const ports = (value as readonly unknown[]).filter(isImagePort);
@@ -17,7 +21,7 @@ export function readImagePorts(value: unknown): readonly string[] {
     .slice(0, imagePortsMax);
 }
 
-/** Of an image's configuration. */
+/** Returns the exposed ports in an image's configuration. */
 export function portsInConfig(config: Uint8Array): readonly string[] {
   const { config: said } = JSON.parse(new TextDecoder().decode(config)) as {
     config?: { ExposedPorts?: Readonly<Record<string, unknown>> | null } | null;
@@ -25,7 +29,10 @@ export function portsInConfig(config: Uint8Array): readonly string[] {
   return readImagePorts(Object.keys(said?.ExposedPorts ?? {}));
 }
 
-/** Named as those of Compose files are, so that a port which is written down later keeps its number. */
+/**
+ * Returns an image's extra ports as service ports. They are named like Compose ports, so a port that is listed later
+ * keeps its service number.
+ */
 export function imagePortsOf(
   service: Pick<Service, 'ports'>,
   image: Pick<ImageEntry, 'ports'> | undefined,

@@ -1,14 +1,15 @@
 /**
- * A part of the storage that a service follows, as one text: `PART`, or `PART:OPTIONS` with `ro`, `image` and `begin=HASH`,
- * separated by commas. `.` is all of the storage.
+ * Parses and formats a mount of the storage that a service follows: `PART` or `PART:OPTIONS`. The comma-separated
+ * options are `ro`, `image` and `begin=HASH`. The part `.` is the entire storage.
  */
 
 export interface StoragePart {
-  /** Relative to the storage; '' is all of it. */
+  /** The path relative to the storage root, or '' for the entire storage. */
   readonly part: string;
   readonly isReadOnly: boolean;
   /**
-   * First contents, while the part is empty: files that the image has at that place, those of a blob (a tar archive), or nothing.
+   * How the part is initialized while it is empty: from the image's files at the mount point, from a blob (a tar
+   * archive), or not at all.
    */
   readonly begin: 'nothing' | 'image' | { readonly blob: string };
 }
@@ -16,7 +17,7 @@ export interface StoragePart {
 const charsMax = 512;
 const hashPattern = /^[0-9a-f]{64}$/;
 
-/** Null: not one. */
+/** Parses a storage mount. Returns null if it is invalid. */
 export function parseStoragePart(text: string): StoragePart | null {
   const [path = '', options, ...rest] = text.split(':');
   if (rest.length > 0 || text.length > charsMax || !isPart(path)) return null;
@@ -41,7 +42,10 @@ export function formatStoragePart({ part, isReadOnly, begin }: StoragePart): str
   return [part === '' ? '.' : part, ...(options.length > 0 ? [options.join(',')] : [])].join(':');
 }
 
-/** Names between single slashes. One that begins with a dot and 'trellis' is ours. */
+/**
+ * Whether a path is a valid storage part: names separated by single slashes. Names that start with '.trellis' are
+ * reserved.
+ */
 function isPart(path: string): boolean {
   if (path === '.') return true;
   return (

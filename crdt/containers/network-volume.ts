@@ -1,16 +1,16 @@
 /**
- * An NFS or CIFS volume as one text in the style of /etc/fstab: `:/export/pg nfs addr=10.0.0.3,rw`. As in fstab, options that
- * start with `x-` are not passed to the kernel:
- * - `x-readonly`: the container mounts the volume read-only;
- * - `x-nocopy`: an empty volume does not get the image's files;
- * - `x-secret=HASH`: the mount options contain a password, and are stored in this packed file instead of the desired state.
+ * Parses and formats an NFS or CIFS volume in the style of /etc/fstab: `:/export/pg nfs addr=10.0.0.3,rw`. As in fstab,
+ * options that start with `x-` are not passed to the kernel:
+ * - `x-readonly`: the container mounts the volume read-only.
+ * - `x-nocopy`: an empty volume is not initialized with the image's files.
+ * - `x-secret=HASH`: the mount options contain a password and are stored in this blob instead of the desired state.
  */
 
 export const networkVolumeTypes: readonly string[] = ['nfs', 'nfs4', 'cifs', 'smb3'];
 
 export interface NetworkVolume {
   readonly type: string;
-  /** `:/export/pg` or `//nas/share`. */
+  /** The remote device, such as `:/export/pg` or `//nas/share`. */
   readonly device: string;
   /** Comma-separated mount options, without `x-readonly` and `x-nocopy`. */
   readonly options: string;
@@ -43,7 +43,7 @@ export function parseNetworkVolume(text: string): NetworkVolume | null {
   return networkVolumeProblem(volume) === null && !hasPassword(options) ? volume : null;
 }
 
-/** The volumes of a service, by their paths in the container. */
+/** Lists the network volumes of a service with their container paths. */
 export function networkVolumesOf({
   networkVolumes = {},
 }: {
@@ -55,13 +55,16 @@ export function networkVolumesOf({
   });
 }
 
-/** Server and path: `10.0.0.3:/export/pg` or `//nas/share`. */
+/** Returns the server and path of a share, such as `10.0.0.3:/export/pg` or `//nas/share`. */
 export function shareName({ device, options }: Pick<NetworkVolume, 'device' | 'options'>): string {
   const server = device.startsWith(':') ? /(?:^|,)addr=([^,]+)/.exec(options)?.[1] : '';
   return `${server ?? ''}${device}`;
 }
 
-/** Returns null for a valid volume. Never quotes an option's value, which may be a password. */
+/**
+ * Returns the validation error of a network volume, or null. It never quotes option values, which may contain a
+ * password.
+ */
 export function networkVolumeProblem({
   type,
   device,
@@ -72,7 +75,7 @@ export function networkVolumeProblem({
     return `device must look like ${isNfs ? ':/export/data' : '//server/share'}`;
   if (/[\0\n]/.test(options)) return 'o must be one line';
   const words = options.split(',');
-  // With these the kernel ignores the type, and Docker would mount any directory of the host.
+  // These options make the kernel ignore the file system type, which would let Docker mount any host directory.
   const local = words.find((word) => ['bind', 'rbind', 'remount'].includes(word));
   if (local !== undefined) return `o cannot contain ${local} for type ${type}`;
   if (words.some((word) => /^cred(entials)?=/.test(word)))
@@ -81,7 +84,7 @@ export function networkVolumeProblem({
   return isSecretValid ? null : 'o must contain nothing but x-secret=HASH, or no x-secret';
 }
 
-/** Also `user=NAME%PASSWORD`, the form of mount.cifs. */
+/** Whether mount options contain a password, including the mount.cifs form `user=NAME%PASSWORD`. */
 export function hasPassword(options: string): boolean {
   return /(^|,)\s*(pass(word)?2?=|user(name)?=[^,]*%)/i.test(options);
 }
@@ -90,7 +93,7 @@ export function secretOptions(hash: string): string {
   return `x-secret=${hash}`;
 }
 
-/** The hash of the packed file with the real options; null if the options are not secret. */
+/** Returns the hash of the blob that contains the real mount options, or null if the options are not secret. */
 export function secretOf(options: string): string | null {
   return /^x-secret=([0-9a-f]{64})$/.exec(options)?.[1] ?? null;
 }

@@ -1,12 +1,12 @@
 /**
- * Processors whose programs a host runs. Images name a system and a processor as engines do ('linux/arm64/v8'), hosts name their
- * processor as Node does ('x64'). Kernels of some processors run programs of older ones as well, and those of others where an emulator
- * is set up.
+ * Determines which CPU architectures a host can run. Images use Docker's platform names ('linux/arm64/v8'), and hosts
+ * report Node.js names ('x64'). Some architectures also run binaries for their predecessors, and emulators can add
+ * more.
  */
 
 const ofNode: Readonly<Record<string, string>> = { x64: 'amd64', ia32: '386', ppc64: 'ppc64le' };
 const alsoRuns: Readonly<Record<string, readonly string[]>> = { amd64: ['386'], arm64: ['arm'] };
-/** As people and kernels write them. */
+/** Alternative architecture names used by kernels and users. */
 const otherNames: Readonly<Record<string, string>> = {
   x86_64: 'amd64',
   'x86-64': 'amd64',
@@ -16,7 +16,10 @@ const otherNames: Readonly<Record<string, string>> = {
   armel: 'arm',
 };
 
-/** In the words of engines, its own first. `emulated`: see `InventoryFact`. */
+/**
+ * Lists the architectures that a host can run, by Docker's names and with the native one first. See `InventoryFact` for
+ * `emulated`.
+ */
 export function processorsOf(
   architecture: string,
   emulated: readonly string[] = [],
@@ -25,7 +28,7 @@ export function processorsOf(
   return [own, ...(alsoRuns[own] ?? []), ...emulated];
 }
 
-/** 'arm64' of 'linux/arm64/v8'; null: it names a system alone. */
+/** Returns the architecture of a platform, such as 'arm64' for 'linux/arm64/v8', or null if it specifies only an OS. */
 export function processorIn(platform: string): string | null {
   const [system = '', processor] = platform.split('/');
   const name = processor ?? (system === 'linux' ? '' : system);

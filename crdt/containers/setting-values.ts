@@ -1,4 +1,4 @@
-/** Values of the settings of `container-settings.ts`, judged wherever they come from. */
+/** Validates the values of container settings, whether they come from a file, a document or a peer. */
 import { containerSettings } from './container-settings.ts';
 import type { SettingName } from './container-settings.ts';
 import type { Setting, SettingValues } from './settings/setting.ts';
@@ -7,14 +7,17 @@ const itemsMax = 256;
 const textMax = 32_768;
 const numberMax = 2 ** 50;
 
-/** Fault of a value, as the end of '… must be'. Null: none. */
+/** Returns the expected form of an invalid value, worded to follow 'must be', or null if the value is valid. */
 export function settingFault(name: string, value: unknown): string | null {
   if (!isSetting(name)) return 'a known setting';
   const setting: Setting = containerSettings[name];
   return isGood(setting, value) ? null : settingWords(name);
 }
 
-/** Why a value is refused, after the name of its field: the limit that it exceeds, or the entry at fault. Null: it is valid. */
+/**
+ * Returns the error for an invalid value, worded to follow the field name, or null if it is valid. The error names the
+ * exceeded limit or the invalid entry.
+ */
 export function settingError(name: SettingName, value: unknown): string | null {
   const setting: Setting = containerSettings[name];
   if (isGood(setting, value)) return null;
@@ -27,13 +30,13 @@ export function settingError(name: SettingName, value: unknown): string | null {
   const texts = isCollection ? Object.values(value) : [value];
   if (texts.some((text) => typeof text === 'string' && text.length > textMax))
     return `has a value that is longer than ${textMax} characters`;
-  // Only keys are quoted: values may hold passwords.
+  // Quote only keys, because values may contain passwords.
   const isMap = setting.as === 'pairs' && !Array.isArray(value);
   const [key] = entries.find(([one, item]) => isMap && !isGood(setting, { [one]: item })) ?? [];
   return key === undefined ? words : `${words}; check ${JSON.stringify(key.slice(0, 100))}`;
 }
 
-/** Completes '… must be'. */
+/** Describes the valid values of a setting, worded to follow 'must be'. */
 export function settingWords(name: SettingName): string {
   const setting: Setting = containerSettings[name];
   return setting.words ?? kindWords[setting.as];

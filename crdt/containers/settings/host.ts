@@ -1,4 +1,4 @@
-/** Settings that reach beyond the container: directories and devices of the host, and rights over it. */
+/** Container settings that give access to the host: its directories, devices, namespaces and privileges. */
 import {
   capabilityGrants,
   deviceGrants,

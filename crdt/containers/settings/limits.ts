@@ -1,4 +1,4 @@
-/** Groups, processes and processors of a container, and the kind of machine that its image is for. */
+/** Container settings for groups, process and CPU limits, and the image's platform. */
 import { like } from './setting.ts';
 import type { Setting } from './setting.ts';
 

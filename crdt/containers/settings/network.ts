@@ -1,4 +1,4 @@
-/** Addresses of a container, networks that it has for itself, and how it finds others by name. */
+/** Container settings for IP addresses, private networks and name resolution. */
 import { subnetGrants } from '../../privileges/containers.ts';
 import { isAddress, isName, like } from './setting.ts';
 import type { Setting } from './setting.ts';
