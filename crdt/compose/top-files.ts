@@ -36,7 +36,7 @@ export function readDeclaredFiles(
     const at = own.at;
     const external = fields.get('external');
     if (external !== undefined && !isNothing(external.value)) {
-      const todo = `write it to a file beside this one, and name that: \`${own.key}: { file: ./${own.key}.txt }\``;
+      const todo = `save it to a file next to the Compose file and refer to that: \`${own.key}: { file: ./${own.key}.txt }\``;
       return { at, from: { fault: `${join(path, 'external')} is not supported yet`, todo } };
     }
     const swarm = ofSwarm.find((field) => fields.has(field));
@@ -50,7 +50,7 @@ export function readDeclaredFiles(
     if (file !== undefined) return { at, from: { path: file } };
     if (text !== undefined) return { at, from: { text: textOf(text.value) ?? '' } };
     if (variable === undefined)
-      return { at, from: { fault: `${path} needs \`file\`, \`environment\` or \`content\`` } };
+      return { at, from: { fault: `${path} requires \`file\`, \`environment\` or \`content\`` } };
     const variables = to.variablesAt(path);
     const value = Object.hasOwn(variables, variable) ? variables[variable] : undefined;
     if (value !== undefined) return { at, from: { text: value } };

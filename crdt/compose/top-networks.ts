@@ -49,7 +49,7 @@ export function readNetworks(
     const driver = fields.get('driver');
     const kind = driver === undefined ? undefined : textOf(driver.value);
     if (driver !== undefined && !['bridge', 'overlay', undefined].includes(kind)) {
-      const words = `${path}.driver is not used: its services are on a bridge of their host`;
+      const words = `${path}.driver is ignored: the services use a bridge network on their host`;
       warnAt(warnings, driver.at, join(path, 'driver'), words);
     }
     const options = fields.get('driver_opts');
@@ -58,7 +58,7 @@ export function readNetworks(
         warnings,
         options.at,
         join(path, 'driver_opts'),
-        `${path}.driver_opts is not used: the network is one like any other`,
+        `${path}.driver_opts is ignored: the network uses the default options`,
       );
     const external = fields.get('external');
     const isExternal = external !== undefined && !isNothing(external.value);
@@ -113,7 +113,7 @@ function subnetIn(entry: MapEntry | undefined, path: string, { warnings }: To): 
     ),
   ];
   if (unused.length > 0)
-    warnAt(warnings, entry.at, where, `${where}: ${unused.join(', ')} is not used`);
+    warnAt(warnings, entry.at, where, `${where}: ignoring ${unused.join(', ')}`);
   return subnet;
 }
 

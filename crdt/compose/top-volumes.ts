@@ -48,7 +48,7 @@ export function readVolumes(
         driver.at,
         join(path, 'driver'),
         `${path}.driver (${textOf(driver.value)})`,
-        'remove that, and the volume is copied to the other hosts by itself; or mount a directory of the host',
+        'remove the driver, and Trellis replicates the volume to other hosts automatically; or bind-mount a host directory',
       );
     const external = fields.get('external');
     const isOthers = external !== undefined && !isNothing(external.value);
@@ -58,7 +58,7 @@ export function readVolumes(
         warnings,
         external.at,
         join(path, 'external'),
-        `${path}.external: the project has a volume of its own for it, which no other project sees`,
+        `${path}.external: the project gets its own private volume instead, which other projects cannot access`,
       );
     return { engineName, ...placeIn(fields.get('driver_opts'), path, to) };
   });
@@ -86,7 +86,7 @@ function placeIn(
     return nowhere;
   }
   if (of('type') === 'tmpfs') {
-    warnAt(warnings, entry.at, where, `${where}: each service has memory of its own there`);
+    warnAt(warnings, entry.at, where, `${where}: each service gets a separate tmpfs`);
     return { ...nowhere, memory: of('o') };
   }
   const todo =

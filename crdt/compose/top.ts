@@ -20,7 +20,7 @@ export function declared<T>(
   const { errors, known } = to;
   if (entry === undefined || entry.value.kind === 'scalar') return new Map();
   if (entry.value.kind !== 'map') {
-    errors.add(entry.at, section, `${section} must be a map of names`);
+    errors.add(entry.at, section, `${section} must be a map of names to definitions`);
     return new Map();
   }
   return new Map(

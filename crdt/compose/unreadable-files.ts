@@ -25,7 +25,7 @@ export function warnOfUnreadable(service: ServiceReading): void {
       service.warn(
         item,
         section,
-        `names ${name}, which user ${uid} cannot read: ${from.path} has mode ${mode} and another owner; \`chmod o+r\` it, or name it as \`{ source: ${name}, uid: "${uid}" }\``,
+        `refers to ${name}, which user ${uid} cannot read: ${from.path} has mode ${mode} and a different owner; run \`chmod o+r\` on it, or write \`{ source: ${name}, uid: "${uid}" }\``,
       );
     }
 }

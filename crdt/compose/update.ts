@@ -41,9 +41,9 @@ const readers: Readonly<Record<string, Reader>> = {
 /** Warnings for ignored fields. Each follows the field's path, such as 'deploy.update_config.delay'. */
 const instead: Readonly<Record<string, string>> = {
   delay:
-    'is not used: the next instance is replaced as soon as the one before it serves; `monitor` says how long the first one is watched',
+    'is ignored: each instance is replaced as soon as the previous one is ready; use `monitor` to set how long the first one is observed',
   max_failure_ratio:
-    'is not used: the first instance that does not serve ends the update, and the others stay as they were',
+    'is ignored: the rollout stops at the first instance that does not become ready, and the others keep their previous version',
 };
 
 export function updateOf(service: ServiceReading): DesiredFields {
@@ -53,7 +53,7 @@ export function updateOf(service: ServiceReading): DesiredFields {
     service.warn(
       back.at,
       'deploy.rollback_config',
-      'is not used: the way back is taken as the way there, as `update_config` has it',
+      'is ignored: rollbacks use the settings in `update_config`',
     );
   const config = entryOf(deploy, 'update_config')?.value;
   if (config?.kind !== 'map') return {};
@@ -77,11 +77,11 @@ function read(service: ServiceReading, { key, at, value }: MapEntry): DesiredFie
     service.warn(
       at,
       field,
-      'cannot be `continue`: a version that does not serve goes no further; `pause` leaves the others as they are, `rollback` is the default',
+      'cannot be `continue`: a rollout stops if the new version does not become ready; use `pause` to leave the other instances unchanged, or `rollback` (the default)',
     );
     return {};
   }
   const found = Object.hasOwn(readers, key) ? readers[key]?.(text) : null;
-  if (found === null) service.warn(at, field, `means nothing here and is not used: ${text || key}`);
+  if (found === null) service.warn(at, field, `is not recognized and is ignored: ${text || key}`);
   return found ?? {};
 }

@@ -19,7 +19,7 @@ export interface VariableReport {
 }
 
 export function unsetWords(variable: string): string {
-  return `variable ${variable} is not set and is empty here`;
+  return `variable ${variable} is not set and defaults to an empty string`;
 }
 
 export type Variables = Readonly<Record<string, string>>;
@@ -46,7 +46,7 @@ class Replacement {
 
   all(text: string, depth: number): string {
     if (depth > depthMax) {
-      this.#report.error('its variables are nested too deeply');
+      this.#report.error('variables are nested too deeply');
       return '';
     }
     let out = '';
@@ -62,7 +62,7 @@ class Replacement {
       } else if (rest.startsWith('{')) {
         const end = endOf(text, dollar + 2);
         if (end < 0) {
-          this.#report.error('${ is not closed with }; write $$ for one $');
+          this.#report.error('${ has no closing }; write $$ for a literal $');
           return out;
         }
         out += this.#braced(text.slice(dollar + 2, end), depth);
@@ -76,7 +76,7 @@ class Replacement {
       }
     }
     if (out.length <= text.length + growthMax) return out + text.slice(at);
-    this.#report.error('its variables expand to more than 1 MiB; put such data into a file');
+    this.#report.error('variables expand to more than 1 MiB; move the data to a file');
     return '';
   }
 
@@ -84,7 +84,7 @@ class Replacement {
     const key = name.exec(inner)?.[0] ?? '';
     const [, operator, other = ''] = /^(:?[-?+]|$)([\s\S]*)$/.exec(inner.slice(key.length)) ?? [];
     if (key === '' || operator === undefined) {
-      this.#report.error(`\${${inner}} is no variable; write $$ for one $`);
+      this.#report.error(`\${${inner}} is not a valid variable; write $$ for a literal $`);
       return '';
     }
     if (operator === '') return this.#value(key);
@@ -94,7 +94,7 @@ class Replacement {
     if (isGiven) return value;
     if (operator.endsWith('-')) return this.all(other, depth + 1);
     const words = this.all(other, depth + 1);
-    this.#report.error(`${key}: ${words === '' ? 'it must be set' : words}`);
+    this.#report.error(`${key}: ${words === '' ? 'this variable must be set' : words}`);
     return '';
   }
 

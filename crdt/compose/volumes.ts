@@ -119,7 +119,11 @@ function shortMount(service: ServiceReading, node: FileNode): Mount[] {
   const parts = text.split(':');
   const [first = '', second, options = ''] = parts;
   if (text === '' || parts.length > 3) {
-    service.error(node, 'volumes', `${JSON.stringify(text)} is not [SOURCE:]TARGET[:OPTIONS]`);
+    service.error(
+      node,
+      'volumes',
+      `entry ${JSON.stringify(text)} does not match [SOURCE:]TARGET[:OPTIONS]`,
+    );
     return [];
   }
   if (/^[A-Za-z]:(\\|\/.*:\/)/.test(text)) {
@@ -237,7 +241,7 @@ function place(service: ServiceReading, mount: Mount): Placed | null {
     service.error(
       mount.at,
       'volumes',
-      `names volume ${source}, which is not declared under \`volumes\` at the top`,
+      `refers to volume ${source}, which is not declared in the top-level \`volumes\` section`,
     );
     return null;
   }
@@ -269,7 +273,7 @@ function ofHost(service: ServiceReading, mount: Mount): Placed | null {
   const { at, target, isMade } = mount;
   const home = service.variables['HOME'];
   if (mount.source.startsWith('~') && home === undefined) {
-    service.error(at, 'volumes', `${mount.source}: HOME is not set; write the whole path`);
+    service.error(at, 'volumes', `${mount.source}: HOME is not set; use an absolute path`);
     return null;
   }
   const written = mount.source.replace(/^~/, home ?? '~');
@@ -297,7 +301,7 @@ function bindMount(service: ServiceReading, mount: Mount, isMissing: boolean): P
   const outside = [source, options].filter(Boolean).join(':');
   const scope = scopeOf(service.project.pathScopes, source);
   if (scope === 'local' && (!isMade || looksLikeFile(source, target))) {
-    const words = `${source} is declared local, so each host would create a directory there; declare it shared, and it is never created`;
+    const words = `${source} is declared local, so each host would create a directory at that path; declare it shared to prevent that`;
     return service.error(at, 'volumes', words) ?? null;
   }
   if (scope === 'shared' && isMissing) service.warn(at, 'volumes', `${source} ${notHere}`);
@@ -349,7 +353,7 @@ function wayFor(
   { project, service }: ServiceReading,
   { source, target, kind }: { source: string; target: string; kind: string },
 ): string {
-  if (kind === 'file') return '; put it into the image, or into a volume';
+  if (kind === 'file') return '; put it in the image or in a volume';
   const name =
     source
       .split('/')
@@ -357,7 +361,7 @@ function wayFor(
       ?.replaceAll(/^[^A-Za-z0-9]+|[^\w.-]/g, '') || 'data';
   const volume = project.volumes.has(name) ? `${name}-files` : name;
   const fill = `tar -C ${shellWord(source)} -c . | trellis exec -T ${service} -- tar -C ${shellWord(target)} -x`;
-  return `; make it a volume, \`${volume}:${target}\`, and fill that once it runs, for instance with \`${fill}\``;
+  return `; use a volume, \`${volume}:${target}\`, and copy the files in once the service is running, for example with \`${fill}\``;
 }
 
 /**

@@ -48,7 +48,7 @@ export function withoutWriting(service: ServiceReading, fields: DesiredFields): 
     service.warn(
       mountAt(service, target),
       'volumes',
-      `${target} cannot be written inside, because the service may run on several hosts; mount it with \`:ro\` if it is only read`,
+      `${target} is not writable in the container because the service can run on several hosts; mount it with \`:ro\` if it is only read`,
     );
   const { keeps: _written, ...others } = fields;
   return others;

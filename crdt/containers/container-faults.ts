@@ -53,39 +53,54 @@ function modeFaults(service: Service): Fault[] {
   const { networkMode, utsMode, internal, networks = {}, ports, health } = service;
   const faults: Fault[] = [];
   if (utsMode !== undefined && service.hostname !== undefined)
-    faults.push({ field: 'hostname', words: 'is that of its host, by `utsMode: host`' });
+    faults.push({
+      field: 'hostname',
+      words: "cannot be set with `utsMode: host`, which uses the host's name",
+    });
   if (internal === true && Object.keys(networks).length === 0)
-    faults.push({ field: 'internal', words: 'needs `networks` in which it reaches others' });
+    faults.push({
+      field: 'internal',
+      words: 'requires `networks` so that the service can reach other services',
+    });
   if (networkMode === undefined) return faults;
   const other = joinedIn(networkMode);
   const place = other === null ? `\`networkMode: ${networkMode}\`` : `the network of ${other}`;
   for (const field of ['networks', 'addresses', 'subnets', 'internal'] as const)
     if (service[field] !== undefined)
-      faults.push({ field, words: `is not for a service with \`networkMode\`; leave one out` });
+      faults.push({ field, words: 'cannot be combined with `networkMode`; remove one of them' });
   for (const field of ['hostname', 'dns', 'dnsSearch', 'dnsOptions', 'extraHosts'] as const)
     if (other !== null && service[field] !== undefined)
-      faults.push({ field, words: `is what ${other} says, in whose network it is; say it there` });
+      faults.push({
+        field,
+        words: `is inherited from ${other}, whose network this service shares; set it there`,
+      });
   for (const { name, container, host } of ports) {
     if (networkMode === 'host' && host !== container)
       faults.push({
         field: 'ports',
-        words: `port ${name} is port ${container} of its host with ${place}; write \`host: ${container}\``,
+        words: `port ${name} is host port ${container} when using ${place}; write \`host: ${container}\``,
       });
     if (networkMode !== 'host' && host !== undefined)
       faults.push({
         field: 'ports',
-        words: other === null ? `nothing reaches it with ${place}` : `publish ${host} at ${other}`,
+        words:
+          other === null
+            ? `ports cannot be published with ${place}`
+            : `publish port ${host} on service ${other} instead`,
       });
   }
   if (networkMode === 'none' && health !== undefined && health.kind !== 'exec')
-    faults.push({ field: 'health', words: `nobody reaches it with ${place}; use \`exec\`` });
+    faults.push({
+      field: 'health',
+      words: `cannot reach the container with ${place}; use \`exec\``,
+    });
   return faults;
 }
 
 function addressFaults({ addresses = {}, subnets = {}, networks = {} }: Service): Fault[] {
   const unknown = (field: string, network: string): Fault => ({
     field,
-    words: `names network ${network}, which is not among its \`networks\``,
+    words: `refers to network ${network}, which is not listed in \`networks\``,
   });
   const ranges = Object.keys(subnets).filter((network) => networks[network] === undefined);
   return [
@@ -95,11 +110,19 @@ function addressFaults({ addresses = {}, subnets = {}, networks = {} }: Service)
       const range = subnets[network];
       if (range === undefined)
         return [
-          { field: 'addresses', words: `${address} needs the range of ${network} in \`subnets\`` },
+          {
+            field: 'addresses',
+            words: `${address} requires a subnet for ${network} in \`subnets\``,
+          },
         ];
       return isInside(address, range)
         ? []
-        : [{ field: 'addresses', words: `${address} is not in ${range}, the range of ${network}` }];
+        : [
+            {
+              field: 'addresses',
+              words: `${address} is outside ${range}, the subnet of ${network}`,
+            },
+          ];
     }),
   ];
 }
@@ -113,14 +136,16 @@ function joinFaults(
   const name = joinedIn(service[field]);
   if (name === null) return [];
   const other = known.byName.get(name);
-  if (name === service.name) return [{ field, words: 'names the service itself' }];
+  if (name === service.name) return [{ field, words: 'refers to the service itself' }];
   if (other === undefined)
     return known.isElsewhere(name) ? [] : [{ field, words: `there is no service named ${name}` }];
   const mode = other[field];
   if (joinedIn(mode) !== null)
-    return [{ field, words: `${name} has \`${field}: ${mode}\` itself; name that one` }];
+    return [
+      { field, words: `${name} itself has \`${field}: ${mode}\`; refer to that service instead` },
+    ];
   if (mode === 'host' || mode === 'none')
-    return [{ field, words: `${name} has \`${field}: ${mode}\`; write that here, too` }];
+    return [{ field, words: `${name} has \`${field}: ${mode}\`; use the same value here` }];
   if (field === 'ipcMode' && mode !== 'shareable')
     return [{ field, words: `${name} must have \`ipcMode: shareable\`` }];
   const isTogether = service.follows !== undefined && service.follows === other.follows;
@@ -129,7 +154,7 @@ function joinFaults(
     : [
         {
           field,
-          words: `${name} may be on another host; let both have \`follows\` of one storage`,
+          words: `${name} could run on a different host; set \`follows\` to the same storage in both services`,
         },
       ];
 }
@@ -146,7 +171,7 @@ function disagreements(services: readonly Service[]): ContainerFault[] {
       const first = ranges.get(network) ?? { service: name, range };
       ranges.set(network, first);
       if (first.range === range) continue;
-      const words = `${range} is not what service ${first.service} says of network ${network}: ${first.range}`;
+      const words = `${range} differs from the subnet that service ${first.service} sets for network ${network}: ${first.range}`;
       faults.push({ service: name, field: 'subnets', words });
     }
     for (const [network, address] of Object.entries(addresses)) {
@@ -154,7 +179,11 @@ function disagreements(services: readonly Service[]): ContainerFault[] {
       const owner = owners.get(key) ?? name;
       owners.set(key, owner);
       if (owner === name) continue;
-      faults.push({ service: name, field: 'addresses', words: `${address} is that of ${owner}` });
+      faults.push({
+        service: name,
+        field: 'addresses',
+        words: `${address} is already used by ${owner}`,
+      });
     }
   }
   return faults;

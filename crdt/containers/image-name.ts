@@ -20,7 +20,7 @@ const wholeName = new RegExp(
 export function imageNameFault(name: string): string | null {
   if (isImageName(name)) return null;
   const meant = meantBy(name);
-  const hint = meant === null ? ", such as 'demo/site:7.1'" : `; write ${meant}`;
+  const hint = meant === null ? ", such as 'demo/site:7.1'" : `; use ${meant}`;
   return `${whyNot(name)}${hint}`;
 }
 
@@ -39,14 +39,12 @@ function isImageName(name: string): boolean {
 
 function whyNot(name: string): string {
   if (name.length > nameCharsMax) return `must be a name of at most ${nameCharsMax} characters`;
-  if (/^[a-z][a-z0-9+.-]*:\/\//i.test(name))
-    return 'must be the name of an image, not a web address';
-  if (/\s/.test(name)) return 'must be the name of an image, without blanks';
-  if (name.includes('//') || /^\/|\/$/.test(name))
-    return 'must not have an empty part between slashes';
-  if (/:[^/:@]*:[^/:@]*$/.test(name)) return 'must have one tag at most';
-  if (isImageName(lowerCase(name))) return 'must be lower-case before the tag';
-  return 'must be the name of an image';
+  if (/^[a-z][a-z0-9+.-]*:\/\//i.test(name)) return 'must be an image name, not a URL';
+  if (/\s/.test(name)) return 'must be an image name without spaces';
+  if (name.includes('//') || /^\/|\/$/.test(name)) return 'must not have an empty path component';
+  if (/:[^/:@]*:[^/:@]*$/.test(name)) return 'must have at most one tag';
+  if (isImageName(lowerCase(name))) return 'must be lowercase, except for the tag';
+  return 'must be a valid image name';
 }
 
 /** Guesses the image name that the user meant, or returns null. */

@@ -73,15 +73,17 @@ export function networkVolumeProblem({
   const isNfs = type.startsWith('nfs');
   if (!(isNfs ? /^[^/\s]*:[^\0\n]+$/ : /^\/\/[^/\s]+\/[^\0\n]+$/).test(device))
     return `device must look like ${isNfs ? ':/export/data' : '//server/share'}`;
-  if (/[\0\n]/.test(options)) return 'o must be one line';
+  if (/[\0\n]/.test(options)) return 'o must be a single line';
   const words = options.split(',');
   // These options make the kernel ignore the file system type, which would let Docker mount any host directory.
   const local = words.find((word) => ['bind', 'rbind', 'remount'].includes(word));
   if (local !== undefined) return `o cannot contain ${local} for type ${type}`;
   if (words.some((word) => /^cred(entials)?=/.test(word)))
-    return 'o cannot name a credentials file, which Docker does not read; use username= and password=';
+    return 'o cannot refer to a credentials file, because Docker does not read it; use username= and password=';
   const isSecretValid = !words.some((word) => word.startsWith('x-secret')) || secretOf(options);
-  return isSecretValid ? null : 'o must contain nothing but x-secret=HASH, or no x-secret';
+  return isSecretValid
+    ? null
+    : 'o cannot combine x-secret=HASH with other options, and the hash must be valid';
 }
 
 /** Whether mount options contain a password, including the mount.cifs form `user=NAME%PASSWORD`. */

@@ -43,12 +43,12 @@ export function settingWords(name: SettingName): string {
 }
 
 const kindWords: Readonly<Record<keyof SettingValues, string>> = {
-  text: 'a text',
-  texts: 'a list of texts',
+  text: 'a string',
+  texts: 'a list of strings',
   flag: 'true or false',
-  count: 'a whole number',
+  count: 'an integer',
   bytes: "a size such as '64Mi'",
-  pairs: 'a map of texts',
+  pairs: 'a map of strings',
   lists: 'a map of lists',
 };
 
