@@ -1,7 +1,7 @@
 /**
- * Circles in a graph of names: the strongly connected components with more than one member (Tarjan 1972), each sorted,
- * in sorted order. Iterative, because a chain of 10,000 services must not end on the call stack. Edges to names that are
- * no key are ignored. Self-edges are not looked at.
+ * Finds cycles in a graph of names: the strongly connected components with more than one member (Tarjan 1972), in
+ * sorted order. The search is iterative so that a chain of 10,000 services cannot overflow the call stack. Self-edges
+ * and edges to unknown names are ignored.
  */
 import { compareText } from './codec.ts';
 

@@ -1,6 +1,7 @@
 /**
- * Decisions of operators in the inputs of a plan: everything but the moment (hosts as they are, who has which files, placements so far). Lists and
- * fields that a later release adds belong to them, so that nobody leaves out what they do not know.
+ * Extracts the operators' decisions from a plan's inputs: everything except transient state, such as host status, file
+ * locations and previous placements. Fields added by later releases count as decisions, so that older hosts never drop
+ * them.
  */
 import { compareText, encode } from './codec.ts';
 import type { Placement, PlanInputs } from './plan.ts';
@@ -16,13 +17,13 @@ export function decidedOf(inputs: PlanInputs): DecidedInputs {
   return decided as DecidedInputs;
 }
 
-/** Equal in every part, whatever their order. A list that is absent and one that is empty are the same. */
+/** Whether two sets of decisions are equal, ignoring order. A missing list equals an empty one. */
 export function isSameDecision(a: DecidedInputs, b: DecidedInputs): boolean {
   const names = new Set([...Object.keys(a), ...Object.keys(b)]);
   return [...names].every((name) => partsOf(a, name) === partsOf(b, name));
 }
 
-/** Without how a change went, which the holder of the planner's lease sees. */
+/** Returns the service rollouts without their progress, which is observed by the host that holds the planner lease. */
 export function lastingChanges({
   changes = [],
 }: Pick<DecidedInputs, 'changes'>): readonly object[] {
@@ -37,13 +38,15 @@ function partsOf(of: DecidedInputs, name: string): string {
   return Array.isArray(value) ? value.map(textOf).toSorted(compareText).join('\n') : textOf(value);
 }
 
-/** One character a byte. Canonical: fields in any order are the same. */
+/**
+ * Decodes one byte to one character, so that canonical encodings can be compared as strings regardless of field order.
+ */
 const characters = new TextDecoder('latin1');
 function textOf(part: unknown): string {
   return characters.decode(encode(part));
 }
 
-/** Does everything run in the same places? Whatever else two releases say of a plan. */
+/** Whether two plans put every slot on the same host, ignoring any other differences between releases. */
 export function isSamePlaces(a: readonly Placement[], b: readonly Placement[]): boolean {
   return a.length === b.length && placesOf(a) === placesOf(b);
 }

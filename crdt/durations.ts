@@ -1,4 +1,7 @@
-/** Durations, sizes and CPU shares as people write them. Parsers return null for anything else; the caller has the line. */
+/**
+ * Parses and formats durations, sizes and CPU amounts. Parsers return null for invalid input, and the caller reports
+ * the position.
+ */
 
 const durationUnitsMs = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 const sizeUnits = {
@@ -8,7 +11,7 @@ const sizeUnits = {
   M: 1e6,
   G: 1e9,
   T: 1e12,
-  // As engines read them: `docker run -m 512m`.
+  // Lowercase units are binary, as in `docker run -m 512m`.
   m: 2 ** 20,
   g: 2 ** 30,
   t: 2 ** 40,
@@ -19,7 +22,8 @@ const sizeUnits = {
 } as const;
 
 /**
- * '500ms', '2s', '1.5m', '1h30m', '10 s', '2min' in whole milliseconds. A bare number has no unit and is refused, except 0.
+ * Parses a duration such as '500ms', '1.5m', '1h30m', '10 s' or '2min' into whole milliseconds. A number without a unit
+ * is rejected, except 0.
  */
 export function parseDuration(value: unknown): number | null {
   if (value === 0 || value === '0') return 0;
@@ -27,9 +31,9 @@ export function parseDuration(value: unknown): number | null {
   return Number.isSafeInteger(totalMs) ? totalMs : null;
 }
 
-/** The same with parts of a millisecond; null when it is no duration. */
+/** Parses a duration into milliseconds, allowing fractions. Returns null if it is invalid. */
 export function durationMs(value: string): number | null {
-  // 'M' may be meant for months; all others mean one thing in capitals too.
+  // Units are case-insensitive, except that 'M' is rejected because it could mean months.
   const text = /\d *M($|[ \d])/.test(value) ? value : value.trim().toLowerCase();
   if (text.length > 32 || !/^(\d+(\.\d+)? *[a-z]+ *)+$/.test(text)) return null;
   let totalMs = 0;
@@ -49,7 +53,7 @@ function unitOf(word: string): keyof typeof durationUnitsMs | null {
   return (units.find((unit) => unit !== undefined) ?? null) as keyof typeof durationUnitsMs | null;
 }
 
-/** The shortest form that `parseDuration` reads back. */
+/** Formats a duration in the shortest form that `parseDuration` accepts. */
 export function formatDuration(ms: number): string {
   for (const unit of ['d', 'h', 'm', 's'] as const) {
     const size = durationUnitsMs[unit];
@@ -59,8 +63,9 @@ export function formatDuration(ms: number): string {
 }
 
 /**
- * '128Mi', '1Gi' (powers of 1024), '64M' (powers of 1000), '512m', '1g' (powers of 1024, as `docker run` has them), a 'b' or
- * 'B' at the end and a blank before the unit allowed, or a number of bytes.
+ * Parses a size into bytes: '128Mi' and '1Gi' are powers of 1024, '64M' is a power of 1000, and '512m' and '1g' are
+ * powers of 1024 as in `docker run`. A trailing 'b' or 'B', a space before the unit, and a plain byte count are also
+ * accepted.
  */
 export function parseSize(value: unknown): number | null {
   if (typeof value === 'number') return Number.isSafeInteger(value) && value >= 0 ? value : null;
@@ -73,7 +78,7 @@ export function parseSize(value: unknown): number | null {
   return Number.isSafeInteger(bytes) ? bytes : null;
 }
 
-/** The shortest form that `parseSize` reads back: '64M' and not '62500Ki'. */
+/** Formats a size in the shortest form that `parseSize` accepts: '64M' instead of '62500Ki'. */
 export function formatSize(bytes: number): string {
   if (bytes === 0) return '0';
   const units = ['Ti', 'Gi', 'Mi', 'Ki', 'T', 'G', 'M', 'k', ''] as const;
@@ -86,7 +91,7 @@ export function formatSize(bytes: number): string {
   return forms.reduce((best, form) => (form.digits < best.digits ? form : best)).text;
 }
 
-/** Cores: 0.5, '0.5' or '500m'; whole thousandths only. */
+/** Parses a CPU amount in cores: 0.5, '0.5' or '500m'. It must be a multiple of 0.001. */
 export function parseCpu(value: unknown): number | null {
   if (typeof value === 'number') return wholeMillis(value);
   if (typeof value !== 'string' || value.length > 32) return null;

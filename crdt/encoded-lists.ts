@@ -1,6 +1,6 @@
 /**
- * Canonical bytes of a large object whose lists change little from one time to the next, such as the inputs of a plan: every item is
- * encoded once, for as long as the item itself is there.
+ * Encodes large objects whose lists rarely change, such as a plan's inputs. The encoding of each list item is cached
+ * for as long as the item exists.
  */
 import { encode } from './codec.ts';
 
@@ -9,11 +9,11 @@ const list = 0x80;
 
 const known = new WeakMap<object, Uint8Array>();
 
-/** The bytes that `encode` gives. Nobody changes an item once it has been encoded. */
+/** Returns the same bytes as `encode`. Items must not be modified after they have been encoded. */
 export function encodeLists(value: object): Uint8Array {
   const fields = Object.entries(value)
     .filter(([, part]) => part !== undefined)
-    // Shorter names first, as everywhere in canonical bytes.
+    // Canonical CBOR sorts shorter keys first.
     .toSorted(([a], [b]) => a.length - b.length || (a < b ? -1 : 1));
   const parts = [head(map, fields.length)];
   for (const [name, part] of fields) {
@@ -24,7 +24,10 @@ export function encodeLists(value: object): Uint8Array {
   return joined(parts);
 }
 
-/** Pairs and words are as quickly encoded as found again. */
+/**
+ * Whether a value is a list of objects. Tuples and strings are not cached, because encoding them is as fast as a
+ * lookup.
+ */
 function hasObjects(part: unknown): part is readonly object[] {
   const isObject = (item: unknown): boolean =>
     typeof item === 'object' && item !== null && !Array.isArray(item);
@@ -49,7 +52,7 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
   return bytes;
 }
 
-/** A length is written like a whole number, under another type. */
+/** Encodes a CBOR length header, which is an integer with a different major type. */
 function head(type: number, length: number): Uint8Array {
   const bytes = Uint8Array.from(encode(length));
   bytes[0] = (bytes[0] ?? 0) | type;

@@ -1,6 +1,7 @@
 /**
- * Contradictions among things that are exclusive: between a service and the storage it follows, among services that
- * share a lease, among directories of one role. Files and merged documents are checked with the same rules.
+ * Detects contradictions in exclusive services and storage: between a service and the storage it follows, between
+ * services that share a lease, and between the directories of one role. The same rules validate files and merged
+ * documents.
  */
 import { compareText } from './codec.ts';
 import { leaseDefaults, saysMore } from './kinds/lease.ts';
@@ -11,15 +12,15 @@ import { pathsOverlap } from './storage-path.ts';
 
 export interface ExclusiveFault {
   readonly object: { readonly kind: 'service' | 'storage'; readonly name: string };
-  /** As files name it. */
+  /** The field name as written in a file. */
   readonly field: 'follows' | 'count' | 'lease' | 'placement' | 'path' | 'ports';
   readonly words: string;
 }
 
-/** For work that may run twice. */
+/** The placement policies that non-exclusive services may use. */
 const sharedPolicies = policies.slice(0, 2);
 
-/** By object and field; the same for the same objects in any order. */
+/** Returns all contradictions, sorted by object and field so that input order does not matter. */
 export function exclusiveFaults(
   services: Iterable<Service>,
   storage: ReadonlyMap<string, Storage>,
@@ -84,7 +85,10 @@ function isOnce({ perHost, perRole }: Service['count']): boolean {
   return perRole?.min === 1 && perRole.max === 1 && (perHost === undefined || perHost.max >= 1);
 }
 
-/** Services and storage that share a lease must not say different things of it; where one says nothing, the others decide. */
+/**
+ * Reports conflicting lease or placement settings among services and storage that share a lease. An object without such
+ * settings inherits them from the others.
+ */
 function disagreements(storage: Storage, services: readonly Service[]): ExclusiveFault[] {
   const faults: ExclusiveFault[] = [];
   const sorted = services.toSorted((a, b) => compareText(a.name, b.name));
@@ -111,7 +115,7 @@ function disagreements(storage: Storage, services: readonly Service[]): Exclusiv
   return faults;
 }
 
-/** Services that follow one storage run on one host, where a port can be taken once. */
+/** Reports duplicate host ports among services that follow the same storage and therefore run on the same host. */
 function portClashes(services: readonly Service[], storage: Storage): ExclusiveFault[] {
   const owners = new Map<string, string>();
   return services.flatMap(({ name, ports }) =>
@@ -149,14 +153,16 @@ function samePlacement(a: Placement, b: Placement): boolean {
   );
 }
 
-/** One directory in, or the same as, another of the same role would be copied and mounted twice. */
+/**
+ * Reports storage directories of the same role that are equal or nested, which would be replicated and mounted twice.
+ */
 function overlaps(all: readonly Storage[]): ExclusiveFault[] {
   const byRole = new Map<string, Storage[]>();
   for (const storage of all)
     byRole.set(storage.role, [...(byRole.get(storage.role) ?? []), storage]);
   const faults: ExclusiveFault[] = [];
   for (const group of byRole.values()) {
-    // With a slash at its end a directory sorts right before everything in it.
+    // With a trailing slash, a directory sorts directly before its contents.
     const sorted = group.toSorted(
       (a, b) => compareText(`${a.path}/`, `${b.path}/`) || compareText(a.name, b.name),
     );
@@ -166,7 +172,7 @@ function overlaps(all: readonly Storage[]): ExclusiveFault[] {
         outer = one;
         continue;
       }
-      // Two databases of one kind want the same place inside, which is no reason for one outside.
+      // Two databases of the same kind need the same container path, but their host paths can differ.
       const inside =
         one.path === outer.path
           ? `; keep its files elsewhere, and say where services see them: \`mounts: { ${one.path}: files }\``

@@ -1,6 +1,6 @@
 /**
- * Containers that are in the network of another container, or see its processes or memory: 'with:SERVICE' of the settings. They run
- * on one host, the other one first. Pure.
+ * Helpers for containers that join another container's network, PID or IPC namespace with 'with:SERVICE'. Both run on
+ * the same host, and the joined container starts first.
  */
 import { compareText } from '../codec.ts';
 import type { ContainerSettings } from './container-settings.ts';
@@ -9,12 +9,12 @@ type Modes = Pick<ContainerSettings, 'networkMode' | 'pidMode' | 'ipcMode'>;
 
 export const joiningFields = ['networkMode', 'pidMode', 'ipcMode'] as const;
 
-/** 'with:vpn' names vpn; null: no other container. */
+/** Returns the service in a mode such as 'with:vpn', or null if the mode does not refer to a service. */
 export function joinedIn(mode: string | undefined): string | null {
   return mode?.startsWith('with:') === true ? mode.slice('with:'.length) : null;
 }
 
-/** Services with whose containers it shares something, sorted. */
+/** Returns the sorted names of the services whose namespaces this service joins. */
 export function joinedServices(modes: Modes = {}): readonly string[] {
   const { networkMode, pidMode, ipcMode } = modes;
   if (networkMode === undefined && pidMode === undefined && ipcMode === undefined) return [];
@@ -22,7 +22,7 @@ export function joinedServices(modes: Modes = {}): readonly string[] {
   return found.length < 2 ? found : [...new Set(found)].toSorted(compareText);
 }
 
-/** False: it is in no network with an address of its own that rules could lead traffic to. */
+/** Whether a container has its own IP address that packet filter rules can route traffic to. */
 export function hasOwnAddress({
   networkMode,
   internal,

@@ -1,18 +1,18 @@
-/** Services that need each other in a circle before they can start: each would wait for the next one for ever. Pure. */
+/** Detects cycles in start dependencies, in which each service would wait for the next one forever. */
 import { cyclesOf } from '../cycles.ts';
 import { joinedIn, joiningFields } from './shared-namespaces.ts';
 import type { ContainerSettings } from './container-settings.ts';
 
 type Edges = ReadonlyMap<string, readonly string[]>;
 
-/** Parts of a service that say what is there before it. */
+/** The fields of a service that name the services that must start before it. */
 export type StartNeeds = {
   readonly dependsOn?: readonly { readonly service: string }[] | undefined;
 } & {
   readonly [F in 'waitFor' | (typeof joiningFields)[number]]?: ContainerSettings[F] | undefined;
 };
 
-/** Each with the field that names it. */
+/** Lists a service's start dependencies, each with the field that declares it. */
 export function neededToStart(service: StartNeeds): readonly (readonly [string, string])[] {
   const { dependsOn = [], waitFor = {} } = service;
   return [
@@ -25,7 +25,10 @@ export function neededToStart(service: StartNeeds): readonly (readonly [string, 
   ];
 }
 
-/** Shortest one of each group of services, in its order. It begins with one of `first`; circles without any are left out. */
+/**
+ * Returns the shortest cycle in each group of mutually dependent services, starting at a service in `first`. Groups
+ * without such a service are skipped.
+ */
 export function startCircles(edges: Edges, first: ReadonlySet<string>): readonly string[][] {
   return cyclesOf(edges).flatMap((members) => {
     const start = members.find((name) => first.has(name));
@@ -53,10 +56,10 @@ function wayTo(end: string, cameFrom: ReadonlyMap<string, string>): string[] {
   return way.toReversed();
 }
 
-/** Nobody reads more of them. */
+/** The maximum number of services to name when describing a cycle. */
 const namedMax = 12;
 
-/** 'a needs b, b needs a: …'. `how`: further words on why one needs the next. */
+/** Describes a cycle, as in 'a depends on b, b depends on a: …'. `how` can add detail to each step. */
 export function circleWords(
   circle: readonly string[],
   how: (name: string, next: string) => string = () => '',

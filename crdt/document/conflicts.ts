@@ -1,27 +1,27 @@
 /**
- * Which leaves were written concurrently and not yet settled by a person.
+ * Tracks document leaves that were written concurrently and that no user has resolved yet.
  *
- * Automerge knows a conflict only until the next write, and only while it looks at that leaf. People must see it until
- * somebody picks. So we keep two things, both functions of the set of changes and not of the order of arrival:
- * `current`, the concurrent values a leaf holds now, and `resolved`, every write that overwrote two or more values at
- * once (its predecessors disagreed). A pick is a write to the settings leaf '/picks/<conflict id>'; it settles all that
- * it has seen, that is, every resolution in its causal past.
+ * Automerge forgets a conflict at the next write, and only reports it when the leaf is read. Users must see it until
+ * they pick a value. The index therefore keeps `current`, the concurrent values that a leaf has now, and `resolved`,
+ * every write that overwrote two or more values at once. Both depend only on the set of changes, not on arrival order.
+ * A pick is a write to the settings leaf '/picks/<conflict id>', and it settles every resolution in its causal past.
  *
- * At every bound the same entries are kept on every host: the newest by Lamport time, never by arrival.
+ * When a limit is reached, every host keeps the same entries: the newest by Lamport time.
  *
- * Not listed: two writes of the same value, and a value that was overwritten before anybody met its rival.
+ * Two writes of the same value are not listed, and neither is a value that was overwritten before any host saw the
+ * competing write.
  */
 import { compareText } from '../codec.ts';
 import type { Container, DecodedChange, DecodedOp, LeafRef } from './document.ts';
 import type { Hash } from '../ids.ts';
 
 const picksPrefix = '/picks/';
-/** Resolutions kept per leaf, and picks per conflict. */
+/** The maximum number of resolutions kept per leaf, and of picks per conflict. */
 const resolvedPerLeafMax = 16;
 const picksPerConflictMax = 16;
-/** Leaves with entries; beyond it those whose names come last are not listed. */
+/** The maximum number of leaves to track. Beyond it, the leaves whose names sort last are dropped. */
 const leavesMax = 10_000;
-/** Conflicts with picks, the same way. */
+/** The maximum number of conflicts with picks to track. Those whose IDs sort last are dropped. */
 const pickedMax = 20_000;
 
 interface Resolution {
@@ -32,7 +32,7 @@ interface Resolution {
 
 interface Pick {
   readonly by: Hash;
-  /** '<counter>@<actor>'. */
+  /** The operation ID, as '<counter>@<actor>'. */
   readonly op: string;
 }
 
@@ -44,7 +44,7 @@ interface LeafConflict {
 
 export interface OpenConflict {
   readonly ref: LeafRef;
-  /** Op ids of all values that are still to be weighed, sorted. */
+  /** The sorted operation IDs of the values that a user can still choose from. */
   readonly ops: readonly string[];
 }
 
@@ -54,10 +54,10 @@ export function pickPointer(conflictId: string): string {
 
 export class ConflictIndex {
   readonly #leaves = new Map<string, LeafConflict>();
-  /** Conflict id to the changes that picked it. */
+  /** Maps each conflict ID to the changes that picked a value for it. */
   readonly #picks = new Map<string, readonly Pick[]>();
 
-  /** Looks at every change once, in any order. */
+  /** Records the picks and overwritten conflicts in a change. Call once per change, in any order. */
   noteChange(change: DecodedChange, containerOf: (obj: string) => Container | null): void {
     for (const op of change.ops) {
       if (op.key.startsWith(picksPrefix) && containerOf(op.obj) === 'settings') {
@@ -80,16 +80,16 @@ export class ConflictIndex {
     if (this.#picks.size > pickedMax) this.#picks.delete(lastOf(this.#picks.keys()));
   }
 
-  /** After changes were applied: the values the leaf holds now (one or none: no current conflict). */
+  /** Records a leaf's concurrent values after changes were applied. Fewer than two means no current conflict. */
   noteCurrent(ref: LeafRef, ops: readonly string[]): void {
     if (ops.length < 2 && !this.#leaves.has(keyOf(ref))) return;
-    // Picks made side by side all count; a mark is nothing to choose from.
+    // Concurrent picks all count, so a pick marker is never itself a conflict.
     if (ref.container === 'settings' && ref.pointer.startsWith(picksPrefix)) return;
     const leaf = this.#leaf(ref);
     if (leaf !== null) leaf.current = ops.length < 2 ? [] : ops;
   }
 
-  /** Leaves whose current values must be looked at again after any change. */
+  /** Returns the leaves whose current values must be rechecked after any change. */
   watched(): readonly LeafRef[] {
     return [...this.#leaves.values()]
       .filter((leaf) => leaf.current.length > 0)
@@ -114,7 +114,7 @@ export class ConflictIndex {
     return out.toSorted((a, b) => compareText(keyOf(a.ref), keyOf(b.ref)));
   }
 
-  /** Plain value for a snapshot. */
+  /** Serializes the index for a snapshot. */
   save(): unknown {
     return {
       leaves: [...this.#leaves.values()].map((leaf) => [
@@ -141,7 +141,7 @@ export class ConflictIndex {
     return index;
   }
 
-  /** Null when there is no room for it. */
+  /** Returns a leaf's entry, creating it if necessary, or null if the index is full. */
   #leaf(ref: LeafRef): LeafConflict | null {
     const key = keyOf(ref);
     const known = this.#leaves.get(key);
@@ -155,7 +155,10 @@ export class ConflictIndex {
   }
 }
 
-/** One change may write a leaf more than once; only what it wrote last was ever there for others. */
+/**
+ * Returns the ID of a change's last write to a leaf. Earlier writes in the same change were never visible to other
+ * hosts.
+ */
 function lastWriteOf(change: DecodedChange, op: DecodedOp): string {
   return change.ops.findLast(({ obj, key }) => obj === op.obj && key === op.key)?.id ?? op.id;
 }
@@ -164,7 +167,7 @@ function keyOf(ref: LeafRef): string {
   return ref.container + ref.pointer;
 }
 
-/** The newest by Lamport time: counter, then actor. */
+/** Returns the `max` newest items by Lamport time: counter first, then actor. */
 function newest<T extends { readonly op: string }>(items: readonly T[], max: number): T[] {
   const counterOf = (op: string): number => Number.parseInt(op, 10);
   return items

@@ -1,13 +1,14 @@
 /**
- * One replicated document: Automerge behind a small interface, so that nothing else in the project knows it.
+ * A replicated document. It wraps Automerge in a small interface so that no other code depends on Automerge.
  *
- * The shape is fixed: `{ names: {}, settings: {}, objects: { <id>: {} } }`, made by one genesis change that every daemon
- * has from birth. Each of these maps is flat: RFC 6901 pointers to scalars. Why flat and never deleted: Automerge drops
- * without a word an edit inside an object that somebody else assigned or deleted, and hides a whole object when two
- * sides create the same key. With unique object ids, scalar leaves and `null` for "absent" neither can happen, and every
- * concurrent write is a visible conflict of one leaf.
+ * The shape is fixed: `{ names: {}, settings: {}, objects: { <id>: {} } }`, created by a genesis change that is built
+ * into every daemon. Each map is flat, from RFC 6901 pointers to scalars, and nothing is ever deleted. The reason is
+ * that Automerge silently drops edits inside an object that was concurrently replaced or deleted, and hides an entire
+ * object when two sides create the same key. Unique object IDs, scalar leaves and `null` for "absent" rule out both, so
+ * every concurrent write shows up as a conflict on one leaf.
  *
- * Strings are `ImmutableString` (one op, not one per character); lists are bytes holding JSON, so that they are atomic.
+ * Strings are `ImmutableString` (one operation instead of one per character). Lists are stored as JSON bytes, which
+ * makes them atomic.
  */
 import * as A from '@automerge/automerge';
 import { compareText } from '../codec.ts';
@@ -24,7 +25,7 @@ interface Shape {
   objects: Record<string, Leaves>;
 }
 
-/** A change as the document has it, to check its envelope and to find conflicts. */
+/** A decoded Automerge change, used to verify its envelope and to find conflicts. */
 export interface DecodedChange {
   readonly hash: Hash;
   readonly actor: SessionId;
@@ -35,20 +36,20 @@ export interface DecodedChange {
 }
 
 export interface DecodedOp {
-  /** '<counter>@<actor>'. */
+  /** The operation ID, as '<counter>@<actor>'. */
   readonly id: string;
   readonly action: string;
-  /** Op id of the map it writes to, or '_root'. */
+  /** The ID of the map that the operation writes to, or '_root'. */
   readonly obj: string;
   readonly key: string;
   readonly value: LeafValue;
-  /** Op ids that it overwrites; two or more resolve a conflict. */
+  /** The IDs of the operations that this one overwrites. Two or more mean that it resolves a conflict. */
   readonly pred: readonly string[];
 }
 
 export interface ApplyOutcome {
   readonly touched: ReadonlySet<Container>;
-  /** Leaves that hold more than one concurrent value now. */
+  /** The leaves that now have more than one concurrent value. */
   readonly conflicted: readonly LeafRef[];
 }
 
@@ -59,14 +60,17 @@ export interface LeafRef {
 
 const genesisActor = '0'.repeat(32);
 const genesisBytes = makeGenesis();
-/** Heads of the empty document: the hash that first edits depend on. */
+/** The head of the empty document, which the first edits depend on. */
 export const genesisHash = A.decodeChange(genesisBytes).hash as Hash;
 
 const namesOp = `1@${genesisActor}`;
 const settingsOp = `2@${genesisActor}`;
 const objectsOp = `3@${genesisActor}`;
 
-/** Of concurrent writes of one leaf the one whose value stands there on every host: the latest by Lamport time. Null: of none. */
+/**
+ * Returns the concurrent write whose value wins on every host: the latest by Lamport time. Returns null for an empty
+ * list.
+ */
 export function opInForce(ids: readonly string[]): string | null {
   return ids.reduce<string | null>(
     (best, id) => (best !== null && isLater(best, id) ? best : id),
@@ -74,19 +78,19 @@ export function opInForce(ids: readonly string[]): string | null {
   );
 }
 
-/** Ids are '<counter>@<actor>'. */
+/** Whether operation ID `a` is later than `b`. IDs have the form '<counter>@<actor>'. */
 function isLater(a: string, b: string): boolean {
   const difference = Number.parseInt(a, 10) - Number.parseInt(b, 10);
   return difference === 0 ? compareText(a, b) > 0 : difference > 0;
 }
 
-/** Null for bytes that are no change, or one that this shape does not allow (see `isAllowed`). */
+/** Decodes a change. Returns null if the bytes are invalid or contain an operation that `isAllowed` rejects. */
 export function decodeChange(bytes: Uint8Array): DecodedChange | null {
   let decoded: A.DecodedChange;
   try {
     decoded = A.decodeChange(bytes);
   } catch {
-    // Damaged bytes make the decoder throw or panic; both are a peer's garbage to us.
+    // Corrupt bytes make the decoder throw or panic. Either way the peer's input is invalid.
     return null;
   }
   const ops = (decoded.ops as unknown as RawOp[]).map((op, index) => ({
@@ -110,10 +114,15 @@ export function decodeChange(bytes: Uint8Array): DecodedChange | null {
 
 export class TrellisDocument {
   #doc: A.Doc<Shape>;
-  /** Op id of its creation to object: objects are never deleted, so what is known stays true. */
+  /**
+   * Maps the ID of the operation that created an object to the object's ID. Objects are never deleted, so entries never
+   * become stale.
+   */
   readonly #objectOfOp = new Map<string, ObjectId>();
 
-  /** From `save()`, or empty. Throws when the saved bytes are damaged (they carry a checksum). */
+  /**
+   * Loads the output of `save()`, or creates an empty document for null. Throws if the saved bytes fail their checksum.
+   */
   constructor(saved: Uint8Array | null) {
     this.#doc = saved === null ? empty() : A.load<Shape>(saved);
   }
@@ -122,7 +131,10 @@ export class TrellisDocument {
     return (A.getHeads(this.#doc) as Hash[]).toSorted(compareText);
   }
 
-  /** Changes must be verified and their dependencies present or among them. Throws when Automerge refuses the batch; the document is then unharmed. */
+  /**
+   * Applies verified changes, whose dependencies must be in the document or in the batch. If Automerge rejects the
+   * batch, this throws and leaves the document unchanged.
+   */
   apply(changes: readonly Uint8Array[]): ApplyOutcome {
     const touched = new Set<Container>();
     const conflicted = new Map<string, LeafRef>();
@@ -135,8 +147,8 @@ export class TrellisDocument {
   }
 
   /**
-   * One change by `actor`; null when every leaf already has its value. A leaf with concurrent values is written even
-   * then: that settles it.
+   * Creates one change by `actor`, or returns null if every leaf already has the requested value. A leaf with
+   * concurrent values is always written, which resolves the conflict.
    */
   edit(
     actor: SessionId,
@@ -150,13 +162,13 @@ export class TrellisDocument {
     );
     if (A.getActorId(this.#doc) !== actor) this.#doc = A.clone(this.#doc, { actor });
     this.#doc = A.change(this.#doc, { message, time: 0 }, (draft) => {
-      // Finding a container in a draft costs more than the write itself.
+      // Cache containers, because looking one up in a draft costs more than the write.
       const found = new Map<Container, Leaves>();
       for (const put of wanted) {
         const leaves = found.get(put.object) ?? containerForWrite(draft, put.object);
         found.set(put.object, leaves);
-        // Asked to write the value in force over its rivals, Automerge deletes the rivals instead, and nobody could see
-        // that somebody settled it. Another value in between makes it a write.
+        // If asked to write the value that already wins, Automerge only deletes the competing values, and the
+        // resolution would be invisible. Writing another value first forces a real write.
         if (kept.has(put)) leaves[put.pointer] = put.value === null ? true : null;
         leaves[put.pointer] = encodeLeaf(put.value);
       }
@@ -166,7 +178,7 @@ export class TrellisDocument {
     return { change, changed: wanted.length };
   }
 
-  /** The writes that `edit` would make. Of several to one leaf the last counts. */
+  /** Returns the writes that `edit` would make. If a leaf is written more than once, the last write wins. */
   differing(puts: readonly LeafPut[]): readonly LeafPut[] {
     const last = new Map(puts.map((put) => [`${put.object} ${put.pointer}`, put]));
     return [...last.values()].filter(
@@ -180,7 +192,7 @@ export class TrellisDocument {
     return readLeaf(containerOf(this.#doc, object), pointer);
   }
 
-  /** Present leaves only (null ones are absent), sorted: the order must not depend on that of arrival. */
+  /** Returns an object's non-null leaves, sorted so that the order does not depend on when changes arrived. */
   leaves(object: Container): ReadonlyMap<string, LeafValue> {
     return readLeaves(containerOf(this.#doc, object));
   }
@@ -189,12 +201,12 @@ export class TrellisDocument {
     return Object.keys(this.#doc.objects).toSorted(compareText) as ObjectId[];
   }
 
-  /** The document as one change and its causes left it; null when the change is not here. */
+  /** Returns the document as of a change, or null if this host does not have the change. */
   readerAt(hash: Hash): LeafReader | null {
     return A.hasHeads(this.#doc, [hash]) ? this.sourceAt([hash]) : null;
   }
 
-  /** The document as these changes, which must be here, and their causes left it. */
+  /** Returns the document as of the given heads, all of which must be present. */
   sourceAt(heads: readonly Hash[]): LeafSource {
     const isCurrent = this.heads().join() === heads.toSorted(compareText).join();
     const then = isCurrent ? this.#doc : A.view(this.#doc, [...heads]);
@@ -209,7 +221,10 @@ export class TrellisDocument {
     return A.hasHeads(this.#doc, [hash]);
   }
 
-  /** Writes whose values the leaf holds now, the one in force first; more than one while concurrent ones stand beside each other. */
+  /**
+   * Returns the IDs of the writes that make up a leaf's current value, with the winning write first. There are several
+   * if the leaf has a conflict.
+   */
   writesOf({ container, pointer }: LeafRef): readonly string[] {
     const leaves = containerOf(this.#doc, container);
     const map = leaves === undefined ? null : A.getObjectId(leaves);
@@ -221,7 +236,7 @@ export class TrellisDocument {
     return first === null ? [] : [first, ...ids.filter((id) => id !== first)];
   }
 
-  /** Op ids of the values that one leaf holds concurrently, sorted; none when nobody disagrees. */
+  /** Returns the sorted operation IDs of a leaf's concurrent values, or an empty list if there is no conflict. */
   concurrentOps(ref: LeafRef): readonly string[] {
     const container = containerOf(this.#doc, ref.container);
     if (container === undefined) return [];
@@ -229,7 +244,7 @@ export class TrellisDocument {
     return conflicts === undefined ? [] : Object.keys(conflicts).toSorted(compareText);
   }
 
-  /** The map that an op's `obj` names, as users know it; null for one that does not exist. */
+  /** Resolves an operation's `obj` to 'names', 'settings' or an object ID. Returns null if no such map exists. */
   containerOfOp(obj: string): Container | null {
     if (obj === namesOp) return 'names';
     if (obj === settingsOp) return 'settings';
@@ -256,7 +271,10 @@ interface RawOp {
   pred?: string[];
 }
 
-/** Only what `edit` produces: objects are created, leaves are set, nothing is ever deleted or made a list or text. */
+/**
+ * Accepts only the operations that `edit` produces: creating an object and setting a leaf. Deletions, lists and text
+ * are rejected.
+ */
 function isAllowed(op: DecodedOp): boolean {
   if (op.action === 'makeMap') return op.obj === objectsOp && /^[0-9a-f]{16}$/.test(op.key);
   return (
@@ -328,7 +346,8 @@ function decodeList(bytes: Uint8Array): LeafValue {
     const parsed: unknown = JSON.parse(new TextDecoder().decode(bytes));
     return Array.isArray(parsed) ? parsed : null;
   } catch {
-    // A newer version may store other bytes here; to this one the leaf is absent, and its bytes stay in the document.
+    // A newer release may store other bytes here. This release treats the leaf as absent but keeps the bytes in the
+    // document.
     return null;
   }
 }

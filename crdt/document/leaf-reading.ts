@@ -1,4 +1,4 @@
-/** Leaves of one object, written from typed fields and read back with a mistrust of who wrote them. */
+/** Writes an object's typed fields to document leaves, and validates leaves when reading them back. */
 import { compareText } from '../codec.ts';
 import type { ObjectId } from '../ids.ts';
 import type { LeafValue } from './leaves.ts';
@@ -20,7 +20,7 @@ export class LeafSet {
   }
 }
 
-/** Typed look at leaves that somebody else wrote; remembers the first thing that is wrong. */
+/** Reads typed values from untrusted leaves and remembers the first validation error. */
 export class Reading {
   readonly #leaves: ReadonlyMap<string, LeafValue>;
   readonly #names = new Map<string, Set<string>>();
@@ -43,7 +43,7 @@ export class Reading {
     else names.add(name);
   }
 
-  /** Names found below '/<group>', sorted. */
+  /** Returns the sorted names under '/<group>'. */
   named(...group: readonly string[]): string[] {
     return [...(this.#names.get(group.join('/')) ?? [])].toSorted(compareText);
   }
@@ -53,7 +53,7 @@ export class Reading {
     return '';
   }
 
-  /** The object cannot be used, and why; the first reason stays. */
+  /** Marks the object as unusable. Only the first reason is kept. */
   refuse(why: string): void {
     this.#wrong ??= why;
   }
@@ -67,7 +67,7 @@ export class Reading {
     return this.value(pointer, isGood) as number | undefined;
   }
 
-  /** A whole number: hosts accept no plan that has a part of one. */
+  /** Reads a non-negative integer. Hosts would reject a plan that contained a fraction here. */
   whole(pointer: string): number | undefined {
     const isGood = (value: LeafValue) => Number.isSafeInteger(value) && (value as number) >= 0;
     return this.value(pointer, isGood) as number | undefined;
@@ -83,7 +83,7 @@ export class Reading {
     return this.value(pointer, isGood) as readonly string[] | undefined;
   }
 
-  /** A map of strings, keys sorted. */
+  /** Reads a map of strings, sorted by key. */
   textMap(...group: readonly string[]): Record<string, string> {
     const out: Record<string, string> = {};
     for (const name of this.named(...group)) {
@@ -102,7 +102,7 @@ export class Reading {
     return { kind: 'poison', object, detail: `${subject}: ${this.#wrong}` };
   }
 
-  /** Undefined: nothing is there, or what this version cannot use. */
+  /** Reads a leaf. Returns undefined if it is absent or has a value that this release cannot use. */
   value(pointer: string, isGood: (value: LeafValue) => boolean): LeafValue | undefined {
     const value = this.#leaves.get(pointer) ?? null;
     if (value === null) return undefined;

@@ -1,4 +1,4 @@
-/** Source of a view: leaves, and the objects there are. `TrellisDocument` is one. */
+/** The input for building a view: a document's object IDs and leaves. `TrellisDocument` implements it. */
 import type { ObjectId } from '../ids.ts';
 import type { LeafReader } from './leaves.ts';
 

@@ -1,4 +1,4 @@
-/** RFC 6901 pointers: the addresses of leaves. */
+/** Helpers for RFC 6901 JSON pointers, which address document leaves. */
 import type { LeafValue } from './leaves.ts';
 
 /** Joins segments, escaping '~' and '/' in each. */
@@ -6,7 +6,7 @@ export function pointerOf(...segments: readonly string[]): string {
   return segments.map((segment) => `/${escapeSegment(segment)}`).join('');
 }
 
-/** Unescaped segments; [] for a text that is no pointer. */
+/** Splits a pointer into unescaped segments. Returns an empty list if the string is not a pointer. */
 export function segmentsOf(pointer: string): string[] {
   if (!pointer.startsWith('/')) return [];
   const segments = pointer.slice(1).split('/');
@@ -14,7 +14,7 @@ export function segmentsOf(pointer: string): string[] {
   return segments.map((segment) => segment.replaceAll('~1', '/').replaceAll('~0', '~'));
 }
 
-/** Lists are compared item by item. */
+/** Whether two leaf values are equal. Lists are compared by content. */
 export function equalLeaves(a: LeafValue, b: LeafValue): boolean {
   if (a === b) return true;
   return Array.isArray(a) && Array.isArray(b) && JSON.stringify(a) === JSON.stringify(b);

@@ -1,6 +1,6 @@
 import type { ObjectId } from '../ids.ts';
 
-/** Something in a document that cannot be used; the rest goes on. */
+/** An unusable part of a document. The rest of the document stays in effect. */
 export interface Problem {
   readonly kind: 'poison' | 'combined' | 'duplicate-name';
   readonly object: ObjectId | null;

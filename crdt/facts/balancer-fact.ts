@@ -1,43 +1,43 @@
-/** The one reader of topic 'balancer': how the balancer of a host does. */
+/** Parses the 'balancer' status fact, which reports the state of a host's load balancer. */
 import { fieldsOf, textOr, wordOr } from './fact-fields.ts';
 
 export const balancerTopic = 'balancer';
-/** Of each list. */
+/** The maximum length of each list in the load balancer's status fact. */
 export const balancerListMax = 200;
 
 export interface BalancerFact {
   readonly v: 1;
-  /** `off`: the host carries no site. */
+  /** The load balancer's state. `off` means that the host serves no sites. */
   readonly state: 'off' | 'installing' | 'running' | 'failed';
-  /** Why it does not run, or not with the newest plan; '': it does. */
+  /** Why the load balancer is not running or not using the latest plan. Empty if there is no problem. */
   readonly reason: string;
-  /** With `reason`. */
+  /** The suggested next step for the problem in `reason`. */
   readonly todo: string;
-  /** Path of the administrator's configuration that it carries; '': none. */
+  /** The path of the administrator's own haproxy configuration that was adopted, or '' if there is none. */
   readonly adopted: string;
-  /** Of haproxy. */
+  /** The haproxy version. */
   readonly version: string;
-  /** The plan whose sites it carries; '': none yet. */
+  /** The plan whose sites the load balancer serves, or '' if it has not applied one yet. */
   readonly plan: string;
-  /** Names the certificates that it has in force; changes with them. */
+  /** An identifier for the set of active certificates. It changes whenever they change. */
   readonly certificates: string;
-  /** Ports that another program has. */
+  /** Ports that are in use by another process. */
   readonly taken: readonly { readonly port: number; readonly by: string }[];
-  /** Sites whose lines haproxy refuses. They answer 503. */
+  /** Sites whose configuration haproxy rejected. They respond with status 503. */
   readonly leftOut: readonly { readonly site: string; readonly reason: string }[];
-  /** Pools of which no host passes the check, as '<service>/<port>'. */
+  /** Backend pools in which no host passes the health check, as '<service>/<port>'. */
   readonly empty: readonly string[];
-  /** Hosts that have an instance and fail the check, with its last answer. */
+  /** Hosts that run an instance but fail the health check, with the last check result. */
   readonly down: readonly {
     readonly pool: string;
     readonly host: string;
     readonly answer: string;
   }[];
-  /** Sites whose latest responses all had a 5xx status although their service passes the check. */
+  /** Sites whose recent responses all had a 5xx status although their service passes the health check. */
   readonly failing: readonly string[];
 }
 
-/** Null: as if it had not been said. */
+/** Parses a load balancer status fact. Returns null if it is invalid, which is treated as not reported. */
 export function readBalancerFact(value: unknown): BalancerFact | null {
   const said = fieldsOf(value);
   if (typeof said['state'] !== 'string') return null;

@@ -1,10 +1,10 @@
-/** Where a host finds its boot identifier: a text that is another one after every start of the kernel. */
+/** Locates the host's boot ID, a string that changes on every boot. */
 
 export const bootIdFile = '/proc/sys/kernel/random/boot_id';
 
 /**
- * The kernel's own file, or the one that the environment names: hosts that share a kernel, as in a testbed, would otherwise
- * never seem to reboot.
+ * Returns the path of the boot ID file. An environment variable can override it, because test hosts that share a kernel
+ * would otherwise never appear to reboot.
  */
 export function bootIdPath(env: Readonly<Record<string, string | undefined>>): string {
   return env['TRELLIS_BOOT_ID_PATH'] ?? bootIdFile;

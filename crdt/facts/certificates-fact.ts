@@ -1,18 +1,23 @@
-/** The one reader of topic 'certificates': which certificates a host holds, and how its orders went. No key is in it. */
+/**
+ * Parses the 'certificates' status fact, which lists a host's certificates and the results of its orders. It contains
+ * no private keys.
+ */
 import { isCertificateId } from '../sites/certificate-id.ts';
 import { fieldsOf, numberOr, textOr, wordOr } from './fact-fields.ts';
 
 export const certificatesTopic = 'certificates';
-/** Of one host: with more, its fact would be too large. */
+/** The maximum number of certificates that one host reports, to keep its status fact small. */
 export const heldMax = 1_000;
 export const triesMax = 100;
 const namesMax = 100;
 
 export interface CertificatesFact {
   readonly v: 1;
-  /** Names all that the host holds; its balancer says the same once that is in force. */
+  /**
+   * An identifier for the host's set of certificates. Its load balancer reports the same value once it has loaded them.
+   */
   readonly stamp: string;
-  /** Null: it has no key of an account. */
+  /** The host's ACME account, or null if it has no account key. */
   readonly account: AccountClaim | null;
   readonly held: readonly Claim[];
   readonly tries: readonly Try[];
@@ -25,40 +30,43 @@ export interface AccountClaim {
 
 export interface Claim {
   readonly id: string;
-  /** The first 16 digits of its fingerprint. */
+  /** The first 16 digits of the certificate's fingerprint. */
   readonly print: string;
   readonly fromMs: number;
   readonly untilMs: number;
   readonly issuer: string;
-  /** Names the directory that it was ordered from; '': it was uploaded. */
+  /** Identifies the ACME directory that the certificate was ordered from, or '' if it was uploaded. */
   readonly origin: string;
-  /** Of an uploaded one: what it is for. */
+  /** The domain names that an uploaded certificate covers. */
   readonly names?: readonly string[];
-  /** When the authority suggests to renew it. Absent: it has not said, or not to this host. */
+  /** The renewal time suggested by the certificate authority. Omitted if this host has received no suggestion. */
   readonly renewMs?: number;
 }
 
-/** The last attempt at one certificate, as long as it has come to nothing. */
+/** The latest unsuccessful attempt to obtain a certificate. */
 export interface Try {
   readonly id: string;
-  /** `waiting`: the name does not lead here. `blocked`: this host got no lease. `limited`: the authority has named a time. */
+  /**
+   * `waiting`: the domain does not point to the cluster yet. `blocked`: this host could not get the lease. `limited`:
+   * the certificate authority asked to retry later.
+   */
   readonly state: 'waiting' | 'blocked' | 'failed' | 'limited';
-  /** In the words of the authority, where it has spoken. */
+  /** Why the attempt failed, using the certificate authority's message if there is one. */
   readonly reason: string;
-  /** Refusals in a row. */
+  /** The number of consecutive failures. */
   readonly failures: number;
   readonly sinceMs: number;
   readonly atMs: number;
   readonly nextMs: number;
-  /** `print` of the certificate that was to be replaced; '': there was none. */
+  /** The fingerprint (`print`) of the certificate that was to be replaced, or '' if there was none. */
   readonly after: string;
-  /** As of a claim. */
+  /** Identifies the ACME directory that the order was sent to. */
   readonly origin: string;
-  /** Names the other settings that it was made with. */
+  /** Identifies the other settings that the attempt used. */
   readonly terms: string;
 }
 
-/** Null: as if it had not been said. */
+/** Parses a certificates status fact. Returns null if it is invalid, which is treated as not reported. */
 export function readCertificatesFact(value: unknown): CertificatesFact | null {
   const { stamp, account, held, tries } = fieldsOf(value);
   if (!Array.isArray(held)) return null;
@@ -72,7 +80,7 @@ export function readCertificatesFact(value: unknown): CertificatesFact | null {
   };
 }
 
-/** Dates end there. */
+/** Clamps a timestamp to the range that JavaScript dates support. */
 function momentOf(value: unknown): number {
   return Math.min(8.64e15, Math.max(0, numberOr(value)));
 }

@@ -1,4 +1,4 @@
-/** Parts of what a host says, taken as far as they make sense. Nothing here throws, whatever the value is. */
+/** Lenient readers for the fields of a host's status facts. They fall back to defaults and never throw. */
 
 export function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
@@ -16,7 +16,10 @@ export function wordOr<T extends string>(value: unknown, words: readonly T[], ot
   return words.includes(value as T) ? (value as T) : other;
 }
 
-/** IPv4 or IPv6 in digits; names and anything that a rule or an address line could end with are none. */
+/**
+ * Whether a value is a numeric IPv4 or IPv6 address. Names and any characters that could terminate a firewall rule or
+ * configuration line are rejected.
+ */
 export function isAddress(text: unknown): text is string {
   if (typeof text !== 'string') return false;
   const isV4 =

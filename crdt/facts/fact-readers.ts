@@ -1,6 +1,6 @@
 /**
- * Facts of hosts are read once, where they arrive: behind this a fact of these topics has the form of this release, whatever
- * release said it. Other topics have one reader beside whoever uses them.
+ * Parses the status facts of some topics on arrival, so that later code sees this release's format whichever release
+ * sent them. Other topics are parsed by the code that uses them.
  */
 import { readHostFact } from './host-fact.ts';
 import { readInstancesFact } from './instances-fact.ts';
@@ -12,7 +12,7 @@ const readers: Readonly<Record<string, (value: unknown) => unknown>> = {
   turns: readTurnsFact,
 };
 
-/** Null: as if it had not been said. */
+/** Parses a status fact by topic. Returns null if it is invalid, which is treated as not reported. */
 export function readFact(topic: string, body: unknown): unknown {
   return Object.hasOwn(readers, topic) ? (readers[topic]?.(body) ?? null) : body;
 }

@@ -1,4 +1,6 @@
-/** The one reader of topic 'files': whether the files that lie on a host itself are written. */
+/**
+ * Parses the 'files' status fact, which reports whether configuration files were written to the host's own file system.
+ */
 import { fieldsOf, textOr } from './fact-fields.ts';
 
 export const filesTopic = 'files';
@@ -6,7 +8,7 @@ export const fileFaultsMax = 100;
 
 export interface FilesFact {
   readonly v: 1;
-  /** Hash of the plan whose files the host has gone through; '': it has none. */
+  /** The hash of the plan whose files the host has processed, or '' if it has no plan. */
   readonly plan: string;
   readonly faults: readonly {
     readonly path: string;

@@ -1,11 +1,11 @@
-/** The one reader of topic 'host': what a host says of itself, in the form of this release or of another one. */
+/** Parses the 'host' status fact, which a host publishes about itself, from this or any other release. */
 import { fieldsOf, isAddress, numberOr, textOr, wordOr } from './fact-fields.ts';
 import { levelOf } from '../levels.ts';
 
 const addressesMax = 64;
 const portMax = 65_535;
 
-/** Null: not said. */
+/** Parses a host status fact. Returns null if it is invalid. */
 export function readHostFact(value: unknown): HostFact | null {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return null;
   const said = fieldsOf(value);
@@ -16,7 +16,7 @@ export function readHostFact(value: unknown): HostFact | null {
     version: textOr(said['version']),
     level: levelOf(said['level']),
     addresses: addressesOf(said['addresses']),
-    // '': none that anybody could use.
+    // Empty if the host reported no usable address.
     advertise: isAddress(said['advertise']) ? said['advertise'] : '',
     peerPort: portOf(said['peerPort']),
     apiPort: portOf(said['apiPort']),
@@ -34,18 +34,18 @@ function addressesOf(value: unknown): readonly string[] {
   return Array.isArray(value) ? value.filter(isAddress).slice(0, addressesMax) : [];
 }
 
-/** 0: none. */
+/** Returns a valid port number, or 0. */
 function portOf(value: unknown): number {
   const port = numberOr(value);
   return Number.isInteger(port) && port > 0 && port <= portMax ? port : 0;
 }
 
-/** Topic 'host': address, readiness, version; small and rarely changing. */
+/** The 'host' status fact: a host's addresses, readiness and version. It is small and rarely changes. */
 export interface HostFact {
   readonly v: 1;
   readonly name: string;
   readonly version: string;
-  /** Level of its release, see `levels.ts`. */
+  /** The feature level of the host's release; see `levels.ts`. */
   readonly level: number;
   readonly addresses: readonly string[];
   readonly advertise: string;
@@ -56,10 +56,13 @@ export interface HostFact {
   readonly isDraining: boolean;
   readonly bootId: string;
   readonly engine: 'ok' | 'absent' | 'hung';
-  /** Newest plan this host has taken up, by pointer hash. */
+  /** The pointer hash of the latest plan that this host has applied. */
   readonly plan: string | null;
-  /** True while desired and actual differ or a step is still to be retried. */
+  /** True while the actual state differs from the desired state, or a step is waiting to be retried. */
   readonly isBusy: boolean;
-  /** A plan made on this host leaves work where its volumes have data. Absent: an earlier release, which may move it away. */
+  /**
+   * Whether plans made by this host keep services on the hosts where their volumes have data. Omitted by older
+   * releases, which may move them.
+   */
   readonly plansData?: boolean;
 }

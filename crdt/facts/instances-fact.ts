@@ -1,12 +1,12 @@
 /**
- * The one reader of topic 'docker': what a host says it runs. Planning, failover and packet filter rules are made of it, so an
- * instance that does not say what it is of is as if it had not been said.
+ * Parses the 'docker' status fact, which lists the instances on a host. Planning, failover and packet filter rules
+ * depend on it, so instances with missing identifying fields are dropped.
  */
 import { fieldsOf, isAddress, numberOr, textOr, wordOr } from './fact-fields.ts';
 import type { ObjectId } from '../ids.ts';
 import type { Slot } from '../plan.ts';
 
-/** Of one host; more cannot run on one. */
+/** The maximum number of instances read per host, which is more than a host can run. */
 const instancesMax = 4_096;
 const portsMax = 1_024;
 const volumesMax = 1_024;
@@ -16,7 +16,7 @@ const healths = ['none', 'starting', 'healthy', 'unhealthy'] as const;
 const runsMax = 3;
 const ends = ['memory', 'no-program', 'not-executable', 'other-processor'] as const;
 
-/** Null: not said. */
+/** Parses an instances status fact. Returns null if it is invalid. */
 export function readInstancesFact(value: unknown): InstancesFact | null {
   const { engine, instances, volumes } = fieldsOf(value);
   if (!Array.isArray(instances)) return null;
@@ -53,9 +53,9 @@ function readInstance(value: unknown): readonly InstanceFact[] {
       slot: slot as string,
       instance: instance as string,
       containerId: textOr(said['containerId']),
-      // Without it an instance runs as well, only unreachable.
+      // An instance without a valid address still counts as running, but is unreachable.
       address: isAddress(said['address']) ? said['address'] : null,
-      // A word of a later release: something is there, and nobody starts a second one for want of a word.
+      // Treat an unknown state from a later release as running, so that no second instance is started.
       state: wordOr(state, states, 'running'),
       health: wordOr(health, healths, 'starting'),
       image: textOr(said['image']),
@@ -123,7 +123,7 @@ function readEnd(value: unknown): InstanceEnd | null {
   };
 }
 
-/** Topic 'docker' of the docker plugin. */
+/** The 'docker' status fact, published by the Docker plugin. */
 export interface InstancesFact {
   readonly engine: {
     readonly state: 'ok' | 'absent' | 'hung';
@@ -131,21 +131,24 @@ export interface InstancesFact {
     readonly reason?: string;
   };
   readonly instances: readonly InstanceFact[];
-  /** Data of images that lies in no storage, also of instances that are gone. Absent: not looked at yet, or none of an earlier release. */
+  /**
+   * Image-declared volumes outside any storage, including those of removed instances. Omitted before the first scan and
+   * by older releases.
+   */
   readonly volumes?: readonly VolumeFact[];
-  /** Wall clock of the owner when it said so: with it `sinceMs` tells how long something has run. Absent: not said. */
+  /** The reporting host's wall clock time, used with `sinceMs` to compute uptime. Omitted if not reported. */
   readonly atMs?: number;
 }
 
-/** A container on a host, as the engine there tells. */
+/** A container on a host, as reported by the container engine. */
 export interface InstanceFact {
   readonly service: string;
   readonly serviceId: ObjectId;
   readonly slot: Slot;
-  /** '<service>-<slot>'. */
+  /** The instance name, as '<service>-<slot>'. */
   readonly instance: string;
   readonly containerId: string;
-  /** The container's own address on this host's bridge, fixed for its life; null when it has none. */
+  /** The container's IP address on the host's bridge network, fixed for its lifetime, or null if it has none. */
   readonly address: string | null;
   readonly state: 'waiting' | 'pulling' | 'created' | 'running' | 'exited' | 'failed' | 'unknown';
   readonly health: 'none' | 'starting' | 'healthy' | 'unhealthy';
@@ -157,80 +160,95 @@ export interface InstanceFact {
     readonly host: number | null;
     readonly number: number | null;
   }[];
-  /** Name of the lease that its container was made to run under; null: it may run twice. Absent: of a daemon that does not say. */
+  /**
+   * The lease that the container was created to run under, or null if the service is not exclusive. Omitted if the
+   * daemon does not report it.
+   */
   readonly lease?: string | null;
-  /** Wall clock of the owner, for people only. */
+  /** When the instance entered its state, by the host's wall clock. For display only. */
   readonly sinceMs: number;
-  /** Coded reason when it does not run, else absent. Whole sentences, not cut off unless hundreds have one. */
+  /**
+   * Why the instance is not running; omitted if it is. The text is only truncated if hundreds of instances have a
+   * reason.
+   */
   readonly reason?: string;
-  /** The engine's own words, for whoever looks closer, where `reason` has plain ones. Absent: there are no others. */
+  /** The container engine's original error message, if `reason` is a simplified version of it. */
   readonly engineSaid?: string;
   readonly restarts: number;
-  /** Another container is to take its place, since the service was changed. `reason` then says why that has not happened yet. */
+  /**
+   * Set if the container must be replaced because the service changed. `reason` then explains why that has not happened
+   * yet.
+   */
   readonly isDue?: true;
-  /** `revision` of the description that its container was made from. Absent: nobody knows, or its daemon does not say. */
+  /** The revision of the service spec that the container was created from. Omitted if it is unknown or not reported. */
   readonly revision?: string;
-  /** Gets no new traffic, because it is about to end. */
+  /** Set while the instance is draining: it gets no new traffic and is about to stop. */
   readonly isLeaving?: true;
-  /** The revision that was tried here last and did not serve, and why. Absent: none. */
+  /** The last revision that was tried on this host and did not become ready, with the reason. */
   readonly refused?: Refusal;
   /**
-   * How its program ended last, also when it runs again since. What we ended on purpose does not count. Absent: it has not
-   * ended in this container, or its daemon does not say.
+   * How the container's process last exited, even if it has restarted since. Deliberate stops are not counted. Omitted
+   * if it has not exited or the daemon does not report it.
    */
   readonly lastEnd?: InstanceEnd;
   /**
-   * Last answer to the health check, while it is a bad one: '404 for /missing', 'refused at 172.20.0.9:80'. Also given while the
-   * instance is still `starting`. Absent: the last answer was good, there is no check, or the daemon there does not say.
+   * The latest failing health check result, such as '404 for /missing' or 'refused at 172.20.0.9:80', including while
+   * the instance is `starting`. Omitted if the last check passed, there is no check, or the daemon does not report it.
    */
   readonly healthAnswer?: string;
-  /** The whole output of the health check, where that is more than `healthAnswer`. Absent: it is not. */
+  /** The full output of the health check. Omitted if it adds nothing to `healthAnswer`. */
   readonly healthOutput?: string;
   /**
-   * The program runs and had time to start, yet listens on none of its TCP ports: 'nothing listens on port 8081'. Absent: it listens,
-   * has a health check, nobody can tell, or the daemon there does not say.
+   * A warning such as 'nothing listens on port 8081', set if the process has had time to start but listens on none of
+   * its TCP ports. Omitted if it listens, has a health check, or this is unknown.
    */
   readonly idlePort?: string;
-  /** The program has ended well, and is not to be started again. */
+  /** Set if the process exited successfully and will not be restarted. */
   readonly isDone?: true;
-  /** Of a job that runs at its times: the run that its container was made for, 0 for none. Absent: it is no such job. */
+  /** For a scheduled job, the run that the container was created for, or 0 for none. Omitted for other services. */
   readonly run?: number;
-  /** Of a job whose end `lastEnd` is: which work that was, the same on every host. Absent: none, or its daemon does not say. */
+  /**
+   * For a job, a cluster-wide identifier of the run that `lastEnd` describes. Omitted if there is none or the daemon
+   * does not report it.
+   */
   readonly endedWork?: string;
 }
 
 export interface Refusal {
   readonly revision: string;
   readonly reason: string;
-  /** Number of the service's change by which it was tried. Absent: the service had never changed. */
+  /** The number of the rollout that tried this revision. Omitted if the service had never changed. */
   readonly change?: number;
 }
 
 export interface InstanceEnd {
-  /** Wall clock of the owner, for people only. */
+  /** When the process exited, by the host's wall clock. For display only. */
   readonly atMs: number;
-  /** As the engine tells it, 128 + N after signal N. Null: not known, or it could not even begin. */
+  /**
+   * The exit code from the container engine, which is 128 + N after signal N. Null if it is unknown or the process
+   * never started.
+   */
   readonly exitCode: number | null;
   /**
-   * Killed for memory; or the program could not begin: it is not in the image, is no executable file, or is for another
-   * processor. Absent: it ended in another way. Later releases may know more words: take those for absent.
+   * Set if the process was killed for lack of memory, or could not start because its executable is missing, not
+   * executable or built for another architecture. Treat unknown values from later releases as omitted.
    */
   readonly why?: 'memory' | 'no-program' | 'not-executable' | 'other-processor';
-  /** How long the program ran each time, newest last, of at most three runs. Absent: not known, or its daemon does not say. */
+  /** The durations of up to three recent runs, newest last. Omitted if they are unknown or not reported. */
   readonly runsMs?: readonly number[];
-  /** For people, whole: 'exit code 7', 'killed for lack of memory (its limit is 64 MiB)', 'program not found: …'. */
+  /** A readable description of the exit, such as 'exit code 7' or 'program not found: …'. */
   readonly text: string;
 }
 
-/** A directory that an image declares as data, kept by the engine of one host. */
+/** A volume that an image declares and that the container engine keeps on one host. */
 export interface VolumeFact {
   readonly name: string;
   readonly service: string;
   readonly instance: string;
-  /** Where it is inside. */
+  /** The mount point in the container. */
   readonly path: string;
-  /** A container has it, running or not. */
+  /** Whether any container, running or stopped, uses the volume. */
   readonly isUsed: boolean;
-  /** Whether the volume holds something that the image did not put there. Absent: an earlier release does not say. */
+  /** Whether the volume contains data that did not come from the image. Omitted by older releases. */
   readonly hasData?: boolean;
 }

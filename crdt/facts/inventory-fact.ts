@@ -1,24 +1,27 @@
-/** The one reader of topic 'inventory' for whoever decides by it; all of it is for people. Null: not said. */
+/**
+ * Parses the parts of the 'inventory' status fact that Trellis bases decisions on; the rest is only displayed.
+ * Unreported values are null.
+ */
 import { fieldsOf } from './fact-fields.ts';
 
 /**
- * Topic 'inventory': what a host is and has, by its own account. Taken at start, on an interval and on demand; lists are
- * bounded by whoever takes it, so that the fact stays small. Sizes are bytes.
+ * The 'inventory' status fact: a host's hardware and software. It is collected at startup, periodically and on demand,
+ * with bounded lists to keep it small. Sizes are in bytes.
  */
 export interface InventoryFact {
   readonly v: 1;
-  /** Wall clock of the owner, for people only. */
+  /** When the inventory was collected, by the host's wall clock. For display only. */
   readonly takenAtWallMs: number;
   readonly hostname: string;
   readonly cpu: {
-    /** Processors that the kernel uses. */
+    /** The number of logical CPUs that the kernel uses. */
     readonly count: number;
-    /** Null where the machine does not say. */
+    /** The number of physical cores, or null if the machine does not report it. */
     readonly physicalCores: number | null;
     readonly model: string;
-    /** As Node names it: 'x64', 'arm64'. */
+    /** The CPU architecture by its Node.js name, such as 'x64' or 'arm64'. */
     readonly architecture: string;
-    /** Other processors whose programs its kernel hands to an emulator, as engines name them. Absent: the host does not say. */
+    /** Other architectures that the host can run through an emulator, by Docker's names. Omitted if not reported. */
     readonly emulated?: readonly string[];
   };
   readonly memory: {
@@ -26,7 +29,7 @@ export interface InventoryFact {
     readonly availableBytes: number;
     readonly swapBytes: number;
   };
-  /** The file system of the state directory: where Trellis itself needs room. */
+  /** The file system that contains the Trellis state directory. */
   readonly stateDisk: {
     readonly mount: string;
     readonly totalBytes: number;
@@ -39,7 +42,7 @@ export interface InventoryFact {
     readonly totalBytes: number;
     readonly freeBytes: number;
   }[];
-  /** Whole disks. */
+  /** Physical disks, excluding partitions. */
   readonly disks: readonly {
     readonly name: string;
     readonly sizeBytes: number;
@@ -47,11 +50,11 @@ export interface InventoryFact {
     readonly isRotational: boolean;
   }[];
   readonly kernel: { readonly release: string; readonly cgroup: 'v1' | 'v2' | 'none' };
-  /** From os-release: 'debian', '12', 'Debian GNU/Linux 12 (bookworm)'. */
+  /** The operating system from os-release, such as 'debian', '12' and 'Debian GNU/Linux 12 (bookworm)'. */
   readonly os: { readonly id: string; readonly version: string; readonly name: string };
-  /** Changes with every boot of the kernel. */
+  /** An ID that changes on every boot. */
   readonly bootId: string;
-  /** Of the installation; null where there is none. */
+  /** The machine ID of the OS installation, or null if there is none. */
   readonly machineId: string | null;
   readonly engine: {
     readonly state: 'ok' | 'absent' | 'hung';
@@ -59,17 +62,17 @@ export interface InventoryFact {
     readonly version: string | null;
     readonly apiVersion: string | null;
   };
-  /** Version per tool, null when it is not there: docker, iptables, systemctl, curl, ... */
+  /** The version of each tool, such as docker, iptables, systemctl and curl, or null if it is not installed. */
   readonly tools: Readonly<Record<string, string | null>>;
   readonly privileges: {
     readonly uid: number;
     readonly isRoot: boolean;
-    /** May load packet filter rules and make network namespaces (CAP_NET_ADMIN). */
+    /** Whether the daemon can load packet filter rules and create network namespaces (CAP_NET_ADMIN). */
     readonly isNetAdmin: boolean;
-    /** Member of the group that may use the engine, or root. */
+    /** Whether the daemon runs as root or is in the group that may use the container engine. */
     readonly mayUseEngine: boolean;
   };
-  /** Interfaces other than containers' ends, by name. */
+  /** Network interfaces by name, excluding the veth interfaces of containers. */
   readonly interfaces: readonly {
     readonly name: string;
     readonly mac: string | null;
@@ -81,9 +84,9 @@ export interface InventoryFact {
       readonly scope: 'loopback' | 'link' | 'private' | 'public';
     }[];
   }[];
-  /** Runnable tasks, averaged over 1, 5 and 15 minutes. */
+  /** The load averages over 1, 5 and 15 minutes. */
   readonly load: readonly [number, number, number];
-  /** Parts that could not be read, and why; the rest is right. */
+  /** The parts of the inventory that could not be read, with reasons. All other parts are valid. */
   readonly gaps: readonly string[];
 }
 
@@ -91,12 +94,12 @@ export interface SaidInventory {
   readonly processors: number | null;
   readonly memoryBytes: number | null;
   readonly availableBytes: number | null;
-  /** Of the last minute. */
+  /** The one-minute load average. */
   readonly load: number | null;
   readonly takenAtWallMs: number | null;
-  /** Of its processors. */
+  /** The CPU architecture. */
   readonly architecture: string | null;
-  /** See `InventoryFact`. */
+  /** Architectures that the host can run through an emulator. */
   readonly emulated: readonly string[] | null;
 }
 
@@ -115,7 +118,7 @@ export function readInventoryFact(value: unknown): SaidInventory {
   };
 }
 
-/** Of the file system on which `path` lies; null: its host does not say. */
+/** Returns the free and total space of the file system that contains `path`, or null if the host does not report it. */
 export function freeAt(
   value: unknown,
   path: string,

@@ -1,7 +1,7 @@
-/** The one reader of `leads` in topic 'names': where the rules of a host lead the visitors of sites. */
+/** Parses `leads` in the 'names' status fact, which tracks where a host's packet filter rules route site traffic. */
 import { fieldsOf } from './fact-fields.ts';
 
-/** By '<service>/<port>', a word that changes whenever the rules in force lead to other containers. */
+/** Returns a token for each '<service>/<port>' that changes whenever the active rules route to different containers. */
 export function readLeads(value: unknown): Readonly<Record<string, string>> {
   const said = Object.entries(fieldsOf(fieldsOf(value)['leads']));
   return Object.fromEntries(

@@ -1,9 +1,12 @@
-/** Settings that concern the container alone: its program, its files, its start and its end. */
+/** Settings that affect only the container itself: its process, its files, and how it starts and stops. */
 import { parseStoragePart } from '../mount-text.ts';
 import { isHostName, isMountPoint, isName, isPath, like } from './setting.ts';
 import type { Setting } from './setting.ts';
 
-/** A file that is carried needs no other beginning. */
+/**
+ * Whether a `keeps` value is valid. The file is initialized from `carries`, so it cannot specify other initial
+ * contents.
+ */
 function isKeptPart(text: string): boolean {
   const part = parseStoragePart(text);
   return part !== null && part.part !== '' && part.begin === 'nothing';

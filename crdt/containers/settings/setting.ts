@@ -1,7 +1,7 @@
-/** The shape of one setting of a container: its words, its kind of value, and which values are good. */
+/** Types that describe a container setting: its documentation, value type and validation. */
 import type { Privilege } from '../../privileges/privilege.ts';
 
-/** Kinds of values a setting may hold. `pairs` is a map of texts, `lists` one of lists. */
+/** The value types of settings. `pairs` is a map of strings, and `lists` is a map of string lists. */
 export interface SettingValues {
   text: string;
   texts: readonly string[];
@@ -13,26 +13,26 @@ export interface SettingValues {
 }
 
 export interface Setting {
-  /** Short, for the reasons of plans: 'changed: entry point'. */
+  /** A short name for the setting, used in plan reasons such as 'changed: entrypoint'. */
   readonly title: string;
-  /** One sentence or two, for whoever writes a file. */
+  /** One or two sentences for the file format reference. */
   readonly about: string;
-  /** As in a file, in one line of YAML. */
+  /** An example value, as one line of YAML. */
   readonly example: string;
   readonly as: keyof SettingValues;
-  /** Every text must pass. */
+  /** Validates each string in the value. */
   readonly isText?: (text: string) => boolean;
-  /** Every key of a map must pass. */
+  /** Validates each key of a map value. */
   readonly isKey?: (key: string) => boolean;
-  /** Completes '… must be'. */
+  /** Describes the valid values, worded to follow 'must be' in an error message. */
   readonly words?: string;
   readonly max?: number;
-  /** Of the first release that knew it, see `levels.ts`. */
+  /** The feature level of the first release that supported the setting; see `levels.ts`. */
   readonly level: number;
-  /** People write passwords into it: the history does not show it. */
+  /** Set if the value may contain passwords, so that the history hides it. */
   readonly isFreeText?: true;
   readonly privilege: Privilege;
-  /** Effect of a change on containers that run. Absent: they are made anew. */
+  /** Set to 'nothing' if changing the setting does not affect running containers. By default they are recreated. */
   readonly change?: 'nothing';
 }
 
@@ -44,6 +44,6 @@ export const like =
 export const isPath = like(/^\/[^\0\n]*$/);
 export const isMountPoint = like(/^\/[^\0\n:]*$/);
 export const isHostName = like(/^[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?$/);
-/** IPv4, or IPv6 as far as that can be told by its characters. */
+/** Whether a string looks like an IPv4 or IPv6 address. For IPv6, only the character set is checked. */
 export const isAddress = like(/^(\d{1,3}(\.\d{1,3}){3}|[0-9a-fA-F:]*:[0-9a-fA-F:.]+)$/);
 export const isName = like(/^[a-z0-9]([a-z0-9.-]{0,100}[a-z0-9])?$/);
