@@ -61,21 +61,19 @@ function faultsOf(service: Service, followed: Storage | undefined): ExclusiveFau
     faults.push(
       fault(
         'follows',
-        `storage ${followed.name} is of role ${followed.role}, the service of role ${service.role}`,
+        `storage ${followed.name} has role ${followed.role}, but the service has role ${service.role}`,
       ),
     );
   const isExclusive = service.isExclusive === true || followed?.isExclusive === true;
   if (isExclusive && !isOnce(service.count))
-    faults.push(fault('count', 'an exclusive service has one instance: leave `count` out'));
+    faults.push(fault('count', 'an exclusive service has exactly one instance: remove `count`'));
   if (!isExclusive && service.lease !== undefined && saysMore(service.lease))
-    faults.push(
-      fault('lease', 'needs `exclusive: true`, or `follows` with storage that is exclusive'),
-    );
+    faults.push(fault('lease', 'requires `exclusive: true`, or `follows` with exclusive storage'));
   if (!isExclusive && !sharedPolicies.includes(placement.policy))
     faults.push(
       fault(
         'placement',
-        `policy ${placement.policy} is for exclusive work; others have ${sharedPolicies.join(' and ')}`,
+        `policy ${placement.policy} is only for exclusive services; others can use ${sharedPolicies.join(' or ')}`,
       ),
     );
   return faults;
@@ -125,7 +123,7 @@ function portClashes(services: readonly Service[], storage: Storage): ExclusiveF
       const owner = owners.get(key);
       owners.set(key, owner ?? name);
       if (owner === undefined || owner === name) return [];
-      const words = `${key} is published by service ${owner} too, and both are where storage ${storage.name} is active`;
+      const words = `${key} is also published by service ${owner}, and both run on the host where storage ${storage.name} is active`;
       return [{ object: { kind: 'service', name }, field: 'ports', words }];
     }),
   );
@@ -135,7 +133,7 @@ function otherThan(
   one: { readonly kind: string; readonly of: { readonly name: string } },
   storage: Storage,
 ): string {
-  return `is not what ${one.kind} ${one.of.name} says, and both share the lease of storage ${storage.name}`;
+  return `differs from the setting of ${one.kind} ${one.of.name}, and both share the lease of storage ${storage.name}`;
 }
 
 function sameLease(a: LeaseSettings, b: LeaseSettings): boolean {
@@ -175,7 +173,7 @@ function overlaps(all: readonly Storage[]): ExclusiveFault[] {
       // Two databases of the same kind need the same container path, but their host paths can differ.
       const inside =
         one.path === outer.path
-          ? `; keep its files elsewhere, and say where services see them: \`mounts: { ${one.path}: files }\``
+          ? `; use a different host path and mount it at the container path: \`mounts: { ${one.path}: files }\``
           : '';
       faults.push({
         object: { kind: 'storage', name: one.name },

@@ -66,9 +66,9 @@ export function circleWords(
 ): string {
   const steps = circle.slice(0, namedMax).map((name, i) => {
     const next = circle[(i + 1) % circle.length] ?? name;
-    return `${name} needs ${next}${how(name, next)}`;
+    return `${name} depends on ${next}${how(name, next)}`;
   });
   const more = circle.length - steps.length;
-  const rest = more > 0 ? `, and so on over ${more} more` : '';
-  return `${steps.join(', ')}${rest}: a circle, of which none can start first`;
+  const rest = more > 0 ? `, and ${more} more` : '';
+  return `${steps.join(', ')}${rest}: this dependency cycle prevents any of them from starting`;
 }

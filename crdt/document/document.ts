@@ -174,7 +174,7 @@ export class TrellisDocument {
       }
     });
     const change = A.getLastLocalChange(this.#doc);
-    if (change === undefined) throw new Error('an edit with differing leaves made no change');
+    if (change === undefined) throw new Error('an edit with modified leaves produced no change');
     return { change, changed: wanted.length };
   }
 

@@ -107,7 +107,7 @@ export class Reading {
     const value = this.#leaves.get(pointer) ?? null;
     if (value === null) return undefined;
     if (isGood(value)) return value;
-    this.#wrong ??= `${pointer} holds ${JSON.stringify(value).slice(0, 60)}, which this version cannot use`;
+    this.#wrong ??= `${pointer} contains ${JSON.stringify(value).slice(0, 60)}, which this version cannot use`;
     return undefined;
   }
 }

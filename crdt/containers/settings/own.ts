@@ -14,8 +14,8 @@ function isKeptPart(text: string): boolean {
 
 export const ownSettings = {
   entrypoint: {
-    title: 'entry point',
-    about: 'Replaces the entry point and the command of the image.',
+    title: 'entrypoint',
+    about: "Overrides the image's entrypoint and default command.",
     example: '[/bin/sh, -c]',
     as: 'texts',
     isFreeText: true,
@@ -23,8 +23,8 @@ export const ownSettings = {
     privilege: 'none',
   },
   hostname: {
-    title: 'host name',
-    about: 'The host name inside the container.',
+    title: 'hostname',
+    about: 'The hostname inside the container.',
     example: 'mail',
     as: 'text',
     isText: isHostName,
@@ -34,17 +34,17 @@ export const ownSettings = {
   },
   user: {
     title: 'user',
-    about: 'The user that runs the program, and perhaps the group.',
+    about: "The user, and optionally the group, that the container's process runs as.",
     example: "'1000:1000'",
     as: 'text',
     isText: like(/^[A-Za-z0-9_][A-Za-z0-9_.-]*(:[A-Za-z0-9_][A-Za-z0-9_.-]*)?$/),
-    words: 'USER or USER:GROUP, by name or number',
+    words: 'USER or USER:GROUP, as names or IDs',
     level: 2,
     privilege: 'none',
   },
   workingDir: {
     title: 'working directory',
-    about: 'The directory in which the program starts.',
+    about: "The working directory of the container's process.",
     example: '/app',
     as: 'text',
     isText: isPath,
@@ -55,45 +55,45 @@ export const ownSettings = {
   mounts: {
     title: 'mounts',
     about:
-      'Parts of the followed storage, each with its path inside the container. Absent: the whole storage, under the same path as on the host.',
+      'Maps container paths to parts of the storage that the service follows. By default the entire storage is mounted at the same path as on the host.',
     example: "{ /data: files, /etc/app: 'conf:ro' }",
     as: 'pairs',
     isKey: isMountPoint,
     isText: (text) => parseStoragePart(text) !== null,
     words:
-      "a map of places inside to parts of the storage, such as { /data: files, /etc/app: 'conf:ro' }",
+      "a map of container paths to parts of the storage, such as { /data: files, /etc/app: 'conf:ro' }",
     level: 2,
     privilege: 'none',
   },
   carries: {
-    title: 'files that travel with it',
+    title: 'distributed files',
     about:
-      'Read-only files that are copied to each host of the service: paths inside the container, each with the hash of a packed file or directory. `trellis apply` writes this field for Compose files.',
+      'Read-only files that are copied to every host that runs the service. Maps each container path to the hash of a packed file or directory. `trellis apply` sets this field for Compose files.',
     example: '{ /etc/app.conf: 5f70bf18a086007016e948b04aed3b82103a36bea41755b6cddfaf10ace3c6ef }',
     as: 'pairs',
     isKey: isMountPoint,
     isText: like(/^[0-9a-f]{64}$/),
-    words: 'a map of places inside to hashes of what was put into the cluster',
+    words: 'a map of container paths to hashes of files uploaded to the cluster',
     level: 2,
     privilege: 'none',
   },
   keeps: {
-    title: 'files that it may write',
+    title: 'writable files',
     about:
-      'Single files of `carries` that programs may write: paths inside the container, each with the place of the file in the followed storage. Changes by programs stay until `carries` names another file.',
+      'Makes single files from `carries` writable. Maps each container path to a file in the storage that the service follows. Changes persist until `carries` refers to a different file.',
     example: '{ /acme.json: single/acme.json }',
     as: 'pairs',
     isKey: isMountPoint,
     isText: isKeptPart,
     words:
-      "a map of places inside to files of the storage, such as { /acme.json: single/acme.json, /read.json: 'single/acme.json:ro' }",
+      "a map of container paths to files in the storage, such as { /acme.json: single/acme.json, /read.json: 'single/acme.json:ro' }",
     level: 4,
     privilege: 'none',
   },
   imageVolumes: {
-    title: 'volumes of its image',
+    title: 'image volumes',
     about:
-      'Keeps the volumes that the image declares in the followed storage, so that they move with it. Of the storage only these volumes and `mounts` are mounted.',
+      'Stores the volumes that the image declares in the storage that the service follows, so that they move with it. Only these volumes and `mounts` are then mounted, not the entire storage.',
     example: 'true',
     as: 'flag',
     level: 2,
@@ -102,7 +102,7 @@ export const ownSettings = {
   networks: {
     title: 'networks',
     about:
-      'Networks shared with other services on the same host, each with the names of this service in that network. They work while the daemon is dead.',
+      "Networks shared with other services on the same host. Maps each network to this service's aliases in it. The networks keep working while the daemon is dead.",
     example: '{ shop: [db] }',
     as: 'lists',
     isKey: isName,
@@ -112,8 +112,8 @@ export const ownSettings = {
     privilege: 'none',
   },
   restart: {
-    title: 'when it is started again',
-    about: 'Whether the container starts again when its program ends. Absent: always.',
+    title: 'restart policy',
+    about: 'Whether to restart the container when its process exits. Defaults to `always`.',
     example: 'on-error:3',
     as: 'text',
     isText: like(/^(always|on-error(:[1-9]\d{0,3})?|never)$/),
@@ -122,9 +122,9 @@ export const ownSettings = {
     privilege: 'none',
   },
   waitFor: {
-    title: 'services that it waits for',
+    title: 'start dependencies',
     about:
-      'Services on the same host that must have started, be healthy or be done before this one starts for the first time, or after a change.',
+      'Services on the same host that must be `started`, `healthy` or `done` before this service starts for the first time or after a configuration change.',
     example: '{ db: healthy }',
     as: 'pairs',
     isKey: isName,
@@ -135,8 +135,8 @@ export const ownSettings = {
     privilege: 'none',
   },
   imageHealth: {
-    title: 'health check of its image',
-    about: 'Whether the health check of the image is used. Absent: it is.',
+    title: 'image health check',
+    about: "Whether to use the image's health check. Defaults to true.",
     example: 'false',
     as: 'flag',
     level: 2,
@@ -144,7 +144,8 @@ export const ownSettings = {
   },
   init: {
     title: 'init process',
-    about: 'Whether a small process 1 reaps zombies and forwards signals. Absent: it does.',
+    about:
+      'Whether to run a small init process that reaps zombies and forwards signals. Defaults to true.',
     example: 'false',
     as: 'flag',
     level: 2,
@@ -153,23 +154,23 @@ export const ownSettings = {
   noNewPrivileges: {
     title: 'privileges',
     about:
-      'Whether programs are kept from gaining rights, for example by setuid. Absent: they are.',
+      'Whether to prevent processes from gaining privileges, for example through setuid. Defaults to true.',
     example: 'false',
     as: 'flag',
     level: 2,
     privilege: 'none',
   },
   readOnly: {
-    title: 'whether it may write to its image',
-    about: 'Makes all files of the container read-only, except mounted ones.',
+    title: 'read-only root file system',
+    about: "Makes the container's root file system read-only. Mounts are not affected.",
     example: 'true',
     as: 'flag',
     level: 2,
     privilege: 'none',
   },
   tmpfs: {
-    title: 'temporary directories',
-    about: 'Directories in memory, empty at every start, perhaps with mount options.',
+    title: 'tmpfs mounts',
+    about: 'In-memory directories that are empty at every start, with optional mount options.',
     example: "['/run:size=64m']",
     as: 'texts',
     isText: isPath,
@@ -179,15 +180,15 @@ export const ownSettings = {
   },
   shmSize: {
     title: 'shared memory',
-    about: 'Size of the shared memory at /dev/shm.',
+    about: 'The size of the shared memory at /dev/shm.',
     example: '256Mi',
     as: 'bytes',
     level: 2,
     privilege: 'none',
   },
   ulimits: {
-    title: 'limits of its processes',
-    about: 'Limits of each process: the soft limit, and perhaps the hard one.',
+    title: 'ulimits',
+    about: 'Resource limits (ulimits) for each process: a soft limit and an optional hard limit.',
     example: "{ nofile: '1024:4096' }",
     as: 'pairs',
     isKey: like(/^[a-z]{2,20}$/),
@@ -197,18 +198,18 @@ export const ownSettings = {
     privilege: 'none',
   },
   sysctls: {
-    title: 'kernel settings',
-    about: 'Kernel settings for the network and memory of the container.',
+    title: 'kernel parameters',
+    about: "Namespaced kernel parameters (sysctls) for the container's network and memory.",
     example: "{ net.core.somaxconn: '1024' }",
     as: 'pairs',
     isKey: like(/^[a-z0-9_.-]{3,100}$/),
-    words: "a map of lower-case names to values, such as { net.core.somaxconn: '1024' }",
+    words: "a map of lowercase names to values, such as { net.core.somaxconn: '1024' }",
     level: 2,
     privilege: 'none',
   },
   labels: {
     title: 'labels',
-    about: 'Labels of the container, for programs that read them from the engine.',
+    about: 'Container labels, for tools that read them from Docker.',
     example: '{ team: shop }',
     as: 'pairs',
     isFreeText: true,
@@ -217,7 +218,7 @@ export const ownSettings = {
   },
   capDrop: {
     title: 'capabilities',
-    about: 'Capabilities that the program does not get.',
+    about: 'Linux capabilities to drop from the container.',
     example: '[NET_RAW]',
     as: 'texts',
     isText: like(/^[A-Z_]{2,40}$/),
@@ -227,7 +228,7 @@ export const ownSettings = {
   },
   stopSignal: {
     title: 'stop signal',
-    about: 'The signal that tells the program to end.',
+    about: "The signal that is sent to stop the container's process.",
     example: 'SIGINT',
     as: 'text',
     isText: like(/^(SIG)?[A-Z0-9+]{1,12}$/),
@@ -245,15 +246,15 @@ export const ownSettings = {
   },
   tty: {
     title: 'terminal',
-    about: 'Gives the program a terminal.',
+    about: 'Allocates a pseudo-terminal for the container.',
     example: 'true',
     as: 'flag',
     level: 2,
     privilege: 'none',
   },
   logSize: {
-    title: 'size of its log',
-    about: 'Size of each log file that the engine keeps.',
+    title: 'log file size',
+    about: 'The maximum size of each log file that Docker keeps.',
     example: '10Mi',
     as: 'bytes',
     level: 2,
@@ -261,7 +262,7 @@ export const ownSettings = {
   },
   logFiles: {
     title: 'number of log files',
-    about: 'Number of log files that the engine keeps.',
+    about: 'The number of log files that Docker keeps.',
     example: '3',
     as: 'count',
     max: 100,
