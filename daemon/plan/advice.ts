@@ -1,6 +1,6 @@
 /**
- * Recommendations: each is the plan of a slightly different cluster, compared with the plan of the one that is there. Pure. Nobody
- * carries one out by itself; it names the one command that does.
+ * Computes recommendations by planning a slightly different cluster and comparing the result with the current plan.
+ * Recommendations are never applied automatically; each names the command that applies it. Pure.
  */
 import { firstOf, listed } from '../../crdt/listed.ts';
 import { inMiB } from '../../crdt/mebibytes.ts';
@@ -12,13 +12,13 @@ import { promisedBy, usableMemory } from './room.ts';
 
 export interface Recommendation {
   readonly text: string;
-  /** Carries it out. */
+  /** The command that applies the recommendation. */
   readonly command: string;
 }
 
-/** Hosts that are looked at: the emptiest, and spare ones. */
+/** The maximum number of hosts to evaluate among the least loaded hosts, and among spare hosts. */
 const hostsTriedMax = 8;
-/** Share of all room that is to stay free when a host goes. */
+/** The share of total capacity that must remain free after a host is removed. */
 const freeShare = 0.2;
 const namesMax = 5;
 const mebibyte = 2 ** 20;
@@ -30,12 +30,12 @@ export interface Planned {
   readonly plan: Plan;
 }
 
-/** The cluster without a host: what it ran needs another place. */
+/** Returns the plan inputs with one host removed, so that its instances must be placed elsewhere. */
 export function withoutHost(inputs: PlanInputs, host: HostId): PlanInputs {
   return { ...inputs, hosts: inputs.hosts.filter(({ id }) => id !== host) };
 }
 
-/** Hosts with roles that live and are not drained, least promised first. */
+/** Returns live, undrained hosts that have a role, starting with the smallest share of reserved memory. */
 export function emptiestHosts({ inputs, plan }: Planned): readonly PlanHost[] {
   const promised = promisedOn(inputs, plan.placements);
   const shareOf = (host: PlanHost): number => (promised.get(host.id) ?? 0) / usableMemory(host);
@@ -46,7 +46,7 @@ export function emptiestHosts({ inputs, plan }: Planned): readonly PlanHost[] {
     .slice(0, hostsTriedMax);
 }
 
-/** Could all that runs do without the host, with room to spare? */
+/** Recommends draining the host if the other hosts can run all its instances and still have spare capacity. */
 export function adviceToSpare(
   now: Planned,
   host: PlanHost,
@@ -73,13 +73,13 @@ export function adviceToSpare(
   return { text, command: `trellis host drain ${host.name}` };
 }
 
-/** Services that go on when one host dies. */
+/** Counts the services that run on more than one host and therefore survive a host failure. */
 function onSeveralHosts({ placements }: Plan): number {
   const own = Map.groupBy(placements, ({ service }) => service).values();
   return [...own].filter((places) => places.some(({ host }) => host !== places[0]?.host)).length;
 }
 
-/** Instances that every host has: they end with their host. */
+/** Counts the host's instances of per-host services, which need no new placement when the host is removed. */
 function countPerHost({ inputs, plan }: Planned, host: HostId): number {
   const own = new Set(
     inputs.services.flatMap((one) => (one.count.perRole === undefined ? one.id : [])),
@@ -99,7 +99,7 @@ function hasRoomToSpare({ inputs, plan }: Planned, gone: PlanHost): boolean {
   });
 }
 
-/** Would a host without a role take what has no place? */
+/** Recommends giving a role to a spare host if it could then run instances that cannot be placed now. */
 export function adviceForSpare(
   now: Planned,
   host: PlanHost,
@@ -124,7 +124,7 @@ export function spareHosts({ hosts }: PlanInputs): readonly PlanHost[] {
     .slice(0, hostsTriedMax);
 }
 
-/** The host that would take all of a role that has no place now. */
+/** For each role with unplaceable instances, recommends adding a host that is large enough to run them all. */
 export function adviceToGrow(now: Planned, makePlan: Planner): readonly Recommendation[] {
   return rolesInNeed(now).flatMap((role) => {
     const services = new Map(now.inputs.services.map((service) => [service.name, service]));
@@ -143,7 +143,10 @@ export function adviceToGrow(now: Planned, makePlan: Planner): readonly Recommen
   });
 }
 
-/** The same inputs, with instances that are moved with care where they make room for others or overbook their host; null: that helps nobody. */
+/**
+ * Returns inputs in which instances that are normally only moved on request are moved to free capacity for others or to
+ * relieve an overcommitted host. Returns null if moving them does not help.
+ */
 export function movedForRoom(now: Planned, makePlan: Planner): PlanInputs | null {
   if (now.plan.unplaceable.length === 0 && overbookedHosts(now).length === 0) return null;
   const services = now.inputs.services.map((service) =>
@@ -179,7 +182,7 @@ export function adviceToMove(now: Planned, makePlan: Planner): Recommendation | 
   return { text, command: 'trellis plan make-room' };
 }
 
-/** Overbooked hosts that no move relieves. */
+/** Returns recommendations for overcommitted hosts that cannot be relieved by moving instances. */
 export function adviceToRelieve(now: Planned, makePlan: Planner): readonly Recommendation[] {
   const inputs = movedForRoom(now, makePlan);
   const left = overbookedHosts(inputs === null ? now : { inputs, plan: makePlan(inputs) });
@@ -199,12 +202,15 @@ export function adviceToRelieve(now: Planned, makePlan: Planner): readonly Recom
   });
 }
 
-/** The smallest host for a need. `words` follow 'a host with role web', and name only what is reserved. */
+/**
+ * Returns the smallest host size that fits the given reservations. `words` continues the phrase 'a host with the role
+ * web' and mentions only the resources that are reserved.
+ */
 function hostFor(
   need: ReturnType<typeof promisedBy>,
 ): Pick<PlanHost, 'cpu' | 'memoryBytes'> & { readonly words: string } {
   const cpu = Math.max(1, Math.ceil(need.cpu));
-  // Hosts count in whole MiB, rounded down.
+  // Hosts report their memory in whole MiB, rounded down.
   const mebibytes = Math.ceil(
     Math.ceil(need.memoryBytes / mebibyte) / usableMemory({ memoryBytes: 1 }),
   );
@@ -220,7 +226,7 @@ function hostFor(
   };
 }
 
-/** Names of hosts that are overbooked now, and not with this plan. */
+/** Returns the names of hosts that are overcommitted now but would not be under the given plan. */
 function relievedHosts(now: Planned, plan: Plan): readonly string[] {
   const still = new Set(overbookedHosts({ ...now, plan }).map(({ host }) => host.id));
   return overbookedHosts(now).flatMap(({ host }) => (still.has(host.id) ? [] : host.name));

@@ -1,10 +1,11 @@
 /**
- * Commits what needs no person ("autoApply: safe").
+ * Commits plans that need no operator approval (`autoApply: safe`).
  *
- * It follows changes of hosts (a new one with a role, a role given or taken, a drain) with the services as operators committed
- * them; after two operators committed side by side it plans the merged document. The holder of the planner's lease does it, after
- * things have been quiet for a moment, and its plans carry the epoch of that lease. A host that refuses a higher plan plans, too:
- * see ADR 10. When nothing else is to be planned, it spreads instances anew: `automatic-rebalancing.ts`.
+ * Automatic planning reacts to host changes (a new host with a role, a role added or removed, a drain) and keeps the
+ * services as operators committed them. After two operators commit concurrently, it plans the merged document. The
+ * holder of the planner lease commits the plan once the cluster has been stable for a short time, and the plan carries
+ * that lease's epoch. A host that rejects a higher plan also plans; see ADR 10. When there is nothing else to plan,
+ * instances are rebalanced; see `automatic-rebalancing.ts`.
  */
 import { decidedOf } from '../../crdt/decided.ts';
 import type { DecidedInputs } from '../../crdt/decided.ts';
@@ -18,17 +19,17 @@ import type { PlanningOptions } from './planning-options.ts';
 import { moveWords } from './rebalancing.ts';
 import { isSameOutcome } from './same-outcome.ts';
 
-/** Things must have been as they are for this long before a plan is committed by itself. */
+/** How long the cluster must be unchanged before a plan is committed automatically. */
 const quietMs = 2_000;
-/** After an automatic plan that could not be committed. */
+/** Delay before retrying an automatic plan that could not be committed. */
 const retryMs = 60_000;
 
-/** How a plan is made on this host. */
+/** The functions that this host uses to compute a plan. */
 interface Planner {
   readonly hosts: HostReports;
-  /** The merged document, as a plan takes it. */
+  /** Returns the merged desired state in the form that the planner expects. */
   desired(): DecidedInputs;
-  /** With the hosts and placements of now. */
+  /** Adds the current hosts and placements to the desired state. */
   inputsFor(decided: DecidedInputs): PlanInputs;
   compute(inputs: PlanInputs): Plan;
 }
@@ -36,9 +37,9 @@ interface Planner {
 export class AutomaticPlanning {
   readonly #options: PlanningOptions;
   readonly #planner: Planner;
-  /** When to ask again. */
+  /** When `evaluate` should be called next. */
   dueMs = Number.POSITIVE_INFINITY;
-  /** The situation that was last looked at, since when it has been so, and whether it has been acted on. */
+  /** The cluster state that was last evaluated, when it first appeared, and whether it has been handled. */
   #key = '';
   #sinceMs = 0;
   #isDone = false;
@@ -55,7 +56,8 @@ export class AutomaticPlanning {
     this.#rebalancing.noteHosts(nowMs);
     if (committed === null || this.#options.envView().autoApply === 'off') return;
     if (this.#options.isBehind()) return;
-    // Only a host that refuses a higher plan knows that the cluster is apart: it plans without the lease, too.
+    // Only a host that rejects a higher plan knows that hosts follow different plans, so it may plan without the
+    // planner lease.
     const planEpoch = this.#options.leases.plannerLease();
     if (planEpoch === null && !this.#options.isRefusing()) return;
     const isMergePending = this.#options.isMergePending();
@@ -81,7 +83,8 @@ export class AutomaticPlanning {
     this.#isDone = true;
     const decided = isMergePending ? this.#planner.desired() : decidedOf(committed.inputs);
     const inputs = this.#planner.inputsFor(this.#withoutRivals(decided));
-    // Liveness alone moves nothing here: a plan keeps what dead hosts had, and failover needs no plan.
+    // A change in liveness alone moves nothing: plans keep the placements of dead hosts, and failover works without a
+    // new plan.
     const proposal = { inputs, plan: this.#planner.compute(inputs) };
     const isNeeded =
       isMergePending ||
@@ -96,7 +99,8 @@ export class AutomaticPlanning {
         : 'committed a plan for changed hosts',
       details: { planEpoch: planEpoch ?? 0 },
     });
-    // Once it is committed all of this begins anew; if it could not be (a full disk), it is tried again.
+    // A successful commit resets this state. If the commit fails, for example on a full disk, it is retried after a
+    // delay.
     this.#isDone = false;
     this.#sinceMs = nowMs + retryMs - quietMs;
     this.dueMs = nowMs + retryMs;
@@ -104,8 +108,8 @@ export class AutomaticPlanning {
   }
 
   /**
-   * After operators have committed side by side, hosts remember different things of what services were before. A plan that says nothing
-   * of it is followed by all.
+   * After concurrent commits, hosts disagree about the previous versions of services. Omitting the rollout records
+   * produces a plan that every host accepts.
    */
   #withoutRivals(decided: DecidedInputs): DecidedInputs {
     if (!this.#options.isRefusing()) return decided;

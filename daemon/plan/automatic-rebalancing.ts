@@ -1,6 +1,6 @@
 /**
- * Spreads services anew that may be moved at any time (`relocatable: yes`), when a host has been there for a while: see
- * `rebalancing.ts`. All others are only recommended to people.
+ * Rebalances services that may be moved at any time (`relocatable: yes`) once a host has been online for a while; see
+ * `rebalancing.ts`. For other services, rebalancing is only recommended to the operator.
  */
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { Plan, PlanInputs } from '../../crdt/plan.ts';
@@ -9,15 +9,15 @@ import { slotKey } from './failover-input.ts';
 import type { HostReports } from './host-reports.ts';
 import { rebalanced } from './rebalancing.ts';
 
-/** A host that has returned may soon be gone again. */
+/** How long a host must be online before it receives instances, since a host that just came back may fail again. */
 const steadyMs = 300_000;
-/** After a look that found something on its way. */
+/** Delay before checking again when a rollout or move was still in progress. */
 const againMs = 60_000;
 
 interface Look {
   readonly nowMs: number;
   readonly committed: CommittedPlan;
-  /** As for a plan that is made now. */
+  /** Returns the inputs for a plan computed now. */
   readonly inputs: () => PlanInputs;
   readonly compute: (inputs: PlanInputs) => Plan;
 }
@@ -25,7 +25,7 @@ interface Look {
 export class AutomaticRebalancing {
   readonly #hosts: HostReports;
   readonly #aliveSince = new Map<HostId, number>();
-  /** The plan and the steady hosts of the last look, and when the same are looked at again. */
+  /** Identifies the plan and stable hosts that were last checked, and when to check the same combination again. */
   #last = { key: '', againAtMs: Number.POSITIVE_INFINITY };
   dueMs = Number.POSITIVE_INFINITY;
 
@@ -33,7 +33,7 @@ export class AutomaticRebalancing {
     this.#hosts = hosts;
   }
 
-  /** Also where this host does not plan: it may have to, later. */
+  /** Records since when each host has been alive. Runs on every host, because any host may become the planner later. */
   noteHosts(nowMs: number): void {
     const alive = new Set(
       this.#hosts.members().flatMap(({ id, liveness }) => (liveness === 'alive' ? [id] : [])),
@@ -42,7 +42,7 @@ export class AutomaticRebalancing {
     for (const id of alive) if (!this.#aliveSince.has(id)) this.#aliveSince.set(id, nowMs);
   }
 
-  /** A plan that moves something; null: all is spread, or has to wait. */
+  /** Returns a plan that moves instances, or null if they are already balanced or rebalancing has to wait. */
   look({ nowMs, committed, inputs, compute }: Look): ReturnType<typeof rebalanced> {
     const steady = new Set<HostId>();
     this.dueMs = Number.POSITIVE_INFINITY;
@@ -71,14 +71,17 @@ export class AutomaticRebalancing {
       },
       compute,
     );
-    // The next plan ends a move that was found, unless it could not be committed.
+    // A pending move is normally completed by the next plan. Check again later in case that plan cannot be committed.
     const isOpen = isWaiting || found !== null;
     this.#last = { key, againAtMs: isOpen ? nowMs + againMs : Number.POSITIVE_INFINITY };
     this.dueMs = Math.min(this.dueMs, this.#last.againAtMs);
     return found;
   }
 
-  /** Is every instance of a service well, where the plan has it and nowhere else, and no change of it under way? */
+  /**
+   * Returns a test for whether a service is stable: no rollout is in progress, and every instance is healthy and runs
+   * only on its planned host.
+   */
   #settled({ inputs, plan }: CommittedPlan): (service: ObjectId) => boolean {
     const seen = this.#hosts.seen();
     const unsettled = new Set(

@@ -1,12 +1,15 @@
 /**
- * Instances of this host that have to wait until others have left it: both together would take more memory than the host has. What runs
- * already goes on. Pure.
+ * Delays new instances on this host until departing instances have stopped, if running both would exceed the host's
+ * memory. Instances that are already running are not affected. Pure.
  */
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { Placement, PlanHost, PlanInputs } from '../../crdt/plan.ts';
 import { promisedBy, usableMemory } from './room.ts';
 
-/** Placements that this host runs only until a window opens: `planned` has them elsewhere, and their room may be given away. */
+/**
+ * Returns the placements that stay on this host only until a maintenance window opens. `planned` puts them on other
+ * hosts, so their capacity may already be assigned to other instances.
+ */
 export function heldOver(
   self: HostId,
   planned: readonly Placement[],
@@ -16,7 +19,10 @@ export function heldOver(
   return inWindow.filter(({ host }, index) => host === self && planned[index]?.host !== self);
 }
 
-/** `leaving`: services of instances that are given up and still run here. `runs`: has the instance a container here? */
+/**
+ * Returns the placements that fit in the host's memory now. `leaving` lists the services of instances that are no
+ * longer planned here but still run, and `runs` tells whether an instance has a container here.
+ */
 export function withRoom(
   own: readonly Placement[],
   now: {
@@ -24,7 +30,7 @@ export function withRoom(
     readonly host: PlanHost | undefined;
     readonly leaving: readonly ObjectId[];
     readonly runs: (placement: Placement) => boolean;
-    /** Some of `own` stay only until a window opens, see `heldOver`. */
+    /** Whether some placements in `own` stay only until a maintenance window opens; see `heldOver`. */
     readonly hasHeldOver?: boolean;
   },
 ): readonly Placement[] {

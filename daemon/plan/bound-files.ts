@@ -1,6 +1,6 @@
 /**
- * Files of a plan's services that are on one host: in a storage that is not copied, or in volumes of an image. Which hosts may
- * begin with them is worked out once.
+ * Tracks service data that exists on only one host, either in unreplicated storage or in volumes declared by an image.
+ * Caches which hosts may start a service with that data.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
@@ -16,10 +16,10 @@ import { isOfOneHost, keepersOf } from './storage-files.ts';
 import type { Keepers } from './storage-files.ts';
 
 export interface Bound {
-  /** Id of the storage, or of the service whose image has the volume. */
+  /** The ID of the storage, or of the service whose image declares the volume. */
   readonly id: ObjectId;
   readonly role: string;
-  /** Null: the files are in a volume of an image, at `path` inside the container. */
+  /** The storage, or null if the files are in an image volume, mounted at `path` inside the container. */
   readonly storage: Storage | null;
   readonly path: string;
   readonly keepers: Keepers;
@@ -35,7 +35,7 @@ export class BoundFiles {
     this.#files = new Map((inputs.files ?? []).map((files) => [files.storage, files]));
   }
 
-  /** Null: the service has no files, or its files are not bound to one host. */
+  /** Returns the service's host-bound data, or null if it has no data or the data is not tied to one host. */
   of(service: Service): Bound | null {
     if (service.follows === undefined) return this.#dataOf(service);
     const storage = storageOf(service, this.#inputs);
@@ -43,7 +43,9 @@ export class BoundFiles {
     return this.#bound(storage, service.count.perRole?.min ?? 1);
   }
 
-  /** The same for all services under one lease, in the form in which candidates are asked for. */
+  /**
+   * Returns the hosts that have the data of the services under a lease, in the form used to select lease candidates.
+   */
   under({ storage, services }: LeaseSubject): FilesNow | null {
     const followed = storage ?? services.map((one) => storageOf(one, this.#inputs)).find(Boolean);
     const bound =
@@ -70,7 +72,7 @@ export class BoundFiles {
     return bound;
   }
 
-  /** Files that instances of the service have written into volumes of their image. */
+  /** Returns the data that the service's instances have written to volumes declared by their image. */
   #dataOf(service: Service): Bound | null {
     const files = this.#files.get(service.id);
     if (files === undefined || !mayKeepData(service)) return null;
@@ -86,7 +88,7 @@ export class BoundFiles {
     const keepers = {
       hosts: new Set(hosts.map(({ id }) => id)),
       why: `has no data of ${service.name}: it is on ${names.join(' and ')}`,
-      // An earlier plan may have begun the service elsewhere: it returns to the host that has its data.
+      // If an earlier plan started the service elsewhere, move it back to the host that has its data.
       ...(isOne && only?.isAlive === true && !only.isDrained ? { isNamed: true } : {}),
     };
     const { id, role } = service;
@@ -97,8 +99,8 @@ export class BoundFiles {
 }
 
 /**
- * Warns of work that other hosts could run, too, but that waits for one host when this is gone, because its files are there
- * alone.
+ * Warns about services that other hosts could run but that cannot fail over, because their data exists on only one
+ * host.
  */
 export function boundWarnings(
   inputs: PlanInputs,
@@ -112,7 +114,7 @@ export function boundWarnings(
     const service = services.get(id);
     const bound = service?.count.perRole === undefined ? null : files.of(service);
     if (service === undefined || bound === null || !isElsewherePossible(bound, inputs)) continue;
-    // Another instance of the service may have written nothing, and is not bound.
+    // This instance may not have written any data, in which case it is not tied to its host.
     if (bound.storage === null && bound.keepers.hosts?.has(host) !== true) continue;
     const key = `${bound.id} ${host}`;
     const known = found.get(key);

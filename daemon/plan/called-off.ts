@@ -1,10 +1,13 @@
-/** Moves that are called off: the instance still serves where it was, and its successor does not. Pure. */
+/** Cancels moves in which the original instance is still ready and its replacement is not. Pure. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { Placement, PlanInputs } from '../../crdt/plan.ts';
 import { leaseNameOfService } from './leases.ts';
 import { LoadedHosts } from './loaded-hosts.ts';
 
-/** The same inputs, with such instances back on `home` as far as it may have them and has room. */
+/**
+ * Returns inputs in which instances with an unfinished move are placed back on `home`, provided that it is eligible and
+ * has capacity.
+ */
 export function withMovesCalledOff(
   inputs: PlanInputs,
   home: HostId,

@@ -1,37 +1,45 @@
-/** The moment, as far as it decides who may hold a lease: it moves too fast for a plan. */
+/** Runtime state that affects which hosts may hold a lease but changes too quickly to be part of a plan. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { LeaseName } from '../lease/model.ts';
 import type { Holder } from './leases.ts';
 
-/** Hosts that have the files with which the work begins. */
+/** The hosts that have the files a service needs in order to start. */
 export interface FilesNow {
   readonly hosts: ReadonlySet<HostId>;
-  /** Why the others may not hold it; completes 'h2 …'. */
+  /** Why other hosts may not hold the lease, as a phrase that follows a host name. */
   readonly why: string;
-  /** The other hosts may get the files meanwhile: copies are made. */
+  /** Whether the restriction is temporary because the files are being replicated to the other hosts. */
   readonly isPassing: boolean;
-  /** An operator wants the work on these hosts, wherever it is now. Absent: no. */
+  /** Whether an operator wants the service on these hosts, regardless of where it runs now. Defaults to false. */
   readonly isNamed?: boolean;
   /**
-   * Hosts that have said that they have no files. One of them begins when no host has any and a port keeps the work from the
-   * chosen hosts. Absent: some host has files, or may have.
+   * Hosts that have reported having no files. One of them starts the service if no host has files and a port conflict
+   * rules out the chosen hosts. Omitted if some host has or may have files.
    */
   readonly empty?: ReadonlySet<HostId>;
 }
 
 export interface CandidateDynamics {
-  /** Null: not asked, or no files are needed. Those of the last holder always will do. */
+  /**
+   * The hosts with the required files, or null if this was not checked or no files are needed. The last holder's files
+   * are always acceptable.
+   */
   readonly files: FilesNow | null;
-  /** Measured, 0 to 1 of the scarcer of processors and memory; hosts that said nothing count as idle. */
+  /**
+   * Each host's measured CPU or memory usage, whichever is higher, from 0 to 1. Hosts without a report count as idle.
+   */
   readonly load: ReadonlyMap<HostId, number>;
   readonly lastHolder: HostId | null;
-  /** Where other leases are. One of which nobody knows that it is held is where the plan has it. Absent: nothing is known. */
+  /**
+   * The holders of other leases. A lease with no known holder is assumed to be on its planned host. Omitted if no
+   * holders are known.
+   */
   readonly holders?: ReadonlyMap<LeaseName, Holder>;
-  /** Hosts that take nothing by themselves, and keep all that they hold. */
+  /** Frozen hosts, which acquire no leases automatically and keep the leases they hold. */
   readonly frozen: ReadonlySet<HostId>;
 }
 
-/** Nothing is known of the moment: what a plan is made with. */
+/** Empty runtime state, used when computing a plan. */
 export const quietDynamics: CandidateDynamics = Object.freeze({
   files: null,
   load: new Map<HostId, number>(),

@@ -1,4 +1,6 @@
-/** Which of two hosts gets a lease first: a total order, whatever the order of the inputs. */
+/**
+ * Ranks the candidate hosts for a lease. The ranking is a total order and does not depend on the order of the inputs.
+ */
 import { compareText } from '../../crdt/codec.ts';
 import { pairWeight } from '../../crdt/hash32.ts';
 import type { HostId } from '../../crdt/ids.ts';
@@ -9,7 +11,7 @@ import { promisedBy, usableMemory } from './room.ts';
 
 export interface Ranked {
   readonly id: HostId;
-  /** Compared in order; smaller is better. */
+  /** Sort keys, compared in order. Smaller values rank higher. */
   readonly keys: readonly number[];
 }
 
@@ -21,7 +23,7 @@ export function compareRanked(a: Ranked, b: Ranked): number {
   return compareText(a.id, b.id);
 }
 
-/** Load in tenths: less than that is noise, and must not make hosts trade places. */
+/** Load is rounded to tenths so that small fluctuations do not change the ranking of hosts. */
 const loadBuckets = 10;
 
 export function rankOf(view: LeaseView, host: PlanHost): Ranked {
@@ -69,7 +71,7 @@ function hasRoom(view: LeaseView, host: PlanHost): boolean {
   return cpu === 0 || others.cpu + cpu <= host.cpu + 1e-9;
 }
 
-/** Promised part of the scarcer resource, without what the lease itself has there. */
+/** Returns the reserved share of the host's CPU or memory, whichever is higher, excluding the lease's own services. */
 function share(view: LeaseView, host: PlanHost): number {
   const others = reservedByOthers(view, host);
   return Math.max(
@@ -90,7 +92,7 @@ function bucket(share: number): number {
   return Math.min(loadBuckets, Math.max(0, Math.floor(share * loadBuckets + 1e-9)));
 }
 
-/** The number that metadata holds; null for none. */
+/** Parses a host metadata value as a number. Returns null if it is missing or not numeric. */
 function scoreOf(text: string | undefined): number | null {
   if (text === undefined || text.trim() === '') return null;
   const score = Number(text);

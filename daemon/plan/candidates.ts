@@ -1,14 +1,15 @@
 /**
- * Hosts that may hold a lease, best first: a pure function of what is committed and of a snapshot of the moment, so that every
- * host that has heard the same says the same. It decides nothing exclusive: the votes do. It decides who is asked
- * first, whom acceptors refuse, and where containers are made ready beforehand.
+ * Lists the hosts that may hold a lease, best first. The list is a pure function of the committed plan and a snapshot
+ * of runtime state, so hosts with the same information compute the same list. It does not grant exclusivity; only votes
+ * do. It determines which host is asked first, which hosts acceptors reject, and where standby containers are prepared.
  *
- * Order: hosts that fit and answer; those without room for the reservation; those that do not answer; the holder that has
- * to leave. Within each by policy, then the only voter of two hosts, then by rendezvous hash, then by id: a total order.
- * Taking a host away changes the order of no other two, unless it was the last holder, which `sticky` and `location` ask.
+ * The order is: eligible, reachable hosts; hosts without capacity for the reservation; unreachable hosts; and last the
+ * holder that has to give up the lease. Within each group, hosts are sorted by placement policy, then by being the only
+ * voter of a two-host cluster, then by rendezvous hash, then by ID. Removing a host does not reorder the others, unless
+ * it was the last holder, on which the `sticky` and `location` policies depend.
  *
- * The last holder is never dropped while somebody else could take over: a host that is left out here is refused its
- * renewals, and work that is to move must move in order and not by being fenced.
+ * The last holder stays on the list while another host could take over. An unlisted host cannot renew its lease, and a
+ * service that has to move should be handed over cleanly instead of being fenced.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { HostId } from '../../crdt/ids.ts';
@@ -24,27 +25,33 @@ import { isPlannedToBegin, leaseNameOf, leaseNameOfService, leaseSubjects } from
 import type { LeaseSubject } from './leases.ts';
 
 export interface Candidates {
-  /** Best first. */
+  /** The candidate hosts, best first. */
   readonly hosts: readonly HostId[];
-  /** Why all others may not, by name. */
+  /** The remaining hosts, sorted by name, each with the reason why it may not hold the lease. */
   readonly passedOver: readonly PassedOver[];
-  /** The last host of the list, when it is there only until another has taken over; null: nobody has to leave. */
+  /**
+   * The last host in the list if it is listed only until another host takes over, or null if no host has to give up the
+   * lease.
+   */
   readonly leaving: Leaving | null;
 }
 
 export interface PassedOver {
   readonly host: HostId;
   readonly name: string;
-  /** Completes 'h1 ...': 'is drained'. */
+  /** A phrase that follows the host name, such as 'is drained'. */
   readonly reason: string;
 }
 
 export interface Leaving extends PassedOver {
-  /** By what is committed (its role was taken), so that it may not stay even when nobody else answers; else a drain. */
+  /**
+   * True if the committed configuration excludes the host (for example, its role was removed), so it may not keep the
+   * lease even when no other host is reachable. False for a drain.
+   */
   readonly isLasting: boolean;
 }
 
-/** Candidates for the lease of a service or storage. There are none when it is held by no lease. */
+/** Returns the lease candidates for a service or storage. The list is empty if the object has no lease. */
 export function candidatesOf(
   subject: Service | Storage,
   inputs: PlanInputs,
@@ -56,7 +63,7 @@ export function candidatesOf(
   return candidatesFor(found, inputs, dynamic);
 }
 
-/** The same for a lease. */
+/** Returns the hosts that may hold the given lease, best first. */
 export function candidatesFor(
   subject: LeaseSubject,
   inputs: PlanInputs,
@@ -69,7 +76,8 @@ export function candidatesFor(
   let leaver: Leaving | null = null;
   const awaited: PlanHost[] = [];
   for (const host of inputs.hosts) {
-    // A host without a copy of the storage counts, too: it can only get one while the last holder has the original.
+    // Hosts without a replica of the storage count too, because they can only get one while the last holder remains the
+    // primary.
     if (later.refusal(host) === null) awaited.push(host);
     const refusal = view.refusal(host);
     if (refusal === null) {
@@ -81,8 +89,8 @@ export function candidatesFor(
     passedOver.push(one);
   }
   const hosts = fit.toSorted(compareRanked).map(({ id }) => id);
-  // The holder stays listed until another host can take over, unless it may not have the lease at all and no other host
-  // answers.
+  // The holder stays listed until another host can take over, unless it is permanently ineligible and no other host is
+  // reachable.
   const isAwaited =
     awaited.some(({ isAlive }) => isAlive) || (awaited.length > 0 && fit.length === 0);
   const leaving = leaver?.isLasting === true && !isAwaited ? null : leaver;
@@ -95,7 +103,7 @@ export function candidatesFor(
   };
 }
 
-/** The lease as hosts would be judged once copies of its storage have been made, if there are to be any. */
+/** Returns a view of the lease that assumes any pending replication of its storage has finished. */
 function laterView(
   subject: LeaseSubject,
   inputs: PlanInputs,
@@ -105,7 +113,7 @@ function laterView(
   return new LeaseView(subject, inputs, { ...dynamic, files });
 }
 
-/** Is this host among the candidates? Without ranking all others. */
+/** Whether the host is a candidate for the lease. Avoids ranking all hosts. */
 export function mayHold(
   subject: LeaseSubject,
   inputs: PlanInputs,
@@ -125,9 +133,9 @@ export function mayHold(
 }
 
 /**
- * Might this host hold the lease if it were not drained? Then it keeps its copy of the storage up to date. A port that another
- * service has there does not count either: that may end, and the host has to say that it has no files before work can begin
- * there.
+ * Whether the host could hold the lease if it were not drained. Such a host keeps its storage replica up to date. Port
+ * conflicts are ignored too: they may go away, and the host must report that it has no files before the service can
+ * start there.
  */
 export function mightHold(subject: LeaseSubject, inputs: PlanInputs, host: HostId): boolean {
   const view = new LeaseView(subject, inputs, quietDynamics);
@@ -138,14 +146,14 @@ export function mightHold(subject: LeaseSubject, inputs: PlanInputs, host: HostI
     : view.refusal({ ...found, isDrained: false }) === null;
 }
 
-/** May work under the lease stay on this host? */
+/** Whether the services under the lease may keep running on this host. */
 export function mayStay(subject: LeaseSubject, inputs: PlanInputs, host: HostId): boolean {
   const view = new LeaseView(subject, inputs, { ...quietDynamics, lastHolder: host });
   const found = view.hostOf(host);
   return found !== null && view.refusal(found) === null;
 }
 
-/** Hosts that may take the lease, in no order, without the one that has to leave; at most `max`. */
+/** Returns up to `max` hosts that may acquire the lease, unordered and excluding a holder that has to give it up. */
 export function fitCandidates(
   subject: LeaseSubject,
   inputs: PlanInputs,

@@ -1,11 +1,11 @@
-/** The one form of a plan's inputs, so that the same inputs in any order have one hash and give one plan. */
+/** Normalizes plan inputs so that the same inputs in any order produce the same hash and the same plan. */
 import { compareText, encode } from '../../crdt/codec.ts';
 import { listedIn, listsOf } from '../../crdt/kinds/kinds.ts';
 import type { ConfigObject, ObjectKind, ObjectLists } from '../../crdt/kinds/kinds.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 
-/** Sorted, and with nothing said twice. */
+/** Returns the inputs with all lists sorted and deduplicated. */
 export function canonicalInputs(inputs: PlanInputs): PlanInputs {
   return {
     v: 1,
@@ -30,7 +30,10 @@ function canonicalObjects(kind: ObjectKind, inputs: PlanInputs): readonly Config
   return uniqueBy(inputs.services, (service) => service.id).map(canonicalService);
 }
 
-/** Most services are in this form already, and stay the object that they are: others know things about it. */
+/**
+ * Returns the same object if the service is already normalized, as most are, because caches are keyed by object
+ * identity.
+ */
 function canonicalService(service: Service): Service {
   const ports = uniqueBy(service.ports, (port) => port.name);
   const dependsOn = uniqueBy(service.dependsOn, (dependency) => dependency.service);
@@ -38,7 +41,10 @@ function canonicalService(service: Service): Service {
   return isCanonical ? service : { ...service, ports, dependsOn };
 }
 
-/** One item per key: of several the one whose canonical bytes come first. A list that is in order stays what it is. */
+/**
+ * Sorts items by key and removes duplicates, keeping the item whose canonical encoding sorts first. An already sorted
+ * list is returned unchanged.
+ */
 function uniqueBy<T>(items: readonly T[], keyOf: (item: T) => string): readonly T[] {
   const keys = items.map(keyOf);
   if (keys.every((key, index) => index === 0 || (keys[index - 1] ?? '') < key)) return items;

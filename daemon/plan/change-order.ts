@@ -1,20 +1,21 @@
-/** Of services that change together, those that others need come first. Pure. */
+/** Orders concurrent rollouts so that dependencies are updated before the services that depend on them. Pure. */
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import type { Goal } from './goals.ts';
 
 interface First {
   readonly name: string;
-  /** The version that came with this change did not serve, and the one before it runs. */
+  /** Whether the dependency's new version failed to become ready and was rolled back. */
   readonly isBack: boolean;
 }
 
-/** Services of a plan never change once it is made, and are asked about at every look. */
+/** Caches services by name. A plan's service list is immutable and is queried on every evaluation. */
 const indexes = new WeakMap<readonly Service[], ReadonlyMap<string, Service>>();
 
 /**
- * The service for whose change this one waits; null: none. A new version is not let loose on the former one of a service that it needs.
- * Services that need each other, also through others, do not wait, nor does a way back.
+ * Returns the dependency whose rollout this service must wait for, or null if there is none. This keeps a new version
+ * from running against the previous version of a dependency. Rollbacks and services with circular dependencies do not
+ * wait.
  */
 export function comesFirst(
   { wanted, change: own }: Pick<Goal, 'wanted' | 'change'>,

@@ -1,6 +1,6 @@
 /**
- * Plans keep the description that a service had before its last change, so that the cluster or an operator can take a change back without
- * knowing a version. Pure.
+ * Records in each plan the spec that a service had before its last rollout, so that the cluster or an operator can roll
+ * back without naming a version. Pure.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { DecidedInputs } from '../../crdt/decided.ts';
@@ -13,26 +13,26 @@ import { isJob } from './render-settings.ts';
 import { describedAs, revisionOf } from './revisions.ts';
 import { versionNews } from './version-words.ts';
 
-/** From here on plans say what services were before. */
+/** The first feature level at which plans record the previous versions of services. */
 export const changesLevel = 5;
 
 type Decided = Pick<DecidedInputs, 'services' | 'images' | 'changes'>;
 
 interface Known {
   readonly sha256: (bytes: Uint8Array) => Uint8Array;
-  /** Of a change that is made now. */
+  /** The number to assign to a rollout that starts now. */
   readonly number: number;
-  /** Does any instance of the service serve as this revision, by the last word of its host? */
+  /** Whether any instance of the service is ready at this revision, according to its host's latest report. */
   isServing(service: ObjectId, revision: string): boolean;
-  /** Do more of its instances fail their check than serve? Absent: nobody knows. */
+  /** Whether more instances of this revision fail their health check than are ready. Omitted if unknown. */
   isMostlyUnhealthy?(service: ObjectId, revision: string): boolean;
-  /** Does the service start as this revision alone, and has no instance failed? Absent: nobody knows. */
+  /** Whether the service is starting with only this revision and no instance has failed. Omitted if unknown. */
   isComingUp?(service: ObjectId, revision: string): boolean;
-  /** Is an open change of the service complete? Absent: only the plan knows. */
+  /** Whether the service's open rollout has finished. If omitted, only the status in the plan is used. */
   isComplete?(service: ObjectId): boolean;
 }
 
-/** `committed`: the plan in force; null: there is none. */
+/** Returns the rollout records for the next plan. `committed` is the active plan, or null if there is none. */
 export function changesAfter(
   next: Decided,
   committed: Decided | null,
@@ -55,7 +55,7 @@ export function changesAfter(
       const isRestart = isSameVersion({ service, image: imageOf(service, next.images) }, former);
       const earlier = isRestart ? wayBackOf(change, was, committed.images) : null;
       const made = earlier === null ? former : { ...former, earlier };
-      // On its way back a server may serve nowhere for a moment.
+      // During a rollback, a long-running service may briefly have no ready instance.
       const serves = (): boolean =>
         takesTurns(was, change) ||
         known.isServing(was.id, revision(was, committed)) ||
@@ -67,8 +67,9 @@ export function changesAfter(
 }
 
 /**
- * Jobs end by themselves, and what is stopped serves nobody. A program that may end is a server all the same where it ran when it was
- * changed, as is every one whose Compose file says nothing of restarts: its change is open then, or went back.
+ * Whether the service is updated in rollout steps. Jobs and stopped services are not, because they handle no traffic. A
+ * service that is allowed to exit (such as any Compose service without a restart policy) still counts as long-running
+ * if it was running when it was changed; its rollout is then open or rolled back.
  */
 export function takesTurns(service: Service, change: ServiceChange | null | undefined): boolean {
   if (!service.isEnabled || !isJob(service)) return service.isEnabled;
@@ -76,17 +77,20 @@ export function takesTurns(service: Service, change: ServiceChange | null | unde
   return change.isDone !== true || change.isBack === true;
 }
 
-/** False: it runs at certain times, or others wait for its end. */
+/** Whether the service may be long-running. False if it runs on a schedule or other services wait for it to exit. */
 function mayServe({ name, run }: Service, { services }: Decided): boolean {
   return run === undefined && services.every(({ waitFor }) => waitFor?.[name] !== 'done');
 }
 
-/** A change that has failed may go well with another command before it, or with more time. */
+/**
+ * Whether new update settings should retry a failed rollout, which may succeed with a different `before` command or a
+ * longer timeout.
+ */
 function isRetried(change: ServiceChange | undefined, was: Service, service: Service): boolean {
   if (change === undefined) return false;
   const mayHaveHalted = change.isDone !== true && was.update?.onFailure === 'halt';
   const mayHaveFailed = change.isDone !== true && change.isFirst === true;
-  // Such a change may still be going well: more time alone must not run its command a second time.
+  // The rollout may still be progressing, so a longer timeout alone must not run its `before` command a second time.
   const trialOf = ({ update }: Service) => update?.before ?? update?.healthTimeoutMs;
   return change.isBack === true
     ? !isSameValue(was.update, service.update)
@@ -95,7 +99,10 @@ function isRetried(change: ServiceChange | undefined, was: Service, service: Ser
 
 export type WayBack = NonNullable<ServiceChange['earlier']>;
 
-/** The version that a rollback leads to; null: there is none. A restart changes nothing that could be taken back. */
+/**
+ * Returns the version that a rollback would restore, or null if there is none. Restarts are skipped because they change
+ * nothing that could be reverted.
+ */
 export function wayBackOf(
   change: ServiceChange | undefined,
   service: Service,
@@ -108,7 +115,7 @@ export function wayBackOf(
   return { number: found.number, former: found.former, formerImage: found.formerImage };
 }
 
-/** All descriptions that a change keeps, the newest first. */
+/** Returns all previous specs stored in a rollout record, newest first. */
 export function formersOf(change: ServiceChange): readonly WayBack[] {
   return change.earlier === undefined ? [change] : [change, change.earlier];
 }
@@ -123,7 +130,10 @@ function isSameVersion(
   ).every((word) => word === 'restart');
 }
 
-/** Every host replaces instances of the named services by itself, as far as a change of them is under way. The same where none is. */
+/**
+ * Marks the open rollouts of the named services as immediate, so that each host replaces its instances without waiting
+ * for rollout steps. Returns the inputs unchanged if there are no such rollouts.
+ */
 export function replacedAtOnce(inputs: PlanInputs, names: readonly string[]): PlanInputs {
   const { services, changes = [] } = inputs;
   const named = new Set(services.flatMap(({ id, name }) => (names.includes(name) ? id : [])));
@@ -136,7 +146,10 @@ export function replacedAtOnce(inputs: PlanInputs, names: readonly string[]): Pl
   };
 }
 
-/** The command that a change has before it is to run for the first version, too. */
+/**
+ * Creates a rollout record for a new service with a `before` command, so that the command also runs for the first
+ * version.
+ */
 function firstOf(
   service: Service,
   { images }: Decided,
@@ -147,7 +160,10 @@ function firstOf(
   return [{ service: service.id, number, former: service, formerImage, isFirst: true }];
 }
 
-/** Null: there is nothing to go back to. A version that never served on all its places is none, unless it is the first and still starts. */
+/**
+ * Returns a rollout record with the version to roll back to, or null if there is none. A version that was never ready
+ * in all its slots does not qualify, unless it is the first version and is still starting.
+ */
 function formerOf(
   was: Service,
   now: {
@@ -161,7 +177,8 @@ function formerOf(
   const isGood =
     change === undefined
       ? (isJob(was) && !mayServe(was, committed)) ||
-        // After a reboot nobody can tell a version that has served for a year from one that starts for the first time.
+        // After a reboot, a version that has been running for a year is indistinguishable from one that is starting for
+        // the first time.
         known.isComingUp?.(was.id, revision) === true ||
         (known.isServing(was.id, revision) && known.isMostlyUnhealthy?.(was.id, revision) !== true)
       : change.isBack !== true && (change.isDone === true || known.isComplete?.(was.id) === true);
@@ -171,10 +188,10 @@ function formerOf(
   return { ...made, former: change.former, formerImage: change.formerImage };
 }
 
-/** Lists of images never change once they are made, and are asked about again and again. */
+/** Caches images by reference. Image lists are immutable and are queried frequently. */
 const indexes = new WeakMap<readonly ImageEntry[], ReadonlyMap<string, ImageEntry>>();
 
-/** The image that the cluster holds under the service's name for it. */
+/** Returns the image that the cluster stores under the service's image reference. */
 export function imageOf(
   { image }: Pick<Service, 'image'>,
   images: readonly ImageEntry[] = [],

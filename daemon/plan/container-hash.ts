@@ -1,7 +1,8 @@
 /**
- * The hash by which a running container is known to be the wanted one. Another hash ends it and makes a new one, databases
- * too, so only what a container cannot change while it runs is in it; and of ports, resources and health by name, since a
- * later release, or a reader that gives one more default, may put more into them. Golden: `test/fixtures/golden/plan-v1.json`.
+ * Computes the hash that shows whether a running container matches its spec. A different hash recreates the container,
+ * even for a database, so the hash covers only settings that cannot change while a container runs. Port, resource and
+ * health check fields are listed explicitly, because a later release or a new parser default may add more. Golden file:
+ * `test/fixtures/golden/plan-v1.json`.
  */
 import { encode } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -15,7 +16,7 @@ export function containerHash(
     DesiredInstance,
     'dependsOn' | 'stopGraceMs' | 'isEnabled' | 'spec' | 'exclusive'
   >,
-  /** The epoch is left out: the container is made before there is one, and outlives it. */
+  /** The lease epoch is excluded because the container is created before an epoch exists and outlives it. */
   exclusive: Omit<ExclusiveInstance, 'epoch'> | null,
   restarts: number,
   sha256: (bytes: Uint8Array) => Uint8Array,
@@ -33,8 +34,8 @@ export function containerHash(
 }
 
 /**
- * Names the work of a job, the same on every host: parts of the description that differ from host to host are left out, so that
- * another host knows what has been done already.
+ * Computes a hash that identifies a job's work on every host. Host-specific parts of the spec are excluded, so that any
+ * host can tell whether the job has already run.
  */
 export function workHash(
   container: Parameters<typeof containerHash>[0],

@@ -1,4 +1,4 @@
-/** Placements as data in volumes changes them: see `kept-data.ts`. Pure. */
+/** Adjusts placements for instances that have data in local volumes; see `kept-data.ts`. Pure. */
 import { compareText } from '../../crdt/codec.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { Service } from '../../crdt/objects.ts';
@@ -16,16 +16,16 @@ interface Committed {
 }
 
 /**
- * Placements as planned, except for instances that have written on another host and not on their own, for example after a
- * failover: they run where their data is, and wait for that host. An instance that runs where it is planned stays, whatever an
- * earlier life of it has left elsewhere.
+ * Returns the planned placements, except that an instance whose data is on another host (for example, after a failover)
+ * is placed on that host and waits for it. An instance that is running on its planned host stays there, even if an
+ * earlier run left data elsewhere.
  */
 export function placesByData(
   { inputs, plan: { placements } }: Committed,
   kept: KeptData,
   now: {
     hosts(): readonly PlanHost[];
-    /** Does a live host report that the instance runs there? */
+    /** Whether the given host is alive and reports the instance as running. */
     runs(placement: Placement, host: HostId): boolean;
   },
 ): readonly Placement[] {
@@ -45,7 +45,7 @@ export function placesByData(
   });
 }
 
-/** Are the files of a placement on its host alone? In a storage, or in volumes. */
+/** Returns a test for whether a placement's files, in storage or volumes, exist only on its host. */
 export function boundPlaces(inputs: PlanInputs, kept: KeptData): (placement: Placement) => boolean {
   const stored = servicesOnStorage(inputs);
   const services = new Map(inputs.services.map((service) => [service.id, service]));
@@ -57,7 +57,7 @@ export function boundPlaces(inputs: PlanInputs, kept: KeptData): (placement: Pla
   };
 }
 
-/** Services that follow storage of one host. */
+/** Returns the services that follow unreplicated, single-host storage. */
 export function servicesOnStorage(inputs: PlanInputs): ReadonlySet<ObjectId> {
   const isBound = (service: Service): boolean => {
     const storage = storageOf(service, inputs);
@@ -67,8 +67,8 @@ export function servicesOnStorage(inputs: PlanInputs): ReadonlySet<ObjectId> {
 }
 
 /**
- * Data that services have written into volumes of their images, as a plan takes it: on the hosts where the services are placed,
- * or on any host while they have no place.
+ * Converts data that services have written to image volumes into plan inputs. Only data on an instance's current host
+ * counts, or on any host if the instance has no placement.
  */
 export function filesInVolumes(
   services: readonly Service[],

@@ -1,6 +1,6 @@
 /**
- * Instances that go from this host although they serve: the plan has given their place to another host, or wants fewer. Each stays
- * until its successor serves. Then all hosts are told that it leaves, and it ends with its last connection.
+ * Manages ready instances that must leave this host because the plan moved or scaled down their service. Each keeps
+ * running until its replacement is ready. It is then announced as draining and stops when its last connection closes.
  */
 import { updateDefaults } from '../../crdt/kinds/update.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
@@ -13,37 +13,40 @@ import type { SeenInstance } from './failover-input.ts';
 import { inTheWay } from './in-the-way.ts';
 import { exclusiveServices } from './leases.ts';
 
-/** After so long an instance no longer waits for its successor, if it is in the way of others or a third host serves for it. */
+/**
+ * How long an instance waits for its replacement if it is blocking other instances or a third host is covering its
+ * slot.
+ */
 const patienceMs = 120_000;
 
 interface Look {
   readonly nowMs: number;
   readonly self: HostId;
   readonly inputs: PlanInputs;
-  /** Where everything runs. */
+  /** The current placements on all hosts. */
   readonly places: readonly Placement[];
-  /** Instances on this host, by its own report. */
+  /** The instances that this host reports. */
   readonly mine: readonly InstanceFact[];
-  /** Slots that this host runs. */
+  /** The placements assigned to this host. */
   readonly own: readonly Placement[];
   /** See `HostReports.seen`. */
   readonly seen: ReadonlyMap<string, readonly SeenInstance[]>;
 }
 
 export interface Departing {
-  /** Instances that stay for now, also those that leave. */
+  /** Instances that keep running for now, including those that are draining. */
   readonly keep: readonly string[];
   readonly leaving: readonly Leaving[];
 }
 
 export class Departures {
-  /** Since when an instance waits for its successor on another host. */
+  /** When each instance started waiting for its replacement on another host. */
   #waitsSince: ReadonlyMap<string, number> = new Map();
 
   look(look: Look): Departing {
     const { nowMs, inputs, mine, own } = look;
     const owned = new Set(own.map(({ service, slot }) => slotKey(service, slot)));
-    // A service with files of its own would go on writing into files that are given up.
+    // Services with local data must not linger, because they would keep writing to files that are being abandoned.
     const alone = new Set([...exclusiveServices(inputs), ...servicesOnStorage(inputs)]);
     const services = new Map(inputs.services.map((service) => [service.id, service]));
     const running = new Set(mine.flatMap((one) => (one.state === 'running' ? [keyOf(one)] : [])));
@@ -75,7 +78,7 @@ export class Departures {
   }
 }
 
-/** Services of those instances in `going` for whose room something waits. */
+/** Returns the services in `going` whose instances occupy capacity that another instance is waiting for. */
 function awaitedAmong(
   going: readonly InstanceFact[],
   running: ReadonlySet<string>,
@@ -103,12 +106,15 @@ function waitsForSuccessor(fact: InstanceFact, { self, places, seen }: Look): bo
   return seen.get(keyOf(fact))?.some((one) => one.host === target.host && one.isHealthy) !== true;
 }
 
-/** Does a third host serve in the same place? Of several the one with the lowest id goes on, so that they do not all leave. */
+/**
+ * Whether a third host has a ready instance in the same slot. Only hosts with a lower ID count, so that one of the
+ * instances always stays.
+ */
 function hasStandIn(fact: InstanceFact, { self, seen }: Look): boolean {
   return seen.get(keyOf(fact))?.some(({ host, isHealthy }) => isHealthy && host < self) === true;
 }
 
-/** Can any other instance of the service take the traffic? */
+/** Whether another instance of the service can take over the traffic. */
 function isServedByOthers({ serviceId }: InstanceFact, { self, places, seen }: Look): boolean {
   return places.some(
     ({ service, slot }) =>

@@ -1,6 +1,7 @@
 /**
- * May something be on a host at all, and if not, why? All reasons that people read about it complete 'h1 …', and are made here and in
- * `room.ts`. Liveness is no part of it: work stays on a dead host, but nothing new goes there.
+ * Decides whether a service or storage may be placed on a host, and explains why not. The reasons, defined here and in
+ * `room.ts`, are phrases that follow a host name. Liveness does not affect eligibility: a dead host keeps its
+ * placements but gets no new ones.
  */
 import { firstLevel } from '../../crdt/levels.ts';
 import type { ImageEntry } from '../../crdt/model.ts';
@@ -8,10 +9,10 @@ import type { Role, Service } from '../../crdt/objects.ts';
 import type { PlanHost } from '../../crdt/plan.ts';
 import { isFor, processorIn } from '../../crdt/containers/platforms.ts';
 
-/** A service or a storage: both belong to a role. */
+/** A service or a storage. Each is assigned to a role. */
 export interface Placeable {
   readonly role: string;
-  /** System and processor that the service is for. Absent: its image may say. */
+  /** The OS and CPU architecture that the service requires. If omitted, the image's platform is used when known. */
   readonly platform?: string;
   readonly image?: string;
   readonly placement: Pick<Service['placement'], 'where'>;
@@ -20,7 +21,7 @@ export interface Placeable {
 
 type Images = readonly Pick<ImageEntry, 'reference' | 'platform'>[];
 
-/** Like `isEligible`, with roles that keep their hosts to themselves, and with the processors that images are for. */
+/** Like `isEligible`, but also checks dedicated roles and the CPU architecture of images. */
 export function eligibilityOf(
   roles: readonly Role[],
   images?: Images,
@@ -33,12 +34,12 @@ export function eligibilityOf(
     !host.roles.some((role) => role !== what.role && dedicated.has(role));
 }
 
-/** A host that has not said its processor gets the benefit of the doubt. */
+/** A host that has not reported its CPU architecture is assumed to be compatible. */
 function runs({ processors }: PlanHost, platform: string | undefined): boolean {
   return platform === undefined || processors === undefined || isFor(platform, processors);
 }
 
-/** System and processor that something is for, by its own word or by that of its image; undefined: any. */
+/** Returns a function that looks up the platform required by a service or its image. Undefined means any platform. */
 export function platformsOf(images: Images = []): (what: Placeable) => string | undefined {
   const known = new Map(
     images.flatMap(({ reference, platform }) =>
@@ -48,7 +49,7 @@ export function platformsOf(images: Images = []): (what: Placeable) => string | 
   return ({ platform, image = '' }) => platform ?? known.get(image);
 }
 
-/** The rules that need no look at other roles or at images. */
+/** Checks the placement rules that do not depend on other roles or on images. */
 export function isEligible(what: Placeable, host: PlanHost): boolean {
   return (
     host.roles.includes(what.role) &&
@@ -57,12 +58,15 @@ export function isEligible(what: Placeable, host: PlanHost): boolean {
   );
 }
 
-/** A host of an earlier release would run it without what it does not know: on an empty directory, say. */
+/**
+ * A host on an older release would ignore settings that it does not support, and might start the service on an empty
+ * directory.
+ */
 function knowsEnough({ needs = firstLevel }: Placeable, { level = firstLevel }: PlanHost): boolean {
   return level >= needs;
 }
 
-/** The same as a reason for people; null: the host may have it. */
+/** Returns a function that explains why a host is ineligible, or returns null if it is eligible. */
 export function obstaclesOf(
   roles: readonly Role[],
   images?: Images,
@@ -79,7 +83,7 @@ export function roleless(role: string): string {
 export const isDrainedReason = 'is drained';
 export const isSilentReason = 'does not answer';
 
-/** Why a host gets nothing new, whatever it is; null: it does. */
+/** Explains why a host accepts no new placements at all, or returns null if it accepts them. */
 export function idleReason(host: Pick<PlanHost, 'isAlive' | 'isDrained'>): string | null {
   if (!host.isAlive) return isSilentReason;
   return host.isDrained ? isDrainedReason : null;
@@ -99,7 +103,7 @@ function obstacle(what: Placeable, host: PlanHost, platform: string | undefined)
   return obstacles.length === 0 ? 'has a dedicated role' : obstacles.join(', and ');
 }
 
-/** False until the inventory of the host has arrived. */
+/** Whether the host's CPU and memory inventory has been received. */
 export function isKnown(host: PlanHost): boolean {
   return host.cpu > 0 || host.memoryBytes > 0;
 }

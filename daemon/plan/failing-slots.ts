@@ -1,6 +1,7 @@
 /**
- * Instances that have the version which is wanted, and have failed with it. Their host refuses a version only while it watches it: one
- * that fails later would keep its change open for ever, while others follow it.
+ * Detects instances that fail after being updated to the desired version. A host rejects a version only during its
+ * monitoring period, so a later failure would otherwise leave the rollout open forever while more instances are
+ * updated.
  */
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import { updateDefaults } from '../../crdt/kinds/update.ts';
@@ -10,14 +11,15 @@ import { isInTurn, isServing } from './slot-states.ts';
 
 export class FailingSlots {
   #sinceMs: ReadonlyMap<string, number> = new Map();
-  /** Runs of containers that have served, and have done nothing since but fail their check. */
+  /** Container runs that were ready at some point and since then have at most failed their health check. */
   #served: ReadonlySet<string> = new Set();
-  /** When the next one has had its time. */
+  /** When the next failing instance's grace period expires. */
   dueMs = Number.POSITIVE_INFINITY;
 
   /**
-   * Instances that have failed, and have not served since for as long as a new one is given. One that has served and now fails its check
-   * gets no time, unless instances of the former version fail too: then the cause lies elsewhere. `open`: changes under way.
+   * Returns the instances that failed and did not recover within the health timeout. An instance that was ready and now
+   * fails its health check is returned immediately, unless instances of the previous version are failing too, which
+   * suggests another cause. `open` lists the rollouts in progress.
    */
   look(
     open: readonly Goal[],
@@ -57,7 +59,10 @@ export class FailingSlots {
   }
 }
 
-/** An instance that waits, or that its host cannot start, says nothing about the version. */
+/**
+ * Whether the instance exited or is unhealthy. An instance that is waiting, or that its host cannot start, is no
+ * evidence of a bad version.
+ */
 function hasEndedBadly(instance: InstanceFact): boolean {
   return instance.state === 'exited' || isUnhealthy(instance);
 }

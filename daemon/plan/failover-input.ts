@@ -1,4 +1,4 @@
-/** The situation in which a host decides whether to run slots of dead ones. */
+/** The inputs from which a host decides whether to take over slots from dead hosts. */
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { ImageEntry, Liveness } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
@@ -11,7 +11,7 @@ export interface FailoverHost extends PlanHost {
 /** One instance that a live host reports for a slot. */
 export interface SeenInstance {
   readonly host: HostId;
-  /** The instance runs and is not known to be unwell. */
+  /** Whether the instance is running and not known to be unhealthy. */
   readonly isHealthy: boolean;
 }
 
@@ -20,21 +20,23 @@ export interface FailoverInput {
   readonly self: HostId;
   /** Placements of the committed plan, for the whole environment. */
   readonly placements: readonly Placement[];
-  /** Services that run under a lease: none of their placements is looked at. */
+  /** Services that run under a lease. Failover ignores their placements. */
   readonly exclusive: ReadonlySet<ObjectId>;
-  /** Are the instance's files on its host alone? Then it waits for that host. */
+  /**
+   * Whether the instance's files exist only on its host. Such an instance waits for that host instead of failing over.
+   */
   isBound(placement: Placement): boolean;
-  /** Services by id, as committed. */
+  /** The committed services, by ID. */
   readonly services: ReadonlyMap<string, Service>;
-  /** Images as committed. Absent: the cluster keeps none. */
+  /** The committed images. Omitted if the cluster stores none. */
   readonly images?: readonly ImageEntry[] | undefined;
   /** Hosts of the environment, in any order. */
   readonly hosts: readonly FailoverHost[];
-  /** Instances that live hosts report, by `slotKey`, in whatever state, except those that have failed for good. */
+  /** The instances that live hosts report, by `slotKey`, in any state except permanently failed. */
   readonly seen: ReadonlyMap<string, readonly SeenInstance[]>;
-  /** Could this service run on that host? The planner's own rule. */
+  /** Whether the service may run on the host, using the same rule as the planner. */
   isEligible(service: Service, host: PlanHost): boolean;
-  /** Another live member is reachable from here. */
+  /** Whether this host can reach at least one other live member. */
   readonly hasLivePeer: boolean;
   readonly hasGateway: boolean;
 }

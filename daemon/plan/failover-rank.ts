@@ -1,4 +1,4 @@
-/** Room on hosts as committed, and the order in which hosts would take over a slot. */
+/** Computes the committed reservations on each host and the order in which hosts take over a slot. */
 import { compareText } from '../../crdt/codec.ts';
 import { hash32, pairWeight } from '../../crdt/hash32.ts';
 import { mayShare } from '../../crdt/addresses/host-claims.ts';
@@ -15,7 +15,7 @@ export interface Reserved {
   cpu: number;
   memoryBytes: number;
   readonly byService: Map<string, number>;
-  /** Ports and names that a host has only once, see `host-claims.ts`. */
+  /** Ports and names that only one service per host can use; see `host-claims.ts`. */
   readonly ports: Map<string, readonly Claimed[]>;
 }
 
@@ -52,8 +52,9 @@ export function copyOf(entry: Reserved | undefined): Reserved {
 }
 
 /**
- * Place of `self` among the live hosts that could run the slot and have room for it: those with fewest instances of the
- * service first, then by rendezvous hash. Null when it could not. Every host computes the same from the same view.
+ * Returns this host's rank among the live, eligible hosts with capacity for the slot, or null if it is not one of them.
+ * Hosts with the fewest instances of the service come first, and a rendezvous hash breaks ties. Hosts with the same
+ * view compute the same ranking.
  */
 export function rankOf(
   placement: Placement,
@@ -92,14 +93,17 @@ export function rankOf(
   return rank === -1 ? null : rank;
 }
 
-/** The planner's rules: reservations within capacity, the service's limit per host, no fixed port twice. */
+/**
+ * Whether the service fits on the host under the planner's rules: reservations within capacity, the per-host instance
+ * limit, and no fixed port conflicts.
+ */
 export function hasPlace(
   host: PlanHost,
   service: Service,
   reserved: Reserved | undefined,
   claimsOf: ClaimsOf,
 ): boolean {
-  // As written, since hosts of earlier releases choose in the same moment.
+  // Use the declared reservations, because hosts on older releases make the same choice concurrently and must agree.
   const { usable } = asWritten.roomOf(host);
   const promised = { usable, cpu: reserved?.cpu ?? 0, memory: reserved?.memoryBytes ?? 0 };
   if (!fitsIn(asWritten.needOf([service]), promised, asWritten)) return false;
