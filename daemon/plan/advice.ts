@@ -69,7 +69,7 @@ export function adviceToSpare(
     onSeveralHosts(plan) < onSeveralHosts(now.plan) ||
     plan.warnings.some((warning) => !now.plan.warnings.includes(warning));
   if (isWorse || !hasRoomToSpare({ inputs, plan }, host)) return null;
-  const text = `${host.name} is not needed: the other hosts have room for all that it runs, and a fifth stays free`;
+  const text = `${host.name} is not needed: the other hosts can run all of its instances and still have 20% of their memory free`;
   return { text, command: `trellis host drain ${host.name}` };
 }
 
@@ -111,7 +111,7 @@ export function adviceForSpare(
     const placed = newlyPlaced(now.plan, plan);
     if (placed.length > 0)
       return {
-        text: `role ${role} for ${host.name}: it is spare, and would run ${named(placed)}`,
+        text: `add the role ${role} to ${host.name}: it is a spare host and could run ${named(placed)}`,
         command: `trellis role add ${role} --host ${host.name}`,
       };
   }
@@ -138,7 +138,7 @@ export function adviceToGrow(now: Planned, makePlan: Planner): readonly Recommen
     const plan = makePlan({ ...now.inputs, hosts: [...now.inputs.hosts, host] });
     const placed = newlyPlaced(now.plan, plan);
     if (placed.length === 0) return [];
-    const text = `one more host with role ${role}${words} would run ${named(placed)}`;
+    const text = `an additional host with the role ${role}${words} could run ${named(placed)}`;
     return [{ text, command: `trellis invite --role ${role}` }];
   });
 }
@@ -174,11 +174,11 @@ export function adviceToMove(now: Planned, makePlan: Planner): Recommendation | 
   });
   const relieved = relievedHosts(now, plan);
   const gains = [
-    ...(placed.length === 0 ? [] : [`makes room for ${named(placed)}`]),
-    ...(relieved.length === 0 ? [] : [`ends the overbooking of ${named(relieved)}`]),
+    ...(placed.length === 0 ? [] : [`frees capacity for ${named(placed)}`]),
+    ...(relieved.length === 0 ? [] : [`resolves the overcommitment on ${named(relieved)}`]),
   ];
   if (gains.length === 0 || moves.length === 0) return null;
-  const text = `move ${named(moves)}: that ${gains.join(', and ')}`;
+  const text = `move ${named(moves)}: this ${gains.join(', and ')}`;
   return { text, command: 'trellis plan make-room' };
 }
 
@@ -188,7 +188,7 @@ export function adviceToRelieve(now: Planned, makePlan: Planner): readonly Recom
   const left = overbookedHosts(inputs === null ? now : { inputs, plan: makePlan(inputs) });
   return left.slice(0, hostsTriedMax).map(({ text, largest }) => {
     const { name, role, relocatable, count, id } = largest;
-    const less = `${text}. No move was found that ends it: reserve less for ${name}`;
+    const less = `${text}. No move was found that resolves this: reduce the reservation of ${name}`;
     const isFree =
       relocatable !== 'no' &&
       count.perRole !== undefined &&
@@ -196,7 +196,7 @@ export function adviceToRelieve(now: Planned, makePlan: Planner): readonly Recom
     if (!isFree) return { text: less, command: `trellis service show ${name}` };
     const { words } = hostFor(promisedBy([largest]));
     return {
-      text: `${less}, or add a host with role ${role}${words}`,
+      text: `${less}, or add a host with the role ${role}${words}`,
       command: `trellis invite --role ${role}`,
     };
   });

@@ -95,8 +95,8 @@ export class AutomaticPlanning {
       kind: 'plan.automatic',
       severity: 'info',
       text: isMergePending
-        ? 'committed a plan of what several operators decided side by side'
-        : 'committed a plan for changed hosts',
+        ? 'committed a plan that merges concurrent changes by several operators'
+        : 'committed a new plan because hosts changed',
       details: { planEpoch: planEpoch ?? 0 },
     });
     // A successful commit resets this state. If the commit fails, for example on a full disk, it is retried after a
@@ -130,7 +130,7 @@ export class AutomaticPlanning {
     this.#options.emit({
       kind: 'plan.automatic',
       severity: 'info',
-      text: `moved ${firstOf(moveWords(moves, inputs))}: instances are spread over the hosts again`,
+      text: `moved ${firstOf(moveWords(moves, inputs))}: rebalanced instances across hosts`,
       details: { planEpoch },
     });
     this.#options.commit({ inputs, plan, planEpoch });

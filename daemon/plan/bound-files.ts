@@ -87,7 +87,7 @@ export class BoundFiles {
     const names = hosts.map(({ name }) => name).toSorted(compareText);
     const keepers = {
       hosts: new Set(hosts.map(({ id }) => id)),
-      why: `has no data of ${service.name}: it is on ${names.join(' and ')}`,
+      why: `does not have the data of ${service.name}: it is on ${names.join(' and ')}`,
       // If an earlier plan started the service elsewhere, move it back to the host that has its data.
       ...(isOne && only?.isAlive === true && !only.isDrained ? { isNamed: true } : {}),
     };
@@ -124,8 +124,8 @@ export function boundWarnings(
   return [...found.values()].map(({ bound: { storage, path }, host, names }) => {
     const name = inputs.hosts.find(({ id }) => id === host)?.name ?? host.slice(0, 8);
     const who = names.toSorted(compareText).join(', ');
-    const what = storage === null ? `${path}, a volume of its image` : path;
-    return `${who}: only ${name} has the files (${what}); nothing takes over when that host is gone`;
+    const what = storage === null ? `${path}, a volume declared by its image` : path;
+    return `${who}: only ${name} has the files (${what}); no other host can take over if it fails`;
   });
 }
 

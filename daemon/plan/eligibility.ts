@@ -77,11 +77,11 @@ export function obstaclesOf(
 }
 
 export function roleless(role: string): string {
-  return `has no role ${role}`;
+  return `does not have the role ${role}`;
 }
 
 export const isDrainedReason = 'is drained';
-export const isSilentReason = 'does not answer';
+export const isSilentReason = 'is unreachable';
 
 /** Explains why a host accepts no new placements at all, or returns null if it accepts them. */
 export function idleReason(host: Pick<PlanHost, 'isAlive' | 'isDrained'>): string | null {
@@ -91,7 +91,8 @@ export function idleReason(host: Pick<PlanHost, 'isAlive' | 'isDrained'>): strin
 
 function obstacle(what: Placeable, host: PlanHost, platform: string | undefined): string {
   if (!host.roles.includes(what.role)) return roleless(what.role);
-  if (!knowsEnough(what, host)) return 'runs an earlier release, which does not know all of it';
+  if (!knowsEnough(what, host))
+    return 'runs an older release that does not support all required features';
   const obstacles = [
     ...(platform === undefined || runs(host, platform)
       ? []
