@@ -1,4 +1,4 @@
-/** Help texts, made from the command table. */
+/** Generates help text from the command table. */
 import { findCommand, subcommands } from './args.ts';
 import type { Command, Flag, Positional, Section } from './spec.ts';
 import { globalFlags, sections } from './spec.ts';
@@ -15,7 +15,7 @@ const sectionTitles: Readonly<Record<Section, string>> = {
   tools: 'Tools',
 };
 
-/** `trellis help`. */
+/** Formats the list of all commands that `trellis help` prints. */
 export function overview(table: readonly Command[], style: Style): string {
   const lines = ['Trellis: every host runs the same daemon; ask any of them.', ''];
   lines.push('Usage: trellis COMMAND [ARGUMENTS] [FLAGS]', '');
@@ -31,7 +31,9 @@ export function overview(table: readonly Command[], style: Style): string {
   return `${lines.join('\n')}\n`;
 }
 
-/** `trellis host --help`: null unless the words name only a group. */
+/**
+ * Formats the help for a command group, as in `trellis host --help`. Returns null if the arguments do not name a group.
+ */
 export function groupHelp(
   table: readonly Command[],
   argv: readonly string[],
@@ -45,7 +47,7 @@ export function groupHelp(
   return `${style.bold(`trellis ${words.join(' ')}`)}\n\n${columns(rows).join('\n')}\n`;
 }
 
-/** `trellis help CMD`. */
+/** Formats the help for one command, as printed by `trellis help COMMAND`. */
 export function commandHelp(table: readonly Command[], command: Command, style: Style): string {
   const lines = [`trellis ${command.words.join(' ')}: ${command.summary}`, ''];
   lines.push(

@@ -1,9 +1,9 @@
-/** ^C at a question. */
+/** Handling of Ctrl-C at an interactive prompt. */
 
-/** As shells have it: 128 and the number of the signal. */
+/** Exit code after Ctrl-C. By shell convention it is 128 plus the signal number. */
 export const interruptedExit = 130;
 
-/** Somebody pressed ^C or ^D instead of an answer: the command ends, and there is nothing to say about it. */
+/** Thrown when the user presses Ctrl-C or Ctrl-D at a prompt. The command then exits without an error message. */
 export class Interrupted extends Error {
   override readonly name = 'Interrupted';
 }

@@ -1,7 +1,7 @@
-/** Commands that later releases bring: their names are refused in clear words. */
+/** Rejects commands that are reserved for future releases with a clear error. */
 import { ClusterError } from '../errors.ts';
 
-/** Of the surface, but of a later release. */
+/** Command names that are reserved but not implemented yet. */
 export const laterCommands: readonly string[] = [
   'host ack',
   'recommend',
@@ -20,7 +20,7 @@ export const laterCommands: readonly string[] = [
   'mirror',
 ];
 
-/** Throws NOT_SUPPORTED when `argv` names a command of a later release. */
+/** Throws NOT_SUPPORTED if `argv` names a command that is reserved for a future release. */
 export function refuseLater(argv: readonly string[]): void {
   const words = argv.filter((word) => !word.startsWith('-'));
   const later = laterCommands.find((name) => name.split(' ').every((word, i) => words[i] === word));

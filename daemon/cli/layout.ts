@@ -1,15 +1,17 @@
-/** Tables and small words for people. Widths count code points; colour codes take no room. */
+/**
+ * Table layout and value formatting for terminal output. Widths are measured in code points and exclude color codes.
+ */
 import { stripVTControlCharacters } from 'node:util';
 import type { PlanRows } from '../operations/wire.ts';
 import type { Style } from './terminal.ts';
 
 const gap = '  ';
-/** No column is narrower, unless what is in it is. */
+/** Columns are never shrunk below this width to fit the terminal. */
 const cellCharsMin = 10;
 
 /**
- * On a terminal no line is wider than that: what a last column without a title says goes below, and the longest cells take more lines.
- * Titles that are all empty take no line.
+ * Formats a table to fit the terminal width. If it is too wide, an untitled last column moves below its row and the
+ * longest cells wrap. The header line is omitted if all titles are empty.
  */
 export function table(
   head: readonly string[],
@@ -49,7 +51,7 @@ function widthOf(widths: readonly number[]): number {
   return widths.reduce((sum, width) => sum + width + gap.length, -gap.length);
 }
 
-/** The widest columns give way first. */
+/** Shrinks the widest columns first until the table fits the available width. */
 function fitted(widths: readonly number[], room: number): readonly number[] {
   const out = [...widths];
   while (widthOf(out) > room) {
@@ -64,7 +66,7 @@ function padded(cell: string, width: number): string {
   return cell + ' '.repeat(Math.max(0, width - visible(cell)));
 }
 
-/** Between words where there are any. */
+/** Wraps a cell to the given width, breaking at spaces where possible. */
 function wrapped(cell: string, width: number): string[] {
   if (visible(cell) <= width) return [cell];
   const left = Array.from(stripVTControlCharacters(cell));
@@ -77,7 +79,7 @@ function wrapped(cell: string, width: number): string[] {
   return [...lines, left.join('')];
 }
 
-/** 'key  value' lines; empty values are left out. */
+/** Formats aligned 'key  value' lines, omitting rows whose value is empty. */
 export function pairs(rows: readonly (readonly [string, string])[], style: Style): string {
   const shown = rows.filter(([, value]) => value !== '');
   const width = Math.max(0, ...shown.map(([key]) => key.length));
@@ -88,7 +90,7 @@ function visible(text: string): number {
   return Array.from(stripVTControlCharacters(text)).length;
 }
 
-/** '3 s', '2 min', '5 h', '4 d'. */
+/** Formats an elapsed time, such as '3 s', '2 min', '5 h' or '4 d'. */
 export function ago(ms: number | null): string {
   if (ms === null) return 'never';
   if (ms < 60_000) return `${Math.round(ms / 1000)} s`;
@@ -108,7 +110,7 @@ export function size(bytes: number): string {
   return `${unit === 0 ? value : value.toFixed(1)} ${units[unit]}`;
 }
 
-/** Seconds are enough for people. */
+/** Formats an ISO timestamp for display, without fractional seconds. */
 export function when(iso: string): string {
   return iso.replace('T', ' ').replace(/\.\d+Z$/, 'Z');
 }
@@ -162,13 +164,13 @@ const colours: Readonly<Record<string, 'good' | 'warn' | 'bad' | 'dim'>> = {
   info: 'dim',
 };
 
-/** A word of state in its colour. */
+/** Formats a status word in its color. */
 export function state(word: string, style: Style): string {
   const colour = colours[word];
   return colour === undefined ? word : style[colour](word);
 }
 
-/** A leaf's value as people write it. */
+/** Formats the value of a configuration field for display. */
 export function value(leaf: unknown): string {
   if (leaf === null || leaf === undefined) return '(absent)';
   return typeof leaf === 'string' ? leaf : JSON.stringify(leaf);

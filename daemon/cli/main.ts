@@ -1,6 +1,6 @@
 /**
- * The thin client `trellis`: words to an operation of the daemon, and its answer back. It loads no network, schema or
- * CRDT code, because `trellis status` has 150 ms from key press to answer.
+ * Entry point of the `trellis` CLI, a thin client that calls an operation on the daemon and prints the response. It
+ * loads no peer-to-peer, schema or CRDT code, because `trellis status` must finish within 150 ms.
  */
 import { processTerminal } from './terminal.ts';
 import { runCli } from './run.ts';

@@ -1,4 +1,6 @@
-/** An error about a parameter, said of the flag or the word that somebody has typed for it. */
+/**
+ * Rewrites validation errors so that they name the flag or argument that the user typed instead of the API parameter.
+ */
 import { ClusterError } from '../errors.ts';
 import { camelCase } from './args.ts';
 import type { Command } from './spec.ts';

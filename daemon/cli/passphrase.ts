@@ -1,10 +1,10 @@
-/** Where a passphrase comes from: a file, a prompt, or standard input. Never the command line. */
+/** Reads passphrases from a file, a prompt or standard input, but never from the command line. */
 import { readFileSync, statSync } from 'node:fs';
 import { ClusterError } from '../errors.ts';
 import type { Run } from './spec.ts';
 import { unreadable } from './unreadable.ts';
 
-/** First line of `--passphrase-file`, or null when the flag is absent. */
+/** Returns the first line of the `--passphrase-file` file, or null if the flag was not given. */
 export function passphraseFromFile(run: Run): string | null {
   const file = run.params['passphraseFile'];
   if (typeof file !== 'string') return null;
@@ -17,7 +17,7 @@ export function passphraseFromFile(run: Run): string | null {
   return line;
 }
 
-/** For people: twice, and nothing typed means null (one is generated). */
+/** Prompts twice for a new passphrase. Returns null for empty input, which means that one should be generated. */
 export async function newPassphrase(run: Run, operator: string | null): Promise<string | null> {
   const whose = operator === null ? '' : ` for operator ${operator}`;
   const typed = await run.terminal.askSecret(`New passphrase${whose} (empty: one is generated): `);
@@ -28,7 +28,7 @@ export async function newPassphrase(run: Run, operator: string | null): Promise<
   return typed;
 }
 
-/** From a prompt, or the first line of standard input when that is no terminal. */
+/** Prompts for an existing passphrase, or reads the first line of standard input if that is not a terminal. */
 export async function knownPassphrase(run: Run): Promise<string> {
   if (run.terminal.isInTty) return run.terminal.askSecret('Passphrase: ');
   const line = firstLine((await run.terminal.readInput()).toString('utf8'));
@@ -37,7 +37,7 @@ export async function knownPassphrase(run: Run): Promise<string> {
   throw new ClusterError('USAGE', { reason, command: run.command.words.join(' ') });
 }
 
-/** Throws INVALID with the reason of the system. */
+/** Reads a UTF-8 file. Throws INVALID with the underlying reason if it cannot be read. */
 export function readTextFile(file: string): string {
   try {
     return readFileSync(file, 'utf8');

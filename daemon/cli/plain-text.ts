@@ -1,6 +1,7 @@
 /**
- * Text from hosts may hold anything, also sequences that move a terminal's cursor or set its title. People see such
- * characters as '?'; programs get them escaped in JSON. Output of containers (logs, exec) is passed on as it is.
+ * Text from other hosts can contain escape sequences that move the cursor or set the terminal title. Control characters
+ * are therefore shown as '?' in text output, and escaped in JSON output. Container output (`logs`, `exec`) is passed
+ * through unchanged.
  */
 // eslint-disable-next-line no-control-regex -- finding control characters is the point.
 const controls = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/g;
@@ -9,7 +10,7 @@ export function plainText(text: string): string {
   return text.replaceAll(controls, '?');
 }
 
-/** The same for every text inside a JSON value. */
+/** Replaces the control characters in every string of a JSON value. */
 export function plainData(data: unknown): unknown {
   if (typeof data === 'string') return plainText(data);
   if (Array.isArray(data)) return data.map((item) => plainData(item));

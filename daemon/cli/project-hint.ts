@@ -1,10 +1,13 @@
-/** Commands of Compose that somebody types in the directory of a project, answered with those for that project. */
+/** Suggests the matching Trellis command when a user types a Compose command in a project's directory. */
 import { ClusterError } from '../errors.ts';
 import { usageError } from './args.ts';
 import { commandForProject } from './docker-words.ts';
 import type { Terminal } from './terminal.ts';
 
-/** The same error, or a better one where a project stands here. */
+/**
+ * Replaces a usage error with a project-specific hint if the current directory contains a project. Otherwise returns
+ * the error unchanged.
+ */
 export async function withProject(
   error: unknown,
   argv: readonly string[],
@@ -12,7 +15,7 @@ export async function withProject(
 ): Promise<unknown> {
   const [word = '', ...others] = argv.filter((one) => !one.startsWith('-'));
   const isAsked = error instanceof ClusterError && error.code === 'USAGE';
-  // `restart db` is about one service.
+  // Give no hint if there are arguments: `restart db` refers to one service, not to the project.
   if (!isAsked || others.length > 0 || commandForProject(word, '') === null) return error;
   const { projectHere } = await import('../compose/project-here.ts');
   const project = projectHere(terminal.env);

@@ -1,4 +1,4 @@
-/** One command from words to exit code. */
+/** Runs one CLI command, from parsing its arguments to returning its exit code. */
 import { accessSync, constants } from 'node:fs';
 import { homedir } from 'node:os';
 import type { ClusterError } from '../errors.ts';
@@ -16,7 +16,10 @@ import { refuseLater } from './later-commands.ts';
 import { commands } from './table.ts';
 import type { Terminal } from './terminal.ts';
 
-/** 0 done, 1 failed, 2 wrong usage, 3 refused, 4 not found, 5 timed out, 130 interrupted; `exec` gives the code of its command. */
+/**
+ * Runs the CLI and returns the exit code: 0 success, 1 failure, 2 usage error, 3 rejected, 4 not found, 5 timeout, 130
+ * interrupted. `exec` returns the exit code of the remote command.
+ */
 export async function runCli(
   argv: readonly string[],
   terminal: Terminal,
@@ -100,7 +103,10 @@ async function parsed(argv: readonly string[], terminal: Terminal): Promise<Pars
   }
 }
 
-/** Ask, call, show: what most commands are. */
+/**
+ * Runs a command that has no custom handler: asks for confirmation if needed, calls the operation and prints the
+ * result.
+ */
 async function runPlain(run: Run): Promise<number> {
   const { command } = run;
   const isAsked = !run.options.isConfirmed && run.params['dryRun'] !== true;
@@ -140,14 +146,14 @@ function showError(error: ClusterError, isJson: boolean, terminal: Terminal): nu
   return errorTable[code].exit;
 }
 
-/** Last lines of a program, where the error is about one. */
+/** Formats the last output lines of a process, if the error includes them. */
 function outputIn({ details }: ClusterError): string[] {
   const lines: readonly unknown[] = Array.isArray(details['output']) ? details['output'] : [];
   if (lines.length === 0) return [];
   return ['its last output:', ...lines.map((line) => `  ${plainText(String(line))}`)];
 }
 
-/** Looked for by hand, because a command line that cannot be parsed must be refused in the wanted form too. */
+/** Detects `--json` without the parser, so that parse errors are also reported as JSON. */
 function wantsJson(argv: readonly string[]): boolean {
   const end = argv.indexOf('--');
   return (end < 0 ? argv : argv.slice(0, end)).includes('--json');
@@ -158,6 +164,6 @@ function isOpen(socket: string): boolean {
     accessSync(socket, constants.W_OK);
     return true;
   } catch {
-    return false; // The attempt to connect says why.
+    return false; // The connection attempt will report the reason.
   }
 }

@@ -1,9 +1,12 @@
-/** Reads a passphrase from a terminal without showing it. */
+/** Reads a passphrase from a terminal without echoing it. */
 import { Interrupted } from './interrupted.ts';
 
 const secretCharsMax = 1024;
 
-/** Enter ends it, Ctrl-C and Ctrl-D break off, Backspace and Ctrl-U correct. The terminal is always set back. */
+/**
+ * Prompts for a secret. Enter submits, Ctrl-C and Ctrl-D cancel, and Backspace and Ctrl-U edit the input. The terminal
+ * mode is always restored.
+ */
 export function readSecret(
   question: string,
   input: NodeJS.ReadStream,
@@ -36,7 +39,7 @@ export function readSecret(
   });
 }
 
-/** One key press. */
+/** Applies one key press to the text typed so far. */
 export function editSecret(typed: string, key: string): 'done' | 'break' | { typed: string } {
   switch (key) {
     case '\r':

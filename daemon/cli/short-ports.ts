@@ -1,4 +1,4 @@
-/** Ports that an instance has on its host, in a few words: '8080, 25565-25575/udp and 4 more'. */
+/** Formats a short summary of an instance's host ports, such as '8080, 25565-25575/udp and 4 more'. */
 import { andMore } from '../../crdt/listed.ts';
 import type { InstanceRow } from '../operations/services/service-answers.ts';
 
@@ -10,7 +10,7 @@ interface Range {
   readonly isUdp: boolean;
 }
 
-/** Ports of the service's address are not among them: `service show` has all. */
+/** Summarizes host ports only. Ports on the service's address are listed by `trellis service show`. */
 export function shortPorts(ports: InstanceRow['ports']): string {
   const ranges = [false, true]
     .flatMap((isUdp) => {

@@ -1,4 +1,4 @@
-/** The plan that people agree to before `trellis site add` does it. */
+/** Builds the confirmation prompt for `trellis site add` from a dry run. */
 import type { SiteAddAnswer } from '../operations/sites/site-answers.ts';
 import { progressHooks } from './show.ts';
 import { sitePlanLines } from './site-plan.ts';

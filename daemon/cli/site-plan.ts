@@ -1,4 +1,4 @@
-/** The plan of `trellis site add`, as lines. */
+/** Formats the plan of `trellis site add` as lines of text. */
 import type { SiteAddAnswer } from '../operations/sites/site-answers.ts';
 
 export function sitePlanLines({

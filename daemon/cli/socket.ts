@@ -1,9 +1,9 @@
-/** Of a daemon that root runs, for all members of the group `trellis`. */
+/** Socket of a daemon that runs as root. All members of the group `trellis` can use it. */
 export const rootSocket = '/run/trellis/trellis.sock';
 
 /**
- * Where the daemon of this host listens, by the same rules as the daemon itself; that of root where the user has none and `isOpen`
- * says that it lets the user in.
+ * Returns the path of the local daemon's socket, using the same rules as the daemon. Falls back to root's socket if the
+ * user has no daemon and `isOpen` reports that they can access it.
  */
 export function socketPath(
   env: Readonly<Record<string, string | undefined>>,

@@ -1,9 +1,13 @@
-/** Shapes of the command table: what `trellis` understands, said once for parser, help, completion and tests. */
+/** Types for the command table, which defines the CLI once for the parser, help, completion and tests. */
 import type { ObjectKind } from '../../crdt/kinds/kinds.ts';
 import type { Client, Params } from './client.ts';
 import type { Terminal } from './terminal.ts';
 
-/** Names that a completion asks the daemon for; 'file' is left to the shell, 'object' is a kind and then a name of that kind, 'help' the words of a command, or `file` and a 'field' of it. */
+/**
+ * The source of completion candidates for an argument. Most values are kinds of names to fetch from the daemon. 'file'
+ * is left to the shell, 'object' completes a kind followed by a name of that kind, and 'help' completes a command name,
+ * or `file` followed by a 'field'.
+ */
 export type Completer =
   | ObjectKind
   | 'host'
@@ -28,46 +32,47 @@ export type Completer =
   | readonly string[];
 
 export interface Flag {
-  /** Without the dashes, kebab-case. */
+  /** The flag's name in kebab-case, without the leading dashes. */
   readonly name: string;
   /** The flag's name in earlier releases. It is still accepted, but is not suggested or completed. */
   readonly alias?: string;
   readonly short?: string;
   /**
-   * `boolean` takes no value; `strings` may be given several times; `pairs` is several `k=v`; `duration` is seconds or
-   * a number with ms, s, m, h or d, and gives milliseconds. `variables` is `pairs` too, and takes a name alone, whose value is null.
+   * The type of the flag's value. `boolean` takes no value, `strings` is repeatable, and `pairs` is a repeatable `k=v`.
+   * `variables` is like `pairs` but also accepts a bare name, whose value is null. `duration` accepts seconds or a
+   * number with ms, s, m, h or d, and yields milliseconds.
    */
   readonly kind: 'boolean' | 'string' | 'integer' | 'duration' | 'strings' | 'pairs' | 'variables';
-  /** Placeholder in help, e.g. 'HOST'. */
+  /** Placeholder for the value in help text, such as 'HOST'. */
   readonly value?: string;
   readonly summary: string;
-  /** Parameter for a second value and all after it, as a list. Absent: there can be only one. */
+  /** The parameter that collects the second and later values as a list. If omitted, the flag cannot be repeated. */
   readonly further?: string;
-  /** Name of the parameter; absent: the camelCase of `name`. */
+  /** Name of the API parameter. Defaults to `name` in camelCase. */
   readonly param?: string;
-  /** Global flag that is meant to be this one where its value is `k=v`. */
+  /** A global flag that is treated as this flag when its value has the form `k=v`, as in `--env KEY=VALUE`. */
   readonly pairsOf?: string;
-  /** Shows the answer instead of the command's view when the flag is given. */
+  /** The view that formats the response when this flag is given, overriding the command's view. */
   readonly view?: string;
   readonly complete?: Completer;
 }
 
 export interface Positional {
-  /** Upper case, for help. */
+  /** The argument's name in help text, in uppercase. */
   readonly name: string;
   readonly param: string;
   readonly isOptional?: boolean;
-  /** Takes all that are left, as a list. */
+  /** Whether this argument collects all remaining positional arguments as a list. */
   readonly isMany?: boolean;
-  /** Takes everything that is left as it stands, flags included (a command to run). */
+  /** Whether this argument takes the rest of the command line unparsed, including flags. Used for a command to run. */
   readonly isRest?: boolean;
   readonly complete?: Completer;
 }
 
-/** A command that is being run, and all that it works with. */
+/** The context of a running CLI command: its definition, parameters, terminal and daemon client. */
 export interface Run {
   readonly command: Command;
-  /** The whole table, for `trellis help`. */
+  /** The full command table, which `trellis help` needs. */
   readonly commands: readonly Command[];
   readonly params: Params;
   readonly options: GlobalOptions;
@@ -82,7 +87,7 @@ export interface GlobalOptions {
 }
 
 export interface Handler {
-  /** Returns the exit code; throws ClusterError. */
+  /** Runs the command and returns its exit code. Throws ClusterError on failure. */
   run(run: Run): Promise<number>;
 }
 
@@ -92,31 +97,43 @@ export interface Command {
   readonly alias?: readonly string[];
   readonly section: Section;
   readonly summary: string;
-  /** More than the summary, for `trellis help CMD`. */
+  /** A longer description, shown by `trellis help COMMAND`. */
   readonly about?: string;
   readonly positionals?: readonly Positional[];
   readonly flags?: readonly Flag[];
-  /** Whole command lines. At least one. */
+  /** Complete example command lines. At least one is required. */
   readonly examples: readonly string[];
-  /** '<group>/<command>' of the operation behind it. Absent: the handler decides, or no daemon is asked. */
+  /**
+   * The API operation to call, as '<group>/<command>'. Omitted if the handler chooses the operation or does not contact
+   * the daemon.
+   */
   readonly call?: string;
-  /** Parameters that it always sends. */
+  /** Parameters that the command always sends. */
   readonly fixed?: Params;
-  /** Name of the function in views.ts that shows the answer to people; absent: as indented JSON. */
+  /**
+   * Name of the function in views.ts that formats the response as text. If omitted, the response is printed as indented
+   * JSON.
+   */
   readonly view?: string;
-  /** Exit code 1 although the operation succeeded: `status` with differences, `doctor` with failures. */
+  /**
+   * Whether to exit with code 1 even though the operation succeeded, as `status` does for differences and `doctor` for
+   * failed checks.
+   */
   readonly isFailure?: (data: unknown) => boolean;
   readonly confirm?: (run: Run) => Promise<ToConfirm>;
-  /** Instead of call and view. Loaded only when the command runs: start-up time is a budget. */
+  /**
+   * A custom implementation that replaces `call` and `view`. It is loaded only when the command runs, to keep startup
+   * fast.
+   */
   readonly handler?: () => Promise<Handler>;
 }
 
 export interface ToConfirm {
-  /** Lines that say what would be lost; empty: nothing to confirm. */
+  /** Lines that describe the consequences of the command. If empty, no confirmation is needed. */
   readonly lines: readonly string[];
-  /** Id of the plan that they tell of. Absent: they tell of none. */
+  /** ID of the plan that the lines describe, if there is one. */
   readonly plan?: string | undefined;
-  /** Replace the given parameters, so that the command does exactly what the lines say. */
+  /** Overrides for the user's parameters, so that the command does exactly what was confirmed. */
   readonly params?: Params;
 }
 
@@ -140,7 +157,7 @@ export const sections: readonly Section[] = [
   'tools',
 ];
 
-/** Understood by every command, before or after its name. */
+/** Flags that every command accepts, before or after the command name. */
 export const globalFlags: readonly Flag[] = [
   { name: 'json', kind: 'boolean', summary: 'print exactly one JSON value' },
   { name: 'yes', short: 'y', kind: 'boolean', summary: 'do not ask before something is lost' },

@@ -1,6 +1,6 @@
-/** Did-you-mean: the nearest word by edits (insert, delete, replace, swap of neighbours). */
+/** "Did you mean" suggestions based on edit distance (insertions, deletions, substitutions and transpositions). */
 
-/** Words that mean the same, of which every group has its own; nearest first. */
+/** Synonyms for subcommands, best match first. Command groups use different verbs for similar actions. */
 const alike: Readonly<Record<string, readonly string[]>> = {
   add: ['create', 'invite'],
   del: ['delete', 'rm', 'remove', 'revoke'],
@@ -16,19 +16,19 @@ const alike: Readonly<Record<string, readonly string[]>> = {
   rm: ['remove', 'delete', 'revoke'],
 };
 
-/** A subcommand that means the same, or else is spelled nearly so. */
+/** Suggests a subcommand that is a synonym of `word`, or otherwise one with a similar spelling. */
 export function suggestCommand(word: string, choices: readonly string[]): string | null {
   const same = Object.hasOwn(alike, word) ? alike[word] : undefined;
   return same?.find((one) => choices.includes(one)) ?? suggest(word, choices);
 }
 
-/** The nearest of `choices`, or null when none is near enough to be a slip of the finger. */
+/** Returns the closest of `choices`, or null if none is close enough to suggest a typo. */
 export function suggest(word: string, choices: readonly string[]): string | null {
   const limit = Math.max(1, Math.floor(word.length / 3));
   let best: string | null = null;
   let bestDistance = limit + 1;
   for (const choice of choices) {
-    // Of several that begin so the shortest is meant.
+    // If `word` is a prefix of several choices, prefer the shortest one.
     const distance =
       word.length > 1 && choice.startsWith(word)
         ? Math.min(1, limit) - 1 / choice.length

@@ -1,4 +1,6 @@
-/** The person in front of a command: output, questions and interrupts. Tests give their own. */
+/**
+ * The CLI's interface to the user's terminal: output, prompts and interrupts. Tests provide their own implementation.
+ */
 import { ClusterError } from '../errors.ts';
 import { interruptedExit } from './interrupted.ts';
 
@@ -8,30 +10,33 @@ export interface Terminal {
   readonly isInTty: boolean;
   readonly columns: number;
   readonly style: Style;
-  /** stdout: answers only. Text is written as it is. */
+  /** Writes text to stdout unchanged. Only command results go to stdout. */
   out(text: string): void;
-  /** Raw bytes to one of the two streams (logs, exec). Resolves when there is room for more. */
+  /** Writes raw bytes to stdout or stderr, for `logs` and `exec`. Resolves when the stream can accept more data. */
   write(stream: 'stdout' | 'stderr', bytes: Uint8Array): Promise<void>;
-  /** stderr: one line, for progress and remarks. */
+  /** Writes one line of progress or diagnostics to stderr. */
   note(text: string): void;
-  /** Sets the words that ^C says from now on before it ends the program. */
+  /** Sets a message to print if the user presses Ctrl-C, before the CLI exits. */
   sayOnInterrupt(text: string): void;
-  /** The answer to a question asked on stderr. Only when `isInTty`. */
+  /** Prompts on stderr and returns the user's input. Call it only if `isInTty` is true. */
   ask(question: string): Promise<string>;
-  /** The same without echo. */
+  /** Like `ask`, but does not echo the input. */
   askSecret(question: string): Promise<string>;
-  /** All of stdin, at most so many bytes; 1 MiB unless said. */
+  /** Reads all of stdin, up to `bytesMax` (default: 1 MiB). */
   readInput(bytesMax?: number): Promise<Buffer>;
 }
 
-/** Colour only for a person: a terminal, and no NO_COLOR. */
+/** Text styles. Colors are applied only if the output is a terminal and NO_COLOR is not set. */
 export interface Style {
   good(text: string): string;
   warn(text: string): string;
   bad(text: string): string;
   dim(text: string): string;
   bold(text: string): string;
-  /** Of the terminal that tables are shown on. Absent: it is none, and they are as wide as they are. */
+  /**
+   * The terminal width that tables must fit. Omitted if the output is not a terminal, in which case tables are not
+   * wrapped.
+   */
   readonly columns?: number;
 }
 
@@ -51,7 +56,10 @@ export function isColoured(
 
 const inputBytesMaxDefault = 1 << 20;
 
-/** The real one. A reader that goes away (`| head`) ends the program quietly. */
+/**
+ * Creates a Terminal for this process's standard streams. If the reader closes the pipe (as with `| head`), the CLI
+ * exits silently.
+ */
 export function processTerminal(): Terminal {
   const { env, stdin, stdout, stderr } = process;
   stdout.on('error', (error: NodeJS.ErrnoException) => {
@@ -88,7 +96,7 @@ export function processTerminal(): Terminal {
   };
 }
 
-/** 80x24 where nobody knows it: under `script` and in some CI a terminal says that it is 0x0. */
+/** Returns the terminal size, or 80x24 if it is unknown. Terminals report 0x0 under `script` and in some CI systems. */
 export function terminalSize({ columns = 0, rows = 0 }: { columns?: number; rows?: number }): {
   columns: number;
   rows: number;

@@ -1,6 +1,6 @@
 /**
- * The ticket that `trellis join` takes: the bare code, the JSON that `trellis invite --json` printed, or the whole
- * line that it printed for people. The last two also say where the cluster is and what its certificate looks like.
+ * The invitation that `trellis join` accepts: a bare code, the output of `trellis invite --json`, or the join command
+ * that `trellis invite` prints. The last two also include the peer addresses and the cluster's CA certificate.
  */
 export interface Ticket {
   readonly code: string;
@@ -21,7 +21,7 @@ function fromJson(text: string): Ticket | null {
   try {
     value = JSON.parse(text) as typeof value;
   } catch {
-    // Not JSON after all; then it is taken as a code and refused as one.
+    // The input is not JSON. It will be treated as a code and rejected as invalid.
     return null;
   }
   if (typeof value.code !== 'string') return null;
@@ -35,7 +35,7 @@ function fromJson(text: string): Ticket | null {
 const begin = '-----BEGIN CERTIFICATE-----';
 const end = '-----END CERTIFICATE-----';
 
-/** The one line of `trellis invite`: `(c=CODE; for p in PEERS; do … 'BEGIN' BASE64 … 'END' …)`. */
+/** Parses the join command printed by `trellis invite`: `(c=CODE; for p in PEERS; do … 'BEGIN' BASE64 … 'END' …)`. */
 function fromLine(text: string): Ticket | null {
   const code = /\bc=([0-9a-z-]+);/.exec(text)?.[1];
   const peers = /\bfor p in ([^;]+);/.exec(text)?.[1];

@@ -1,4 +1,4 @@
-/** Why a file that somebody has named cannot be read, in words for people. */
+/** Builds a readable error message for a user-specified file that cannot be read. */
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { ClusterError, reasonOf } from '../errors.ts';
@@ -28,7 +28,7 @@ function neighbours(directory: string): string[] {
   try {
     return readdirSync(directory).slice(0, neighboursMax);
   } catch {
-    // The directory is not there either: nothing near can be named.
+    // The directory does not exist either, so there are no similar names to suggest.
     return [];
   }
 }

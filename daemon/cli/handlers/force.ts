@@ -1,6 +1,7 @@
 /**
- * `lease force-active` and `env force-voters`: what may go wrong is said, and confirmed twice: once with y or --yes, once by
- * typing the name or with --confirm. One slip of the hand must not start a second copy of a database.
+ * Implements `lease force-active` and `env force-voters`. Both explain the risk and require two confirmations: `y` or
+ * `--yes`, and then typing the name or passing `--confirm`. A single mistake must not be able to start a second copy of
+ * a database.
  */
 import { ClusterError } from '../../errors.ts';
 import { askFirst, dryRun } from '../confirm.ts';
@@ -34,7 +35,7 @@ export async function run(run: Run): Promise<number> {
     });
   }
   const call = command.call ?? '';
-  // Only the host that the question named is taken for dead, even if another one holds the lease by now.
+  // Declare only the host named in the prompt dead, even if another host has acquired the lease since.
   const of = from === undefined ? {} : { of: from ?? '' };
   const data = await run.client.call(
     call,

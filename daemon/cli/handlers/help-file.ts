@@ -1,6 +1,6 @@
 /**
- * `trellis help file [FIELD]`: the desired-state file. The tables that it comes from belong to the documents, which no other command
- * of the command line loads: start-up time is a budget.
+ * Implements `trellis help file [FIELD]`, the reference for the desired-state file. The field tables are part of the
+ * CRDT code, which no other CLI command loads, in order to keep startup fast.
  */
 import type {
   composeReference as ComposeReference,
@@ -69,7 +69,7 @@ function composeText(
   ].join('\n');
 }
 
-/** As many words on a line as fit. */
+/** Formats words as a comma-separated list, wrapped to the given width. */
 function wrapped(words: readonly string[], width: number): readonly string[] {
   const lines = [' '];
   for (const [place, word] of words.entries()) {
@@ -85,7 +85,10 @@ function asJson(value: unknown): string {
   return `${JSON.stringify(value)}\n`;
 }
 
-/** By the whole path, or by its end: 'ports' and 'ports.host' are enough. Those that are least deep come first, and are all. */
+/**
+ * Finds fields by their full path or by a suffix of it, such as 'ports' or 'ports.host'. Returns only the least deeply
+ * nested matches.
+ */
 function fieldsNamed(all: readonly FieldReference[], name: string): readonly FieldReference[] {
   const found = all.filter(({ path }) => `.${path}`.endsWith(`.${name}`));
   const depth = Math.min(...found.map(({ path }) => path.split('.').length));
@@ -113,14 +116,17 @@ function overview(kinds: readonly KindReference[], style: Style): string {
   ].join('\n');
 }
 
-/** Signs inside of code, such as `fence: command`, end no sentence. */
+/**
+ * Returns the first sentence of a text. Punctuation inside backticks, as in `fence: command`, does not end the
+ * sentence.
+ */
 function firstSentence(text: string): string {
   return /^(?:`[^`]*`|[^`])*?[.:](?= |$)/s.exec(text)?.[0].replace(/:$/, '.') ?? text;
 }
 
 const changes = { nothing: 'containers run on', restart: 'its containers are made anew' };
 
-/** Services and storage share some fields. */
+/** Groups fields that have the same description, because services and storage share some fields. */
 function alike(found: readonly FieldReference[]): readonly (readonly FieldReference[])[] {
   const groups = new Map<string, FieldReference[]>();
   for (const field of found) groups.set(field.about, [...(groups.get(field.about) ?? []), field]);

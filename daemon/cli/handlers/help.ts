@@ -1,4 +1,4 @@
-/** `trellis help [COMMAND]`, and `trellis help file [FIELD]`. */
+/** Implements `trellis help [COMMAND]` and `trellis help file [FIELD]`. */
 import { ClusterError } from '../../errors.ts';
 import { findCommand, parseArgs } from '../args.ts';
 import { commandHelp, groupHelp, overview } from '../help.ts';
@@ -8,7 +8,7 @@ import type { Run } from '../spec.ts';
 export async function run(run: Run): Promise<number> {
   const { params, terminal } = run;
   const words = (params['words'] as readonly string[] | undefined) ?? [];
-  // `file put` is a command, and no field of the desired-state file.
+  // `help file put` asks about the `file put` command, not about a field of the desired-state file.
   const isOfFile = words[0] === 'file' && findCommand(run.commands, words) === null;
   if (isOfFile || params['schema'] === true) {
     const { helpFile } = await import('./help-file.ts');
@@ -28,7 +28,7 @@ function helpText({ commands, terminal }: Run, words: readonly string[]): string
   }
   const group = groupHelp(commands, words, style);
   if (group !== null) return group;
-  // Says which word is unknown, and what is near.
+  // Let the parser throw its error, which names the unknown word and suggests a close match.
   parseArgs(commands, [...words, '--help']);
   throw new ClusterError('USAGE', { reason: `no command \`${words.join(' ')}\``, command: '' });
 }

@@ -1,4 +1,7 @@
-/** `trellis history [OBJECT]`: two words are a kind and a name, one is the beginning of a path such as services/site/image. */
+/**
+ * Implements `trellis history [OBJECT]`. Two arguments are an object kind and a name. A single argument is a path
+ * prefix, such as services/site/image.
+ */
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
 

@@ -1,4 +1,4 @@
-/** `trellis init`. */
+/** Implements `trellis init`, which creates a new cluster. */
 import { resolve } from 'node:path';
 import { asClusterError, ClusterError } from '../../errors.ts';
 import { newPassphrase, passphraseFromFile } from '../passphrase.ts';
@@ -19,18 +19,18 @@ export async function run(run: Run): Promise<number> {
     {
       ...params,
       ...(passphrase === null ? {} : { passphrase }),
-      // The daemon writes it, and has another working directory.
+      // Use an absolute path, because the daemon writes the file and has a different working directory.
       ...(typeof recoveryFile === 'string' ? { recoveryFile: resolve(recoveryFile) } : {}),
     },
     progressHooks(run),
   );
   await show({ ...run, command: { ...run.command, view: 'init' } }, data);
-  // Where no person looks it would only be a secret in a log.
+  // Print the login link only on a terminal, so that this secret does not end up in a log.
   if (run.terminal.isOutTty && !run.options.isJson) await showPage(run);
   return 0;
 }
 
-/** The cluster is made, whatever becomes of this. */
+/** Prints a login link for the web UI. A failure is only a warning, because the cluster has already been created. */
 async function showPage(run: Run): Promise<void> {
   try {
     const link = await run.client.call('operator/link', {});

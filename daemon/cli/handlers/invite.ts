@@ -1,4 +1,7 @@
-/** `trellis invite`: prints the line, and with --wait stays until its hosts are ready. */
+/**
+ * Implements `trellis invite`, which prints the join command. With `--wait`, it then waits until the invited hosts are
+ * ready.
+ */
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
 
@@ -12,7 +15,7 @@ export async function run(run: Run): Promise<number> {
   const { terminal } = run;
   terminal.sayOnInterrupt('the line stays good; look with `trellis invite ls`');
   terminal.note(terminal.style.dim('waiting for the host'));
-  // Nothing more is printed: a program that reads this has its one answer already.
+  // Print nothing more to stdout, because scripts expect exactly one result and already have it.
   await run.client.call('invite/watch', { id: made.id }, progressHooks(run));
   return 0;
 }

@@ -1,4 +1,4 @@
-/** `trellis job run`: begins a run; with --follow its output is passed on, and its exit code is that of the command. */
+/** Implements `trellis job run`. With `--follow`, it streams the job's output and exits with the job's exit code. */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { RunRow } from '../../operations/jobs/job-answers.ts';
 import type { OutputText } from '../../operations/wire.ts';
@@ -6,7 +6,7 @@ import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
 import { resultText } from '../views-jobs.ts';
 
-/** Output is asked for again after this while the container of the run is being made. */
+/** Delay between attempts to open the log stream while the job's container is being created. */
 const againMs = 250;
 
 export async function run(run: Run): Promise<number> {
@@ -26,7 +26,7 @@ export async function run(run: Run): Promise<number> {
   return ended.exitCode ?? (ended.state === 'done' ? 0 : 1);
 }
 
-/** Passes the output of the run on until that has ended. */
+/** Streams a job's output until the run finishes, and returns the result of the run. */
 async function followed(run: Run, begun: RunRow, isOver: Promise<RunRow>): Promise<RunRow> {
   const { client, params, terminal, options } = run;
   const which = { service: params['job'], host: begun.host, text: true };
@@ -50,7 +50,8 @@ async function followed(run: Run, begun: RunRow, isOver: Promise<RunRow>): Promi
       close();
     }
   };
-  // A stream also ends, or fails, when the container before is removed: only the end of the run ends the listening.
+  // The log stream also closes or fails when the previous run's container is removed, so keep reconnecting until this
+  // run has finished.
   const keepListening = async (): Promise<void> => {
     while (!over.signal.aborted) {
       await Promise.allSettled([listen()]);
@@ -58,7 +59,8 @@ async function followed(run: Run, begun: RunRow, isOver: Promise<RunRow>): Promi
     }
   };
   const [ended] = await Promise.all([isOver.finally(() => over.abort()), keepListening()]);
-  // A short program is over before anybody has listened. A host that has lost the run must not hide how that ended.
+  // Fetch the remaining output, since a short job can finish before the stream opens. If the host no longer has the
+  // output, still report the job's result.
   await client
     .call('service/logs', { ...which, after }, { onData: tell })
     .catch(() => terminal.note(`the last lines may be missing: ${begun.host} did not give them`));

@@ -1,4 +1,7 @@
-/** `trellis join`: the code never stands on a command line, where every user of the machine could read it. */
+/**
+ * Implements `trellis join`. The invitation code is never a command-line argument, because other users of the machine
+ * could read it.
+ */
 import { ClusterError } from '../../errors.ts';
 import { readTextFile } from '../passphrase.ts';
 import { progressHooks, show } from '../show.ts';
@@ -18,7 +21,10 @@ export async function run(run: Run): Promise<number> {
   return 0;
 }
 
-/** The environment comes before standard input, which may be a pipe that nobody ever closes. */
+/**
+ * Reads the invitation code. TRELLIS_CODE takes precedence over standard input, which may be a pipe that is never
+ * closed.
+ */
 async function readCode(run: Run, file: unknown): Promise<string> {
   const fromEnvironment = run.terminal.env['TRELLIS_CODE'];
   delete process.env['TRELLIS_CODE'];

@@ -1,4 +1,7 @@
-/** `trellis live`: one line for each row that changes, until it is interrupted; with --json the messages as they come. */
+/**
+ * Implements `trellis live`, which prints one line for each change until interrupted. With `--json`, it prints the raw
+ * messages.
+ */
 import type { LiveMessage, LiveRows, Topic } from '../../live/topics.ts';
 import { plainData } from '../plain-text.ts';
 import { progressHooks } from '../show.ts';
@@ -30,7 +33,7 @@ const texts: { readonly [T in Topic]: (row: LiveRows[T]) => string } = {
 };
 
 function linesOf({ at, set, gone }: LiveMessage): string[] {
-  // The first message also brings events of long ago.
+  // Use each event's own timestamp, because the first message also contains old events.
   const happened = Object.values(set.events ?? {}).map((event) =>
     lineOf(event.at, texts.events(event)),
   );

@@ -1,9 +1,10 @@
 /**
- * `trellis lock NAME -- CMD`: acquire, run CMD inside the gate, give back.
+ * Implements `trellis lock NAME -- CMD`: acquires a lease, runs CMD inside the lease's cgroup gate, and releases the
+ * lease.
  *
- * The child puts itself into the gate before it becomes CMD, so that CMD and all it starts are frozen and killed by the
- * guard when the lease goes; this process need not be alive for that. The guard holds the lease for as long as our
- * connection lives: our own death gives it back, after the gate was cleared.
+ * The child process joins the gate before it executes CMD, so the guard can freeze and kill CMD and its descendants if
+ * the lease is lost, even if this process has died. The guard holds the lease while our connection is open. If this
+ * process dies, the guard empties the gate and then releases the lease.
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -19,27 +20,33 @@ import { GuardConnection } from '../guard-connection.ts';
 import type { Run } from '../spec.ts';
 
 const waitMsDefault = 30_000;
-/** A timer of more than 2^31 ms would fire at once. */
+/** Upper limit for `--wait`, because a timer longer than 2^31 ms would fire immediately. */
 const waitMsMax = 24 * 86_400_000;
-/** On top of the wait itself: the guard answers by then. */
+/** Extra time that the guard gets to respond, on top of the requested wait. */
 const answerSlackMs = 10_000;
-/** A gate that cannot be cleared within this keeps the lease; we need not stay for it. */
+/**
+ * Maximum time to wait for the lease to be released. If the guard cannot empty the cgroup gate by then, it keeps the
+ * lease and the CLI exits anyway.
+ */
 const giveBackMsMax = 15_000;
-/** The guard's word that the lease went may come a little after the kill. */
+/**
+ * How long to wait for the guard's notice that the lease was lost, which can arrive shortly after it kills the command.
+ */
 const lossNewsMs = 1_000;
 const waitingNoteMs = 1_000;
 const outputCharsMax = 16 << 20;
-/** After its end a command's last output arrives within this. */
+/** How long to wait for remaining output after the command exits. */
 const lastOutputMs = 500;
 const askAgainMs = 200;
 const newGuardMsMax = 5_000;
 const notEntered = 125;
-/** Numbers of commands on the connection: acquisitions count up from it. */
+/** Message ID of the release request. Acquire requests use the IDs above it. */
 const releaseId = 1;
 
 /**
- * Enters each of the first `$1` files' groups, then becomes the command; unless the epoch in file `$2` is another by then, and
- * the gate another command's. Once it is inside, a change of epoch ends it.
+ * Shell script that joins the `$1` cgroups given as arguments and then executes the command. It exits with 125 if the
+ * epoch in file `$2` has changed, which means that the gate now belongs to another command. Once the process is inside
+ * the gate, an epoch change kills it.
  */
 const enterGate = [
   'n=$1; file=$2; shift 2',
@@ -82,7 +89,10 @@ class Lock {
   #epoch: number | null = null;
   #askId = releaseId;
   #deadlineMs = 0;
-  /** A guard that has heard nothing by then will not. */
+  /**
+   * Deadline for a newly started guard process to receive its configuration. Until then, GUARD_UNREACHABLE replies are
+   * retried.
+   */
   #newUntilMs = 0;
   #again: NodeJS.Timeout | null = null;
 
@@ -95,7 +105,10 @@ class Lock {
     for (const signal of passedOn) process.on(signal, this.#onSignal);
   }
 
-  /** Null: a signal came first. Fails with LEASE_TIMED_OUT and what the guard refuses with. */
+  /**
+   * Acquires the lease, or returns null if a signal interrupts the wait. Throws LEASE_TIMED_OUT or the error that the
+   * guard returns.
+   */
   async acquire(waitMs: number): Promise<Granted | null> {
     const { lease, guardApiVersion } = this.#ticket;
     this.#deadlineMs = performance.now() + waitMs;
@@ -131,7 +144,7 @@ class Lock {
     }
   }
 
-  /** Exit code of the command. Fails with LEASE_LOST, GATE_FAULT. */
+  /** Runs the command inside the cgroup gate and returns its exit code. Throws LEASE_LOST or GATE_FAULT. */
   async runCommand(granted: Granted, cmd: readonly string[]): Promise<number> {
     const { gateProcs = [], leaseDir = '', epoch = 0 } = granted;
     const { options, terminal } = this.#run;
@@ -176,10 +189,10 @@ class Lock {
     return code;
   }
 
-  /** Waits until the guard has cleared the gate and given the lease back, within reason. */
+  /** Releases the lease and waits, up to a timeout, for the guard to empty the cgroup gate and confirm. */
   async giveBack(): Promise<void> {
     for (const signal of passedOn) process.off(signal, this.#onSignal);
-    // Without a grant there is nothing to wait for.
+    // If the lease was never granted, there is no release to wait for.
     if (!this.#isGranted) return this.#guard.destroy();
     const { name } = this.#ticket.lease;
     const reason = 'the command has ended';
@@ -201,9 +214,10 @@ class Lock {
     if (message.kind !== 'notice') return;
     const { notice } = message;
     if (notice.kind !== 'closed' || notice.name !== this.#ticket.lease.name) return;
-    // Of another command on this host, which had it before.
+    // Ignore notices about an earlier epoch, when another command on this host held the lock.
     if (notice.epoch !== this.#epoch) return;
-    // Only frozen: the next renewal opens it again.
+    // A gate that is only frozen reopens at the next renewal, so the lease counts as lost only once the processes are
+    // killed.
     if (notice.isKilled) this.#lost.resolve(notice.why === '' ? 'its time ran out' : notice.why);
   }
 
@@ -215,8 +229,8 @@ class Lock {
   }
 
   /**
-   * Another command of this very host has it: the guard says so at once, and is asked again. So is one that was started a
-   * moment ago and has not heard yet what it is for.
+   * Handles the guard's reply to an acquire request. Retries if another command on this host holds the lock, which the
+   * guard reports immediately, or if the guard has just started and is not configured yet.
    */
   #take(reply: GuardReply): void {
     const now = performance.now();
@@ -238,12 +252,15 @@ class Lock {
       this.#interrupted.resolve(null);
       return;
     }
-    // A terminal sends these to the command by itself.
+    // A terminal already delivers these signals to the command, so do not forward them again.
     const isOfTerminal = signal === 'SIGINT' || signal === 'SIGQUIT';
     if (!(isOfTerminal && process.stdin.isTTY)) this.#child.kill(signal);
   }
 
-  /** A kill that nobody asked for is most likely the guard's: its word is waited for. */
+  /**
+   * Returns why the lease was lost, or null if it was not. An unexpected SIGKILL most likely came from the guard, so
+   * this waits briefly for its notice.
+   */
   async #lossBehind(code: number): Promise<string | null> {
     if (code !== 128 + constants.signals.SIGKILL) return null;
     return Promise.race([this.#lost.promise, sleep(lossNewsMs).then(() => null)]);
@@ -273,7 +290,7 @@ class Lock {
   }
 }
 
-/** Answers that mean: not within the time given. */
+/** Guard error codes that mean the lease could not be acquired in time, with their default explanations. */
 const reasons: Readonly<Record<string, string>> = {
   LEASE_BUSY: 'another host has it',
   LEASE_TIMED_OUT: 'another host has it',
@@ -291,7 +308,7 @@ function keepOutput(child: ChildProcess): { stdout: string; stderr: string } {
   return kept;
 }
 
-/** As a shell says it: 128 and the number of the signal that ended it. */
+/** Resolves to the child's exit code. As in a shell, a process killed by a signal yields 128 plus the signal number. */
 function exitOf(child: ChildProcess): Promise<number> {
   return new Promise((resolve, reject) => {
     child.once('error', (error) =>
@@ -302,7 +319,8 @@ function exitOf(child: ChildProcess): Promise<number> {
     child.once('exit', (code, signal) => {
       const exitCode = signal === null ? (code ?? 1) : 128 + constants.signals[signal];
       const timer = setTimeout(() => resolve(exitCode), lastOutputMs);
-      // Processes that the command left in the background may keep its output open; they end with the gate.
+      // Background processes may keep the command's output open, hence the timeout. They are killed when the cgroup
+      // gate is emptied.
       child.once('close', () => {
         clearTimeout(timer);
         resolve(exitCode);
@@ -312,8 +330,9 @@ function exitOf(child: ChildProcess): Promise<number> {
 }
 
 /**
- * The guard has done it already, unless it is the guard that is gone. `others`: those in the gate, which may be another
- * command's when this process stood still for long.
+ * Kills the command and the other processes in its cgroup gate, in case the guard died before doing so. `others` lists
+ * those processes. It must check that the gate is still ours, because another command may own it if this process was
+ * stalled for long.
  */
 async function killAll(
   child: ChildProcess,
@@ -343,7 +362,7 @@ function read(file: string): string | null {
   try {
     return readFileSync(file, 'utf8');
   } catch {
-    // The guard removes the group when it has cleared it.
+    // The guard removes the cgroup after emptying it.
     return null;
   }
 }
@@ -352,7 +371,7 @@ function killQuietly(pid: number): void {
   try {
     process.kill(pid, 'SIGKILL');
   } catch {
-    // The process has ended meanwhile.
+    // The process has already exited.
   }
 }
 

@@ -1,4 +1,4 @@
-/** `trellis login`. */
+/** Implements `trellis login`, which unlocks an operator's key on this host. */
 import { knownPassphrase, passphraseFromFile } from '../passphrase.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
@@ -20,7 +20,7 @@ export async function run(run: Run): Promise<number> {
   return 0;
 }
 
-/** Before anybody types a passphrase for nothing. */
+/** Fails if there are several operators to choose from, so that the user is not prompted for a passphrase in vain. */
 async function assertOneOperator(run: Run): Promise<void> {
   const rows = (await run.client.call('operator/ls', {})) as readonly OperatorRow[];
   const active = rows.filter(({ state }) => state === 'active');

@@ -1,4 +1,7 @@
-/** `trellis logs`: bytes as they came; lines of several instances begin with the instance's name. */
+/**
+ * Implements `trellis logs`. Output is printed unmodified, and each line is prefixed with its instance name if there
+ * are several instances.
+ */
 import { TextDecoder } from 'node:util';
 import type { FailedLog, OutputChunk, OutputEnd } from '../../operations/wire.ts';
 import { usageError } from '../args.ts';
@@ -24,7 +27,7 @@ export async function run(run: Run): Promise<number> {
     else if (isFollowing) terminal.out(`${JSON.stringify(entry)}\n`);
     else entries.push(entry);
   };
-  // People look at one try alone to learn why it is over.
+  // Users usually request a single run to find out why it exited, so include the exit reason.
   const isOneTry = params['attempt'] !== undefined;
   const asked = isOneTry && !options.isJson ? { ends: true, ...params } : params;
   const answer = (await run.client.call('service/logs', asked, {
@@ -47,7 +50,7 @@ export async function run(run: Run): Promise<number> {
   return 1;
 }
 
-/** First message of a stream: which instances will speak, so that prefixes are the same from the first line on. */
+/** The first message of a log stream. It lists the instances, so that line prefixes are consistent from the start. */
 export interface Announcement {
   readonly instances: readonly string[];
 }
@@ -61,7 +64,7 @@ export interface LogEntry {
 
 const lineCharsMax = 1 << 20;
 
-/** Chunks to whole lines, per instance and stream. */
+/** Reassembles output chunks into complete lines, separately for each instance and stream. */
 export class LineSplitter {
   isMany = false;
   readonly #held = new Map<string, { chunk: OutputChunk; text: string; decoder: TextDecoder }>();
@@ -84,7 +87,7 @@ export class LineSplitter {
     return lines.map((line) => entryOf(data, line));
   }
 
-  /** Last lines, which no line feed has ended. */
+  /** Returns any final lines that did not end with a newline. */
   flush(): LogEntry[] {
     const entries: LogEntry[] = [];
     for (const { chunk, text } of this.#held.values()) {

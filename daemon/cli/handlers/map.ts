@@ -1,4 +1,7 @@
-/** `trellis map [-o FILE]`: as text, or as a picture that is written here and not where the daemon is. */
+/**
+ * Implements `trellis map [-o FILE]`, which prints the map as text or saves it as a diagram. The CLI writes the file,
+ * not the daemon.
+ */
 import { writeFileSync } from 'node:fs';
 import { ClusterError, reasonOf } from '../../errors.ts';
 import type { MapFile } from '../../map/answer.ts';
@@ -32,7 +35,7 @@ export async function run(run: Run): Promise<number> {
   return 0;
 }
 
-/** Of the file's name; 'json' without a file. */
+/** Derives the output format from the file extension. Returns 'json' if no output file was given. */
 function formatOf({ params, options }: Run): MapFile['format'] | 'json' {
   const { output } = params;
   const refuse = (reason: string): never => {
@@ -48,7 +51,10 @@ function formatOf({ params, options }: Run): MapFile['format'] | 'json' {
   return refuse(`${String(output)} does not end in .svg or .pdf`);
 }
 
-/** Between the upgrade of the files and the next start of the daemon. */
+/**
+ * Explains the "unknown operation" error that occurs when Trellis was upgraded but the daemon has not been restarted
+ * yet.
+ */
 function inWords(error: unknown): unknown {
   if (!(error instanceof ClusterError) || error.details['kind'] !== 'operation') return error;
   const older = new ClusterError('NOT_FOUND', error.details, error);

@@ -1,4 +1,4 @@
-/** `trellis operator enter`. */
+/** Implements `trellis operator enter`, which enrolls a new operator with a code. */
 import { firstLine, newPassphrase, passphraseFromFile, readTextFile } from '../passphrase.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
@@ -18,7 +18,7 @@ export async function run(run: Run): Promise<number> {
   return 0;
 }
 
-/** Never from the command line, where other users of the machine can read it. */
+/** Reads the enrollment code. It is never a command-line argument, because other users of the machine could read it. */
 async function codeOf(run: Run, file: unknown): Promise<string> {
   if (typeof file === 'string') {
     const found = firstLine(readTextFile(file).trimStart());

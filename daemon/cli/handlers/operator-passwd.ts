@@ -1,4 +1,4 @@
-/** `trellis operator passwd`. */
+/** Implements `trellis operator passwd`, which changes the current operator's passphrase. */
 import { knownPassphrase, newPassphrase, passphraseFromFile } from '../passphrase.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';

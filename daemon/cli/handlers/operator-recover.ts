@@ -1,4 +1,4 @@
-/** `trellis operator recover`. */
+/** Implements `trellis operator recover`, which creates a new admin using the recovery key. */
 import { ClusterError } from '../../errors.ts';
 import { newPassphrase, passphraseFromFile, readTextFile } from '../passphrase.ts';
 import { progressHooks, show } from '../show.ts';
@@ -26,7 +26,7 @@ async function textOf(run: Run, file: unknown): Promise<string> {
   return (await run.terminal.readInput()).toString('utf8');
 }
 
-/** People keep it in files with other lines around it. */
+/** Extracts the recovery key from a text, since users often store it in a file with other lines. */
 function recoveryIn(text: string): string {
   const line = text.split('\n').find((one) => one.includes('trellis-recovery-'));
   if (line !== undefined) return line.trim();

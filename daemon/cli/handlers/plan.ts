@@ -1,4 +1,7 @@
-/** `trellis plan [-f FILE]`: without one for the cluster as it is, also where a Compose file lies. */
+/**
+ * Implements `trellis plan [-f FILE]`. Without `-f`, it plans the current desired state, even in a directory that has a
+ * Compose file.
+ */
 import type { ApplyNotes } from '../../operations/desired/apply-answers.ts';
 import { composeDirectory, desiredInput } from '../desired-input.ts';
 import { callWithFile, looksBefore, withBuilds } from '../file-call.ts';

@@ -1,4 +1,7 @@
-/** `trellis site hash-password`: the password is read here, so that it is never an argument. */
+/**
+ * Implements `trellis site hash-password`. The password comes from a prompt or standard input, so it never appears on
+ * the command line.
+ */
 import { ClusterError } from '../../errors.ts';
 import { show } from '../show.ts';
 import type { Run } from '../spec.ts';
