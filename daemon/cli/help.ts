@@ -17,7 +17,10 @@ const sectionTitles: Readonly<Record<Section, string>> = {
 
 /** Formats the list of all commands that `trellis help` prints. */
 export function overview(table: readonly Command[], style: Style): string {
-  const lines = ['Trellis: every host runs the same daemon; ask any of them.', ''];
+  const lines = [
+    'Trellis runs containers on a cluster of Docker hosts. You can run these commands on any host.',
+    '',
+  ];
   lines.push('Usage: trellis COMMAND [ARGUMENTS] [FLAGS]', '');
   for (const section of sections) {
     lines.push(style.bold(sectionTitles[section]));
@@ -27,7 +30,7 @@ export function overview(table: readonly Command[], style: Style): string {
     lines.push(...columns(rows), '');
   }
   lines.push(style.bold('Global flags'), ...columns(globalFlags.map(flagRow)), '');
-  lines.push('`trellis help COMMAND` shows flags and examples.');
+  lines.push('Run `trellis help COMMAND` for flags and examples.');
   return `${lines.join('\n')}\n`;
 }
 

@@ -10,20 +10,23 @@ export function passphraseFromFile(run: Run): string | null {
   if (typeof file !== 'string') return null;
   const text = readTextFile(file);
   if ((statSync(file).mode & 0o077) !== 0) {
-    run.terminal.note(`note: others may read ${file}; chmod 600 it`);
+    run.terminal.note(`note: ${file} is accessible to other users; restrict it with chmod 600`);
   }
   const line = firstLine(text);
-  if (line === '') throw new ClusterError('INVALID', { reason: `${file} holds no passphrase` });
+  if (line === '')
+    throw new ClusterError('INVALID', { reason: `${file} does not contain a passphrase` });
   return line;
 }
 
 /** Prompts twice for a new passphrase. Returns null for empty input, which means that one should be generated. */
 export async function newPassphrase(run: Run, operator: string | null): Promise<string | null> {
   const whose = operator === null ? '' : ` for operator ${operator}`;
-  const typed = await run.terminal.askSecret(`New passphrase${whose} (empty: one is generated): `);
+  const typed = await run.terminal.askSecret(
+    `New passphrase${whose} (leave empty to generate one): `,
+  );
   if (typed === '') return null;
-  if ((await run.terminal.askSecret('Again: ')) !== typed) {
-    throw new ClusterError('INVALID', { reason: 'the two passphrases differ' });
+  if ((await run.terminal.askSecret('Repeat the passphrase: ')) !== typed) {
+    throw new ClusterError('INVALID', { reason: 'the passphrases do not match' });
   }
   return typed;
 }
@@ -33,7 +36,8 @@ export async function knownPassphrase(run: Run): Promise<string> {
   if (run.terminal.isInTty) return run.terminal.askSecret('Passphrase: ');
   const line = firstLine((await run.terminal.readInput()).toString('utf8'));
   if (line !== '') return line;
-  const reason = 'no passphrase on standard input; use --passphrase-file or a terminal';
+  const reason =
+    'no passphrase on standard input; use --passphrase-file, or run the command in a terminal';
   throw new ClusterError('USAGE', { reason, command: run.command.words.join(' ') });
 }
 

@@ -21,5 +21,5 @@ export async function withProject(
   const project = projectHere(terminal.env);
   if (project === null) return error;
   const command = commandForProject(word, project);
-  return usageError(`for project ${project}, which stands here, that is \`${command}\``, '');
+  return usageError(`for project ${project} in this directory, use \`${command}\``, '');
 }

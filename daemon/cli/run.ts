@@ -150,7 +150,7 @@ function showError(error: ClusterError, isJson: boolean, terminal: Terminal): nu
 function outputIn({ details }: ClusterError): string[] {
   const lines: readonly unknown[] = Array.isArray(details['output']) ? details['output'] : [];
   if (lines.length === 0) return [];
-  return ['its last output:', ...lines.map((line) => `  ${plainText(String(line))}`)];
+  return ['last output:', ...lines.map((line) => `  ${plainText(String(line))}`)];
 }
 
 /** Detects `--json` without the parser, so that parse errors are also reported as JSON. */

@@ -159,15 +159,20 @@ export const sections: readonly Section[] = [
 
 /** Flags that every command accepts, before or after the command name. */
 export const globalFlags: readonly Flag[] = [
-  { name: 'json', kind: 'boolean', summary: 'print exactly one JSON value' },
-  { name: 'yes', short: 'y', kind: 'boolean', summary: 'do not ask before something is lost' },
-  { name: 'env', kind: 'string', value: 'ENV', summary: 'environment; default: that of this host' },
+  { name: 'json', kind: 'boolean', summary: 'Print the result as a single JSON value' },
+  { name: 'yes', short: 'y', kind: 'boolean', summary: 'Skip confirmation prompts' },
+  {
+    name: 'env',
+    kind: 'string',
+    value: 'ENV',
+    summary: "Environment to use (default: this host's environment)",
+  },
   {
     name: 'socket',
     kind: 'string',
     value: 'PATH',
-    summary: 'socket of the daemon to ask; default: TRELLIS_SOCKET',
+    summary: "Path of the daemon's unix socket (default: TRELLIS_SOCKET)",
     complete: 'file',
   },
-  { name: 'help', short: 'h', kind: 'boolean', summary: 'show help and do nothing' },
+  { name: 'help', short: 'h', kind: 'boolean', summary: 'Show help for the command' },
 ];

@@ -118,7 +118,7 @@ async function readAll(stdin: NodeJS.ReadStream, bytesMax: number): Promise<Buff
     const piece = chunk as Buffer;
     bytes += piece.length;
     if (bytes > bytesMax) {
-      const reason = `standard input is over ${bytesMax >> 20} MiB`;
+      const reason = `standard input exceeds the limit of ${bytesMax >> 20} MiB`;
       throw new ClusterError('INVALID', { reason });
     }
     chunks.push(piece);

@@ -12,12 +12,12 @@ export function unreadable(file: string, error: unknown): ClusterError {
 }
 
 function words(file: string, code: string | undefined): string | null {
-  if (code === 'EACCES' || code === 'EPERM') return `you may not read ${file}`;
-  if (code === 'EISDIR') return `${file} is a directory, and a file is expected`;
+  if (code === 'EACCES' || code === 'EPERM') return `cannot read ${file}: permission denied`;
+  if (code === 'EISDIR') return `${file} is a directory, not a file`;
   if (code !== 'ENOENT' && code !== 'ENOTDIR') return null;
   const near = suggest(path.basename(file), neighbours(path.dirname(file)));
   const hint = near === null ? '' : `; did you mean ${path.join(path.dirname(file), near)}?`;
-  return `there is no file ${file}${hint}`;
+  return `file ${file} does not exist${hint}`;
 }
 
 function other(file: string, error: unknown): string {

@@ -19,7 +19,7 @@ export async function run(run: Run): Promise<number> {
   await askFirst(run, plan);
   const { name, confirm } = params;
   const expected = Array.isArray(name) ? name.join(' ') : null;
-  const what = expected === null ? 'the name of the environment' : `"${expected}"`;
+  const what = expected === null ? 'the environment name' : `"${expected}"`;
   const given =
     typeof confirm === 'string'
       ? confirm
@@ -29,7 +29,7 @@ export async function run(run: Run): Promise<number> {
   if (given === undefined) {
     throw new ClusterError('CONFIRMATION_NEEDED', {
       action: `\`trellis ${command.words.join(' ')}\``,
-      risk: plan[1] ?? 'two hosts may run it at once',
+      risk: plan[1] ?? 'two hosts may run the same workload at once',
       confirm: expected === null ? 'ENV' : JSON.stringify(expected),
       plan,
     });

@@ -56,12 +56,12 @@ function composeText(
   style: Style,
 ): string {
   return [
-    'A service of a Compose file, for `trellis apply -f compose.yaml`',
+    'Service keys of a Compose file, for `trellis apply -f compose.yaml`',
     '',
     style.bold('Taken'),
     ...wrapped(taken.toSorted(), style.columns ?? plainColumns),
     '',
-    '`trellis plan -f compose.yaml` names what of them a cluster has no use for.',
+    '`trellis plan -f compose.yaml` lists the keys in your file that have no effect in a cluster.',
     '',
     style.bold('Refused'),
     ...columns(Object.entries(refused)),
@@ -108,10 +108,10 @@ function overview(kinds: readonly KindReference[], style: Style): string {
     '',
   ]);
   return [
-    'The desired-state file, for `trellis apply -f`: `apiVersion: trellis/v1`, and maps of objects by name.',
+    'The desired-state file for `trellis apply -f` contains `apiVersion: trellis/v1` and these sections, each a map from name to object.',
     '',
     ...parts,
-    '`trellis help file FIELD` explains one, as in `trellis help file services.ports`; `trellis help file compose` is for Compose files.',
+    'Run `trellis help file FIELD` for details on a field, such as `services.ports`, or `trellis help file compose` for Compose files.',
     '',
   ].join('\n');
 }
@@ -124,7 +124,7 @@ function firstSentence(text: string): string {
   return /^(?:`[^`]*`|[^`])*?[.:](?= |$)/s.exec(text)?.[0].replace(/:$/, '.') ?? text;
 }
 
-const changes = { nothing: 'containers run on', restart: 'its containers are made anew' };
+const changes = { nothing: 'containers keep running', restart: 'containers are recreated' };
 
 /** Groups fields that have the same description, because services and storage share some fields. */
 function alike(found: readonly FieldReference[]): readonly (readonly FieldReference[])[] {
@@ -137,11 +137,13 @@ function explain(same: readonly FieldReference[], style: Style): string {
   const [field] = same as [FieldReference];
   const rows: readonly (readonly [string, string | null])[] = [
     ['type', field.type],
-    ['default', field.isRequired ? 'none: it must be there' : field.default],
+    ['default', field.isRequired ? 'none (required)' : field.default],
     ['when changed', field.change === null ? null : changes[field.change]],
     [
       'level',
-      field.level > 1 ? `${field.level}; \`trellis env show\` says which one is in force` : null,
+      field.level > 1
+        ? `${field.level}; \`trellis env show\` shows the active feature level`
+        : null,
     ],
     ['example', field.example],
   ];
@@ -151,7 +153,9 @@ function explain(same: readonly FieldReference[], style: Style): string {
     `${style.bold(same.map(({ path }) => path).join(', '))}: ${field.about}`,
     '',
     ...columns(said),
-    ...(parts.length === 0 ? [] : ['', style.bold(field.isList ? 'Each has' : 'It has')]),
+    ...(parts.length === 0
+      ? []
+      : ['', style.bold(field.isList ? 'Fields of each item' : 'Fields')]),
     ...columns(parts),
     '',
   ].join('\n');

@@ -30,5 +30,8 @@ function helpText({ commands, terminal }: Run, words: readonly string[]): string
   if (group !== null) return group;
   // Let the parser throw its error, which names the unknown word and suggests a close match.
   parseArgs(commands, [...words, '--help']);
-  throw new ClusterError('USAGE', { reason: `no command \`${words.join(' ')}\``, command: '' });
+  throw new ClusterError('USAGE', {
+    reason: `unknown command \`${words.join(' ')}\``,
+    command: '',
+  });
 }

@@ -8,7 +8,7 @@ import type { Run } from '../spec.ts';
 export async function run(run: Run): Promise<number> {
   const { passphraseFile: _, recoveryFile, ...params } = run.params;
   if (params['name'] === undefined) {
-    throw new ClusterError('USAGE', { reason: '--name is missing', command: 'init' });
+    throw new ClusterError('USAGE', { reason: '--name is required', command: 'init' });
   }
   const operator = (params['operator'] as string | undefined) ?? 'admin';
   const fromFile = passphraseFromFile(run);
@@ -37,6 +37,8 @@ async function showPage(run: Run): Promise<void> {
     run.terminal.out('\n');
     await show({ ...run, command: { ...run.command, view: 'ui' } }, link);
   } catch (error) {
-    run.terminal.note(`no address of the web page yet: ${asClusterError(error).message}`);
+    run.terminal.note(
+      `could not create a login link for the web UI: ${asClusterError(error).message}`,
+    );
   }
 }

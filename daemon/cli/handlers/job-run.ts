@@ -16,7 +16,10 @@ export async function run(run: Run): Promise<number> {
   const job = String(params['job']);
   if (follow !== true) {
     if (options.isJson) await show(run, begun);
-    else terminal.out(`${job} runs on ${begun.host}; its output: \`trellis logs ${job}\`\n`);
+    else
+      terminal.out(
+        `started ${job} on ${begun.host}; run \`trellis logs ${job}\` to see its output\n`,
+      );
     return 0;
   }
   const isOver = client.call('job/wait', { ...asked, number: begun.number }) as Promise<RunRow>;
@@ -63,6 +66,8 @@ async function followed(run: Run, begun: RunRow, isOver: Promise<RunRow>): Promi
   // output, still report the job's result.
   await client
     .call('service/logs', { ...which, after }, { onData: tell })
-    .catch(() => terminal.note(`the last lines may be missing: ${begun.host} did not give them`));
+    .catch(() =>
+      terminal.note(`the last lines may be missing: could not fetch them from ${begun.host}`),
+    );
   return ended;
 }

@@ -34,7 +34,8 @@ async function readCode(run: Run, file: unknown): Promise<string> {
   else if (run.terminal.isInTty) code = await run.terminal.askSecret('Invitation code: ');
   else code = (await run.terminal.readInput()).toString('utf8');
   if (code.trim() === '') {
-    const reason = 'no code: give --code-file, TRELLIS_CODE or standard input';
+    const reason =
+      'an invitation code is required: provide it with --code-file, TRELLIS_CODE or standard input';
     throw new ClusterError('USAGE', { reason, command: 'join' });
   }
   return code.trim();

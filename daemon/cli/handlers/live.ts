@@ -20,12 +20,12 @@ export async function run(run: Run): Promise<number> {
 }
 
 const texts: { readonly [T in Topic]: (row: LiveRows[T]) => string } = {
-  cluster: ({ host, hostsSeen, hosts }) => `${host} hears ${hostsSeen} of ${hosts} hosts`,
-  findings: ({ subject, text }) => `needs you: ${subject}: ${text}`,
+  cluster: ({ host, hostsSeen, hosts }) => `${host} can reach ${hostsSeen} of ${hosts} hosts`,
+  findings: ({ subject, text }) => `needs attention: ${subject}: ${text}`,
   services: ({ name, running, desired, condition, cause }) =>
-    `service ${name}: ${running} of ${desired} run, ${cause ?? condition}`,
+    `service ${name}: ${running} of ${desired} running, ${cause ?? condition}`,
   hosts: ({ name, state }) => `host ${name} is ${state}`,
-  leases: ({ title, holder }) => `lease of ${title}: ${holder ?? 'nobody has it'}`,
+  leases: ({ title, holder }) => `lease of ${title}: ${holder ?? 'no holder'}`,
   conflicts: ({ subject, pointer }) => `conflict: ${subject} ${pointer}`,
   events: ({ host, text }) => `${host}: ${text}`,
   instances: ({ instance, host, condition, cause }) =>
@@ -45,7 +45,7 @@ function linesOf({ at, set, gone }: LiveMessage): string[] {
         ),
   );
   const over = (Object.keys(gone) as Topic[]).flatMap((topic) =>
-    topic === 'events' ? [] : (gone[topic] ?? []).map((id) => `${topic}: ${id} is gone`),
+    topic === 'events' ? [] : (gone[topic] ?? []).map((id) => `${topic}: ${id} was removed`),
   );
   return [...happened, ...[...changed, ...over].map((line) => lineOf(at, line))];
 }

@@ -101,7 +101,7 @@ class Lock {
     this.#ticket = ticket;
     this.#guard = guard;
     guard.onMessage((message) => this.#hear(message));
-    void guard.closed.then(() => this.#lost.resolve('the guard has ended'));
+    void guard.closed.then(() => this.#lost.resolve('the guard process exited'));
     for (const signal of passedOn) process.on(signal, this.#onSignal);
   }
 
@@ -121,7 +121,7 @@ class Lock {
     );
     const late = Promise.withResolvers<never>();
     const timer = setTimeout(
-      () => late.reject(this.#timedOut(waitMs, 'the guard gave no answer')),
+      () => late.reject(this.#timedOut(waitMs, 'the guard process did not respond')),
       waitMs + newGuardMsMax + answerSlackMs,
     );
     const gone = this.#lost.promise.then((reason): never => {
@@ -149,7 +149,10 @@ class Lock {
     const { gateProcs = [], leaseDir = '', epoch = 0 } = granted;
     const { options, terminal } = this.#run;
     if (gateProcs.length === 0)
-      throw new ClusterError('GATE_FAULT', { host: 'here', reason: 'the guard named no gate' });
+      throw new ClusterError('GATE_FAULT', {
+        host: 'here',
+        reason: 'the guard process did not provide a cgroup gate',
+      });
     if (this.interruptedBy !== 0) return 128 + this.interruptedBy;
     const epochFile = join(leaseDir, 'epoch');
     const isOurs = (): boolean => read(epochFile)?.trim() === String(epoch);
@@ -175,12 +178,12 @@ class Lock {
     if (code === notEntered && !isInside(gateProcs))
       throw new ClusterError('GATE_FAULT', {
         host: 'here',
-        reason: 'the command could not enter it',
+        reason: 'the command could not join the cgroup gate',
       });
     if (code === notEntered && !isOurs())
       throw new ClusterError('LEASE_LOST', {
         name: this.#ticket.lease.title,
-        reason: 'its time ran out before the command began',
+        reason: 'it expired before the command started',
       });
     if (options.isJson) {
       const { name } = this.#ticket.lease;
@@ -195,7 +198,7 @@ class Lock {
     // If the lease was never granted, there is no release to wait for.
     if (!this.#isGranted) return this.#guard.destroy();
     const { name } = this.#ticket.lease;
-    const reason = 'the command has ended';
+    const reason = 'the command exited';
     this.#guard.send({
       kind: 'command',
       id: releaseId,
@@ -218,7 +221,7 @@ class Lock {
     if (notice.epoch !== this.#epoch) return;
     // A gate that is only frozen reopens at the next renewal, so the lease counts as lost only once the processes are
     // killed.
-    if (notice.isKilled) this.#lost.resolve(notice.why === '' ? 'its time ran out' : notice.why);
+    if (notice.isKilled) this.#lost.resolve(notice.why === '' ? 'it expired' : notice.why);
   }
 
   #ask(waitMs: number): void {
@@ -271,11 +274,13 @@ class Lock {
     const { hosts, lease } = this.#ticket;
     const { holder } = details;
     const host = typeof holder === 'string' ? (hosts[holder] ?? 'another host') : null;
-    const said = host === null ? (details['reason'] ?? details['why']) : `${host} has it`;
-    const reason = typeof said === 'string' ? said : (reasons[code] ?? 'it was refused');
+    const said = host === null ? (details['reason'] ?? details['why']) : `it is held by ${host}`;
+    const reason = typeof said === 'string' ? said : (reasons[code] ?? 'the request was rejected');
     if (Object.hasOwn(reasons, code)) return this.#timedOut(waitMs, reason);
     if (!Object.hasOwn(errorTable, code))
-      return new ClusterError('INTERNAL', { reason: `the guard answered ${code}` });
+      return new ClusterError('INTERNAL', {
+        reason: `unexpected error code ${code} from the guard process`,
+      });
     return new ClusterError(code as ErrorCode, {
       ...details,
       host: 'here',
@@ -292,10 +297,10 @@ class Lock {
 
 /** Guard error codes that mean the lease could not be acquired in time, with their default explanations. */
 const reasons: Readonly<Record<string, string>> = {
-  LEASE_BUSY: 'another host has it',
-  LEASE_TIMED_OUT: 'another host has it',
-  TIMED_OUT: 'another host has it',
-  NO_QUORUM: 'no majority of voters answers',
+  LEASE_BUSY: 'another host holds it',
+  LEASE_TIMED_OUT: 'another host holds it',
+  TIMED_OUT: 'another host holds it',
+  NO_QUORUM: 'a quorum of voters is not reachable',
 };
 
 function keepOutput(child: ChildProcess): { stdout: string; stderr: string } {

@@ -26,6 +26,6 @@ async function assertOneOperator(run: Run): Promise<void> {
   const active = rows.filter(({ state }) => state === 'active');
   const names = new Set(active.map(({ name }) => name));
   if (names.size < 2) return;
-  const reason = `there are several operators (${[...names].join(', ')}): name yours with --operator`;
+  const reason = `the cluster has several operators (${[...names].join(', ')}): select one with --operator`;
   throw new ClusterError('INVALID', { reason });
 }

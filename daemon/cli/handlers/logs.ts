@@ -15,7 +15,10 @@ export async function run(run: Run): Promise<number> {
   const { terminal, options, params } = run;
   if (params['service'] === undefined && params['project'] === undefined)
     throw await withProject(
-      usageError('SERVICE is missing, or --project PROJECT for all of a project', 'logs'),
+      usageError(
+        'specify a SERVICE, or use --project PROJECT for all services of a project',
+        'logs',
+      ),
       ['logs'],
       terminal,
     );
@@ -45,8 +48,8 @@ export async function run(run: Run): Promise<number> {
   const failed = missing.filter(({ isGone }) => isGone !== true);
   if (failed.length === 0) return missing.length === 0 ? 0 : 1;
   const names = failed.map(({ instance, host }) => `${instance} on ${host}`).join(', ');
-  const why = isOneTry ? 'gave no such try' : 'did not answer';
-  terminal.note(`not all of it is here: ${plainText(names)} ${why}`);
+  const why = isOneTry ? 'had no logs for that attempt' : 'did not respond';
+  terminal.note(`the output is incomplete: ${plainText(names)} ${why}`);
   return 1;
 }
 
@@ -110,5 +113,5 @@ function showEntry(
 ): string {
   const from = isMany ? style.dim(`${entry.instance} | `) : '';
   if ('line' in entry) return `${from}${entry.line}\n`;
-  return `${from}${style.dim(`── ${when(entry.at)} ended: ${plainText(entry.ended)} ──`)}\n`;
+  return `${from}${style.dim(`── ${when(entry.at)} exited: ${plainText(entry.ended)} ──`)}\n`;
 }

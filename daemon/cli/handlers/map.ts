@@ -43,12 +43,12 @@ function formatOf({ params, options }: Run): MapFile['format'] | 'json' {
   };
   const ending =
     typeof output === 'string' ? /\.(svg|pdf)$/i.exec(output)?.[1]?.toLowerCase() : 'json';
-  if (params['theme'] !== undefined && ending !== 'svg') refuse('--theme needs -o FILE.svg');
-  if (params['paper'] !== undefined && ending !== 'pdf') refuse('--paper needs -o FILE.pdf');
+  if (params['theme'] !== undefined && ending !== 'svg') refuse('--theme requires -o FILE.svg');
+  if (params['paper'] !== undefined && ending !== 'pdf') refuse('--paper requires -o FILE.pdf');
   const isDrawn = ending === 'svg' || (ending === 'json' && options.isJson);
-  if (params['select'] !== undefined && !isDrawn) refuse('--select needs -o FILE.svg, or --json');
+  if (params['select'] !== undefined && !isDrawn) refuse('--select requires -o FILE.svg or --json');
   if (ending === 'json' || ending === 'svg' || ending === 'pdf') return ending;
-  return refuse(`${String(output)} does not end in .svg or .pdf`);
+  return refuse(`the output file ${String(output)} must end in .svg or .pdf`);
 }
 
 /**
@@ -59,6 +59,6 @@ function inWords(error: unknown): unknown {
   if (!(error instanceof ClusterError) || error.details['kind'] !== 'operation') return error;
   const older = new ClusterError('NOT_FOUND', error.details, error);
   older.message =
-    'the daemon of this host is of an earlier release, which draws no maps; restart it once it is upgraded';
+    'the daemon on this host runs an older release that does not support maps; upgrade and restart it';
   return older;
 }

@@ -22,14 +22,16 @@ export async function run(run: Run): Promise<number> {
 async function codeOf(run: Run, file: unknown): Promise<string> {
   if (typeof file === 'string') {
     const found = firstLine(readTextFile(file).trimStart());
-    if (found === '') throw new ClusterError('INVALID', { reason: `${file} holds no code` });
+    if (found === '')
+      throw new ClusterError('INVALID', { reason: `${file} does not contain an enrollment code` });
     return found;
   }
   const fromEnv = run.terminal.env['TRELLIS_CODE'];
   if (fromEnv !== undefined && fromEnv !== '') return fromEnv;
-  if (run.terminal.isInTty) return run.terminal.askSecret('Code: ');
+  if (run.terminal.isInTty) return run.terminal.askSecret('Enrollment code: ');
   const line = firstLine((await run.terminal.readInput()).toString('utf8').trimStart());
   if (line !== '') return line;
-  const reason = 'no code on standard input; use --code-file or a terminal';
+  const reason =
+    'no enrollment code on standard input; use --code-file, or run the command in a terminal';
   throw new ClusterError('USAGE', { reason, command: 'operator enter' });
 }

@@ -30,6 +30,7 @@ async function textOf(run: Run, file: unknown): Promise<string> {
 function recoveryIn(text: string): string {
   const line = text.split('\n').find((one) => one.includes('trellis-recovery-'));
   if (line !== undefined) return line.trim();
-  const reason = 'there is no recovery key in it: a line that begins with trellis-recovery-';
+  const reason =
+    'no recovery key found in the input: expected a line that starts with trellis-recovery-';
   throw new ClusterError('INVALID', { reason });
 }

@@ -15,7 +15,7 @@ export async function run(run: Run): Promise<number> {
   const directory = run.params['file'] === undefined ? composeDirectory() : null;
   if (directory !== null)
     run.terminal.note(
-      `note: this is the plan of the cluster as it is; \`trellis plan -f ${directory}\` shows what the Compose file here would change`,
+      `note: this plan is for the current desired state; run \`trellis plan -f ${directory}\` to see what the local Compose file would change`,
     );
   for (const note of notes) run.terminal.note(`note: ${plainText(note)}`);
   const data = await callWithFile(run, input, 'plan/show', { ...params, ...looksBefore(input) });

@@ -17,5 +17,5 @@ async function readPassword(terminal: Terminal): Promise<string> {
   if (!terminal.isInTty) return (await terminal.readInput()).toString().replace(/\r?\n$/, '');
   const password = await terminal.askSecret('Password: ');
   if ((await terminal.askSecret('Repeat the password: ')) === password) return password;
-  throw new ClusterError('INVALID', { reason: 'the passwords differ' });
+  throw new ClusterError('INVALID', { reason: 'the passwords do not match' });
 }
