@@ -1,6 +1,7 @@
 /**
- * Members show each other that new rules let them in. A host on trial names a few in its fact; each of those opens a new connection to
- * it, and says so in its own.
+ * Lets cluster members verify that a host's new firewall rules still admit them. A host with rules on trial names a few
+ * members in its status fact. Each of them opens a new connection to the host and reports the success in its own status
+ * fact.
  */
 import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 import type { HostId } from '../../crdt/ids.ts';
@@ -8,14 +9,14 @@ import type { PluginContext } from '../api.ts';
 import type { FirewallPorts } from './ports.ts';
 
 const askedMax = 3;
-/** Trials of other hosts that are remembered, and so connections at one time. */
+/** The maximum number of other hosts' trials to track, which also limits concurrent test connections. */
 const answeredMax = 32;
 
 export class Witness {
   readonly #context: PluginContext;
   readonly #ports: FirewallPorts;
   #trial: { readonly id: string; readonly asks: readonly HostId[] } | null = null;
-  /** Trials under which this host got in, by host. */
+  /** The trial ID under which this host successfully connected to each other host. */
   readonly #reached = new Map<HostId, string>();
   readonly #trying = new Set<HostId>();
 
@@ -24,11 +25,14 @@ export class Witness {
     this.#ports = ports;
   }
 
-  /** After the rules of a trial are in force; null: there is none. Fine to repeat: other members may be alive by now. */
+  /**
+   * Asks members to test a trial once its rules are active. Pass null if there is no trial. Safe to repeat, since other
+   * members may have come online.
+   */
   ask(id: string | null): void {
     if (id === null && this.#trial === null) return;
     const { hostId } = this.#context.self;
-    // Members after this one in the order of ids, so that not all hosts ask the same ones.
+    // Pick the members that follow this host in ID order, so that hosts do not all ask the same ones.
     const alive = this.#ports.peers().flatMap(({ host, isAlive }) => (isAlive ? [host] : []));
     const [after, before] = [
       alive.filter((one) => one > hostId),
@@ -39,7 +43,7 @@ export class Witness {
     this.#publish();
   }
 
-  /** True also where there is no other member. */
+  /** Whether a member has connected during this trial. Also true if there are no other members. */
   isReached(id: string): boolean {
     const { hostId } = this.#context.self;
     if (this.#ports.peers().length === 0) return true;
@@ -48,7 +52,7 @@ export class Witness {
       .some(({ fact }) => fieldsOf(fieldsOf(fact)['reached'])[hostId] === id);
   }
 
-  /** Tries the hosts that ask for it. One that is not reached is tried again at the next call. */
+  /** Connects to the hosts that have asked for a test. A failed connection is retried on the next call. */
   answer(): void {
     const asking = new Set<HostId>();
     for (const { host, fact } of this.#ports.said()) {

@@ -1,4 +1,4 @@
-/** Processors, memory, disks and file systems. */
+/** Reads the host's CPUs, memory, disks and file systems. */
 import os from 'node:os';
 import path from 'node:path';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
@@ -9,7 +9,7 @@ const filesystemsMax = 32;
 const disksMax = 64;
 const sectorBytes = 512;
 
-/** Kinds that hold data of this machine: network ones are left out because asking them may block. */
+/** Local file system types. Network file systems are skipped, because querying them may block. */
 const localKinds = new Set([
   'ext2',
   'ext3',
@@ -38,7 +38,10 @@ export async function readCpu(source: Source): Promise<InventoryFact['cpu']> {
   };
 }
 
-/** Cores behind the threads, and the model where /proc/cpuinfo has none (many ARM boards): systeminformation is right here. */
+/**
+ * Uses the systeminformation package for the physical core count, and for the CPU model where /proc/cpuinfo has none
+ * (many ARM boards).
+ */
 async function packagedCpu(
   source: Source,
 ): Promise<{ physicalCores: number; model: string } | null> {
@@ -88,7 +91,7 @@ export async function readFilesystems(source: Source): Promise<InventoryFact['fi
   const seen = new Set<string>();
   const local = mounts.filter(({ device, mount, type }) => {
     const isLocal = localKinds.has(type) || (mount === '/' && type === 'overlay');
-    // Bind mounts show one device many times; the first is where it is mounted.
+    // Bind mounts list the same device several times. The first entry is its real mount point.
     if (!isLocal || seen.has(device)) return false;
     seen.add(device);
     return true;
@@ -101,7 +104,7 @@ export async function readFilesystems(source: Source): Promise<InventoryFact['fi
   return found.sort((a, b) => (a.mount < b.mount ? -1 : 1));
 }
 
-/** The file system that holds `dir`, which may not exist yet. */
+/** Returns the file system that contains `dir`, which may not exist yet. */
 export async function readStateDisk(
   source: Source,
   dir: string,
@@ -127,7 +130,7 @@ async function readMounts(source: Source): Promise<readonly Mount[]> {
   for (const line of text.split('\n')) {
     const [device, mount, type] = line.split(' ');
     if (device === undefined || mount === undefined || type === undefined) continue;
-    // Spaces and the like are written as octal escapes.
+    // The kernel writes spaces and other special characters as octal escapes.
     const plain = mount.replaceAll(/\\(\d{3})/g, (_, digits: string) =>
       String.fromCharCode(Number.parseInt(digits, 8)),
     );

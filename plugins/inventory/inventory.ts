@@ -1,8 +1,9 @@
 /**
- * The inventory of this host, published as fact 'inventory'.
+ * Collects this host's inventory and publishes it as the 'inventory' status fact.
  *
- * Taken at start, again when a reconcile finds it older than the interval, and on demand. Reading is bounded: about
- * 100 ms the first time (tools are asked for their versions once) and 20 ms later, never more than a few seconds.
+ * The inventory is collected on start, on demand, and when a reconcile finds it older than the interval. That takes
+ * about 100 ms the first time, when tool versions are queried, about 20 ms afterward, and never more than a few
+ * seconds.
  */
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import { pluginApiVersion, type Plugin, type PluginContext, type RunningPlugin } from '../api.ts';
@@ -21,21 +22,21 @@ import {
 import { askEngine, engineEndpoint, socketOf, ToolVersions, toolDirs } from './tools.ts';
 
 export interface InventoryConfig {
-  /** Files are read below this directory; anything but '/' is for tests. */
+  /** The root directory for reading system files. Anything other than '/' is for tests. */
   readonly sysroot: string;
   readonly intervalMs: number;
-  /** Instead of the kernel's boot id. */
+  /** A file to read the boot ID from, instead of the kernel's. */
   readonly bootIdPath: string | null;
-  /** DOCKER_HOST form. */
+  /** The container engine's endpoint, in DOCKER_HOST format. */
   readonly engineEndpoint: string;
-  /** Where room is needed. */
+  /** The state directory, whose free disk space is reported. */
   readonly stateDir: string;
 }
 
 export interface RunningInventory extends RunningPlugin {
-  /** Null until the first one is complete. */
+  /** Returns the latest inventory, or null until the first one is complete. */
   current(): InventoryFact | null;
-  /** Takes it now and publishes it; calls at the same time share one. */
+  /** Collects and publishes the inventory now. Concurrent calls share one scan. */
   rescan(): Promise<InventoryFact>;
 }
 
@@ -58,7 +59,7 @@ export const inventoryPlugin: InventoryPlugin = {
   },
 };
 
-/** Every field is optional; the environment gives the defaults. */
+/** Validates the configuration. All fields are optional, and some defaults come from environment variables. */
 export function parseInventoryConfig(raw: unknown): InventoryConfig {
   const given = (raw ?? {}) as Partial<Record<keyof InventoryConfig, unknown>>;
   if (typeof given !== 'object' || Array.isArray(given))
@@ -113,7 +114,7 @@ class Inventory implements RunningInventory {
     return { changes: [], failures: [] };
   }
 
-  /** One that did not answer when the inventory was taken may have been about to start. */
+  /** Whether an engine that did not respond during the last scan is up now. It may have been about to start. */
   async #isEngineBack(): Promise<boolean> {
     if (this.#current === null || this.#current.engine.state === 'ok') return false;
     return (await askEngine(this.#config.engineEndpoint)).state === 'ok';
@@ -123,7 +124,7 @@ class Inventory implements RunningInventory {
     await this.#running;
   }
 
-  /** Owns nothing on the host. */
+  /** Does nothing, because this plugin creates nothing on the host. */
   async purge(): Promise<void> {}
 
   async #take(): Promise<InventoryFact> {
@@ -140,7 +141,7 @@ class Inventory implements RunningInventory {
   }
 }
 
-/** One look at everything; what cannot be read is listed in `gaps`. */
+/** Collects the complete inventory. Anything that cannot be read is listed in `gaps`. */
 export async function takeInventory(options: {
   readonly config: InventoryConfig;
   readonly tools: ToolVersions;
@@ -171,7 +172,7 @@ export async function takeInventory(options: {
     ]);
   return {
     v: 1,
-    // At the end: clocks are compared by it, and looking takes seconds on a busy host.
+    // Take the timestamp last, because it is used to compare clocks and a scan can take seconds on a busy host.
     takenAtWallMs: options.wallMs(),
     hostname,
     cpu,

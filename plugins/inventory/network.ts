@@ -1,4 +1,4 @@
-/** Interfaces with their addresses, and how far each address reaches. */
+/** Reads the host's network interfaces, with their addresses and each address's scope. */
 import type { NetworkInterfaceInfo } from 'node:os';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import { liveInterfaces, namesIn, textOf, type Source } from './source.ts';
@@ -11,13 +11,13 @@ type Scope = Interface['addresses'][number]['scope'];
 
 export async function readInterfaces(source: Source): Promise<readonly Interface[]> {
   const addresses = liveInterfaces(source);
-  // The host's ends of container links come and go with the containers and say nothing about the host.
+  // Skip veth interfaces, which come and go with containers and do not describe the host.
   const names = (await namesIn(source, 'sys/class/net')).filter((name) => !name.startsWith('veth'));
   const interfaces = names.slice(0, interfacesMax).map(async (name): Promise<Interface> => {
     const read = async (file: string): Promise<string> =>
       ((await textOf(source, `sys/class/net/${name}/${file}`)) ?? '').trim();
     const mac = await read('address');
-    // Bit 0 of the flags is IFF_UP; `operstate` is 'unknown' for loopback and tunnels.
+    // Use IFF_UP, bit 0 of the flags, because `operstate` is 'unknown' for loopback and tunnels.
     const flags = Number((await read('flags')) || 0);
     return {
       name,
@@ -38,7 +38,7 @@ function described(info: NetworkInterfaceInfo): Interface['addresses'][number] {
   };
 }
 
-/** RFC 1918, 3927, 4193, 4291 and 6598. */
+/** Classifies an address according to RFC 1918, 3927, 4193, 4291 and 6598. */
 export function scopeOf(address: string): Scope {
   if (address.includes(':')) {
     const lower = address.toLowerCase();

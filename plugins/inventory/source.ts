@@ -1,7 +1,7 @@
 /**
- * Where an inventory reads from: the files of a root directory ('/' in production, a prepared tree in tests), and the
- * few things that no file says. Every read is bounded and every failure becomes a gap, never a throw: half an inventory
- * is worth more than none.
+ * The inventory's data sources: files under a root directory ('/' in production, a fixture in tests) and a few system
+ * calls. Every read is bounded, and a failure is recorded as a gap instead of thrown, because a partial inventory is
+ * better than none.
  */
 import { readFile, readdir, statfs } from 'node:fs/promises';
 import type { NetworkInterfaceInfo } from 'node:os';
@@ -10,7 +10,7 @@ import path from 'node:path';
 import { reasonOf } from '../shared/reason.ts';
 
 export interface Source {
-  /** '/' or the root of a prepared tree. */
+  /** The root directory: '/' or a test fixture. */
   readonly root: string;
   readonly gaps: string[];
 }
@@ -23,7 +23,10 @@ export function noteGap(source: Source, what: string, error: unknown): void {
   if (source.gaps.length < gapsMax) source.gaps.push(`${what}: ${reason.slice(0, 200)}`);
 }
 
-/** Text of a small file below the root; null when it is not there (a gap only if it is `expected`). */
+/**
+ * Reads a small file below the root, or returns null if it is missing. That is recorded as a gap only if the file is
+ * `expected`.
+ */
 export async function textOf(
   source: Source,
   file: string,
@@ -38,7 +41,7 @@ export async function textOf(
   }
 }
 
-/** Sorted names in a directory below the root; [] when it is not there. */
+/** Returns the sorted names in a directory below the root, or an empty list if it is missing. */
 export async function namesIn(source: Source, dir: string): Promise<string[]> {
   try {
     return (await readdir(path.join(source.root, dir))).sort();
@@ -50,11 +53,14 @@ export async function namesIn(source: Source, dir: string): Promise<string[]> {
 
 export interface Room {
   readonly totalBytes: number;
-  /** Room for an unprivileged process. */
+  /** The space available to an unprivileged process. */
   readonly freeBytes: number;
 }
 
-/** Null when it cannot be asked within two seconds: a network file system whose server is gone blocks for ever. */
+/**
+ * Returns a file system's total and free space, or null after two seconds. A network file system whose server is down
+ * would block forever.
+ */
 export async function roomOf(source: Source, mount: string): Promise<Room | null> {
   try {
     const asked = statfs(path.join(source.root, mount));
@@ -66,7 +72,7 @@ export async function roomOf(source: Source, mount: string): Promise<Room | null
   }
 }
 
-/** Addresses of this machine's interfaces; a prepared tree has none. */
+/** Returns the addresses of this machine's interfaces, or none when reading a test fixture. */
 export function liveInterfaces(
   source: Source,
 ): Readonly<Record<string, NetworkInterfaceInfo[] | undefined>> {
@@ -74,8 +80,8 @@ export function liveInterfaces(
 }
 
 /**
- * Rejects when `promise` takes longer; what it waits for goes on unheard. Counted in two halves: a host that stood still finds
- * its timers due before any answer, and that ends only one of them.
+ * Rejects if `promise` takes too long, without canceling it. The timeout runs in two halves: after the host stalls,
+ * timers fire before pending results arrive, and that uses up only one half.
  */
 export async function withinMs<T>(limitMs: number, promise: Promise<T>, what: string): Promise<T> {
   let timer: NodeJS.Timeout | undefined;

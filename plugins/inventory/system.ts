@@ -1,4 +1,4 @@
-/** Kernel, operating system, identity of boot and installation, privileges, load. */
+/** Reads the host's kernel, operating system, boot and machine IDs, privileges and load. */
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import os from 'node:os';
@@ -9,7 +9,7 @@ import { textOf, type Source } from './source.ts';
 export async function readKernel(source: Source): Promise<InventoryFact['kernel']> {
   const release = (await textOf(source, 'proc/sys/kernel/osrelease')) ?? os.release();
   const mounts = (await textOf(source, 'proc/self/mounts')) ?? '';
-  // A machine may show an empty v2 hierarchy beside v1 controllers; what carries the memory controller is what counts.
+  // A host may mount an empty cgroup v2 hierarchy next to v1 controllers, so go by where the memory controller is.
   const hasV1 = /^\S+ \S+ cgroup \S*\bmemory\b/m.test(mounts);
   const hasV2 = /^\S+ \S+ cgroup2 /m.test(mounts);
   return { release: release.trim(), cgroup: hasV1 ? 'v1' : hasV2 ? 'v2' : 'none' };
@@ -36,8 +36,8 @@ export async function readHostname(source: Source): Promise<string> {
 }
 
 /**
- * `bootIdPath` replaces the kernel's own file: hosts that share a kernel, as in a testbed, would otherwise never seem to
- * reboot.
+ * Reads the boot ID. `bootIdPath` overrides the kernel's file, because hosts that share a kernel, as in a testbed,
+ * would never appear to reboot.
  */
 export async function readBootId(source: Source, bootIdPath: string | null): Promise<string> {
   const text =

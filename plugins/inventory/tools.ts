@@ -1,11 +1,11 @@
-/** The container engine and the tools beside it, with their versions. */
+/** Detects the container engine and related tools, and their versions. */
 import { execFile } from 'node:child_process';
 import { stat } from 'node:fs/promises';
 import http from 'node:http';
 import path from 'node:path';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 
-/** How each tool is asked; the first thing that looks like a version is taken. */
+/** The arguments that make each tool print its version. The first version-like string in the output is used. */
 const questions: Readonly<Record<string, readonly string[]>> = {
   docker: ['--version'],
   iptables: ['--version'],
@@ -23,20 +23,20 @@ const askTimeoutMs = 2_000;
 const answerBytesMax = 64 << 10;
 const engineTimeoutMs = 2_000;
 
-/** Remembers answers by the file's size and time, so that a refresh starts no process unless a tool was replaced. */
+/** Caches tool versions by file size and modification time, so that a refresh only runs a tool if it was replaced. */
 export class ToolVersions {
   readonly #known = new Map<string, { stamp: string; version: string }>();
   readonly #dirs: readonly string[];
 
   readonly #timeoutMs: number;
 
-  /** `dirs`: where to look, in order. */
+  /** `dirs` lists the directories to search, in order. */
   constructor(dirs: readonly string[], timeoutMs = askTimeoutMs) {
     this.#dirs = dirs;
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Null for a tool that is not there; 'unknown' for one that does not say. */
+  /** Returns each tool's version: null if it is not installed, or 'unknown' if it does not report one. */
   async read(): Promise<Record<string, string | null>> {
     const entries = Object.entries(questions).map(
       async ([tool, args]) => [tool, await this.#versionOf(tool, args)] as const,
@@ -50,7 +50,7 @@ export class ToolVersions {
     const known = this.#known.get(tool);
     if (known?.stamp === found.stamp) return known.version;
     const version = await askVersion(found.file, args, this.#timeoutMs);
-    // One that said nothing in time, on a host that stood still perhaps, is asked again next time.
+    // Do not cache a timeout, which may be due to a stalled host.
     if (version === null) return 'unknown';
     this.#known.set(tool, { stamp: found.stamp, version });
     return version;
@@ -66,7 +66,7 @@ export class ToolVersions {
   }
 }
 
-/** A daemon started by a service manager may lack the system directories. */
+/** Adds the system directories to PATH, because a daemon started by a service manager may not have them. */
 export function toolDirs(pathVariable: string): readonly string[] {
   const dirs = [
     ...pathVariable.split(path.delimiter),
@@ -80,7 +80,7 @@ export function toolDirs(pathVariable: string): readonly string[] {
   return [...new Set(dirs.filter((dir) => dir.startsWith('/')))];
 }
 
-/** Null when it does not end in time. */
+/** Runs a tool and extracts its version. Returns null on a timeout. */
 function askVersion(
   file: string,
   args: readonly string[],
@@ -99,17 +99,20 @@ function askVersion(
   });
 }
 
-/** As in DOCKER_HOST; the default is Docker's own. */
+/** Returns the engine endpoint from DOCKER_HOST, or Docker's default. */
 export function engineEndpoint(environment: Readonly<Record<string, string | undefined>>): string {
   return environment['DOCKER_HOST'] || 'unix:///var/run/docker.sock';
 }
 
-/** Path of a unix socket endpoint, null for others. */
+/** Returns the path of a Unix socket endpoint, or null for other endpoints. */
 export function socketOf(endpoint: string): string | null {
   return endpoint.startsWith('unix://') ? endpoint.slice('unix://'.length) : null;
 }
 
-/** `absent`: nothing listens. `hung`: something does and gives no usable answer in time. Never rejects. */
+/**
+ * Queries the engine's version. The state is `absent` if nothing listens, and `hung` if there is no usable response in
+ * time. Never rejects.
+ */
 export function askEngine(endpoint: string): Promise<InventoryFact['engine']> {
   const unanswered = { endpoint, version: null, apiVersion: null };
   const target = requestTarget(endpoint);
@@ -148,7 +151,7 @@ function parseEngine(endpoint: string, text: string): InventoryFact['engine'] {
       apiVersion: typeof ApiVersion === 'string' ? ApiVersion : null,
     };
   } catch {
-    // Something answers there that is not an engine we can use.
+    // Something responded, but it is not a usable container engine.
     return { state: 'hung', endpoint, version: null, apiVersion: null };
   }
 }

@@ -1,21 +1,21 @@
 /**
- * Rules that share new connections among targets. Pure.
+ * Generates iptables rules that balance new connections across targets. No side effects.
  *
- * Of n targets rule i (from 0) takes a new connection with probability 1/(n-i), the last takes the rest: 1/n each. A
- * container is not sent to itself while there is another target: a frame that has to leave by the bridge port it came in by
- * passes only in hairpin mode, which a container that restarts while no daemon runs does not have.
+ * With n targets, rule i (from 0) takes a new connection with probability 1/(n-i) and the last takes the rest, so each
+ * gets 1/n. A container is not sent to itself if there is another target. That would need hairpin mode on its bridge
+ * port, which a container loses if it restarts while the daemon is down.
  */
 import type { RoutePort } from '../api.ts';
 import { cutOff, itemOf, type UsableRoute } from './usable-routes.ts';
 
 export interface Target {
   readonly address: string;
-  /** 'address:port'. */
+  /** The destination as 'address:port'. */
   readonly to: string;
   readonly isLocal: boolean;
 }
 
-/** Everything that may get a connection to the virtual address, local containers first. */
+/** Returns all targets for connections to the virtual address, local containers first. */
 export function targetsOf(port: RoutePort): Target[] {
   return [
     ...port.local.map((address) => localTarget(port, address)),
@@ -23,12 +23,12 @@ export function targetsOf(port: RoutePort): Target[] {
   ];
 }
 
-/** Containers of this host that get what comes from outside. */
+/** Returns the local containers that receive traffic from other hosts. */
 export function inboundTargetsOf(port: RoutePort): Target[] {
   return inboundOf(port).map((address) => localTarget(port, address));
 }
 
-/** Container addresses that get what other hosts send here. */
+/** Returns the addresses of the local containers that receive traffic from other hosts. */
 export function inboundOf(port: RoutePort): readonly string[] {
   return port.inbound ?? port.local;
 }
@@ -41,9 +41,9 @@ function localTarget({ container, inside = {} }: RoutePort, address: string): Ta
 export interface Entrance {
   readonly chain: string;
   readonly port: number;
-  /** E.g. '-d 10.0.0.1/32'; '' for any address. */
+  /** The iptables destination match, such as '-d 10.0.0.1/32', or '' for any address. */
   readonly destination: string;
-  /** More of what must be so, e.g. '-m addrtype --dst-type LOCAL'; ''. */
+  /** Additional iptables matches, such as '-m addrtype --dst-type LOCAL', or '' for none. */
   readonly match: string;
 }
 
@@ -74,12 +74,12 @@ export function balance(
     return rule(source, share, target.to);
   });
   const [first, last] = [targets[0], targets.at(-1)];
-  // The last rule takes the rest, but not from its own target: that goes to the first.
+  // The last rule excludes connections from its own target, so send those to the first target.
   if (!isAlone && first && last?.isLocal) rules.push(rule(`-s ${last.address}/32`, '', first.to));
   return rules;
 }
 
-/** 1/left, as the kernel can hold it (a multiple of 2^-31) and as iptables-save prints it. */
+/** Formats 1/left as the kernel stores it (a multiple of 2^-31) and as iptables-save prints it. */
 export function probability(left: number): string {
   const unit = 2 ** 31;
   return (Math.round(unit / left) / unit).toFixed(11);

@@ -1,16 +1,18 @@
 /**
- * Makes the kernel forget the closed connections of a container that is about to end, before the engine does it.
+ * Removes a container's closed connections from connection tracking before it stops, so that the engine does not have
+ * to.
  *
- * The kernel remembers a closed connection for two minutes. When a container ends, the engine reads the whole table and then deletes the
- * entries of its address, by the client's side. A client that has used one of those ports again in between, for another instance, loses its
- * translation in the middle of a request. conntrack deletes each entry as it reads it, which leaves next to no time for that.
+ * The kernel tracks a closed connection for two minutes. When a container stops, the engine reads the whole table and
+ * then deletes that address's entries by their client side. A client that has reused one of those ports for another
+ * instance in the meantime loses its NAT entry in the middle of a request. The conntrack tool deletes each entry as it
+ * reads it, which leaves almost no such window.
  */
 import { runTool } from '../shared/tools.ts';
 
-/** Ended in order, and reset. */
+/** The conntrack states of connections that were closed normally or reset. */
 const closedStates = ['TIME_WAIT', 'CLOSE'];
 
-/** Never rejects: without the tool or the right, the engine does it. */
+/** Never rejects. If conntrack is missing or not permitted, the engine removes the entries itself. */
 export async function forgetClosed(address: string, signal: AbortSignal): Promise<void> {
   for (const state of closedStates)
     await runTool('conntrack', ['-D', '-p', 'tcp', '--reply-src', address, '--state', state], {

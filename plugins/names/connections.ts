@@ -1,9 +1,9 @@
 /**
- * Ends the TCP connections that lead to where an exclusive service has been and is not any more.
+ * Closes TCP connections to the previous location of an exclusive service.
  *
- * A host without power says nothing, and whoever waits for an answer sends nothing that could meet the new rules: so the
- * kernel is told to forget the way, and the clients of this host, in whichever network namespace they live, are told that
- * their connection is over. Who has only begun to connect goes on, and reaches the new target with its next try.
+ * A host that lost power sends nothing, and a client that waits for a response sends no packets that could hit the new
+ * rules. So the connection tracking entries are deleted, and the sockets of local clients are closed in every network
+ * namespace. Clients that are still connecting are left alone, and reach the new target on their next attempt.
  */
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { runTool } from '../shared/tools.ts';
@@ -11,16 +11,16 @@ import { runTool } from '../shared/tools.ts';
 interface Client {
   readonly address: string;
   readonly port: string;
-  /** The address and port that the client believes to be connected to. */
+  /** The address that the client connected to, before translation. */
   readonly to: string;
 }
 
-/** In one call of a tool. */
+/** The maximum number of clients per call to `ss`. */
 const clientsMax = 100;
 
 /**
- * `addresses`: at which clients reach the service; `number`: its port there; `target`: 'address:port' that is gone. Returns false
- * when conntrack is missing.
+ * Closes the connections to `target` ('address:port') that clients opened to port `number` on one of `addresses`.
+ * Returns false if conntrack is not installed.
  */
 export async function endConnections(
   addresses: readonly string[],
@@ -34,18 +34,18 @@ export async function endConnections(
     const which = ['-p', 'tcp', '--orig-dst', address, ...end];
     const { isMissing, stdout } = await runTool('conntrack', ['-L', ...which], { signal });
     if (isMissing) return false;
-    // First: whoever is interrupted here finds them again.
+    // Close the sockets before deleting the entries, so that an interrupted run can find the clients again.
     await tellClients(clientsIn(stdout), number, signal);
     signal.throwIfAborted();
-    // Exit code 1: there was no such connection.
+    // Ignore exit code 1, which means that there was no such connection.
     await runTool('conntrack', ['-D', ...which], { signal });
   }
   return true;
 }
 
 /**
- * Of what conntrack prints: who is connected, by the first addresses of each line. Who has only begun to connect tries again by
- * itself, and is not looked for.
+ * Parses the established clients from conntrack's output, using the first addresses on each line. Clients that are
+ * still connecting retry by themselves and are skipped.
  */
 export function clientsIn(text: string): readonly Client[] {
   return text.split('\n').flatMap((line) => {
@@ -74,13 +74,13 @@ async function tellClients(
       });
       const filter = `( ${sockets.join(' or ')} ) and dport = :${number}`;
       const ss = ['ss', '-K', '-H', '-t', '-n', 'state', 'established', filter];
-      // A kernel that cannot do this leaves it to what the client sends next.
+      // If the kernel cannot kill sockets, the connection fails on the client's next packet.
       await runTool('nsenter', [`--net=/proc/${pid}/ns/net`, ...ss], { signal });
     }
   }
 }
 
-/** Of every network namespace that has processes which can be seen from here. */
+/** Returns one PID for each network namespace that has visible processes. */
 async function onePidPerNetwork(): Promise<readonly string[]> {
   const found = new Map<string, string>();
   for (const pid of await readdir('/proc')) {
@@ -91,12 +91,12 @@ async function onePidPerNetwork(): Promise<readonly string[]> {
   return [...found.values()];
 }
 
-/** The kernel's table of addresses and networks there, each address at the end of a line. */
+/** Reads the routing trie of a process's network namespace, which has each address at the end of a line. */
 function addressesOf(pid: string): Promise<string> {
   return readFile(`/proc/${pid}/net/fib_trie`, 'utf8').catch(unseen);
 }
 
-/** Processes end while they are looked at, with their namespaces, and some may not be looked at: nobody there is a client. */
+/** Ignores read errors. Processes may exit during the scan or be inaccessible, and are then not treated as clients. */
 function unseen(): string {
   return '';
 }

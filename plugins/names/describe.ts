@@ -1,4 +1,7 @@
-/** Answers `trellis names show`: where each name and number leads on this host, and why. Pure. */
+/**
+ * Builds the report for `trellis names show`: where each service name and port number is forwarded on this host, and
+ * why. No side effects.
+ */
 import type { DesiredView } from '../api.ts';
 import { inboundOf, targetsOf } from './balance.ts';
 import { chainsOf, type Chains } from './rules.ts';
@@ -10,7 +13,7 @@ export interface NamesReport {
   readonly chains: Chains;
   readonly hostsFile: string | null;
   readonly ports: readonly PortReport[];
-  /** Failures of the last reconcile. */
+  /** The failures from the last reconcile. */
   readonly failures: readonly {
     readonly item: string;
     readonly code: string;
@@ -21,17 +24,19 @@ export interface NamesReport {
 export interface PortReport {
   readonly service: string;
   readonly port: string;
-  /** '<service>.<env>.internal'; empty when the view gives the service no name. */
+  /** The service's DNS name, '<service>.<env>.internal', or empty if it has none. */
   readonly name: string;
   readonly protocol: 'tcp' | 'udp';
   readonly number: number;
-  /** Where connections to the name and number go, with the share of new ones (0 to 1). */
+  /**
+   * Where connections to this name and port number are forwarded, with each target's share of new connections (0 to 1).
+   */
   readonly targets: readonly {
     readonly to: string;
     readonly share: number;
     readonly why: string;
   }[];
-  /** Outcome for others who come to this host's address with the number. */
+  /** What happens to connections from other hosts to this port number on this host's address. */
   readonly inbound: 'forwarded' | 'taken' | 'nothing-here';
   readonly why: string;
 }

@@ -1,18 +1,21 @@
-/** Rules that the container engine made for itself. What is ours is put right at once; those only the engine can bring back. */
+/**
+ * Detects whether the container engine's own iptables rules are present. Trellis restores its rules immediately, but
+ * only the engine can restore the engine's.
+ */
 import type { ItemFailure } from '../api.ts';
 import { runTool } from '../shared/tools.ts';
 
-/** Into a chain of the engine, but not into the one that it keeps for operators. */
+/** Matches a jump to one of Docker's chains, except DOCKER-USER, which is for administrators. */
 const jump = / -j DOCKER(?!-USER)/;
 
-/** `rules`: of PREROUTING or FORWARD, as iptables prints them. */
+/** Whether the rules of PREROUTING or FORWARD, as iptables prints them, jump to a Docker chain. */
 export function hasEngineJump(rules: string): boolean {
   return jump.test(rules);
 }
 
 type Table = { readonly rules: readonly string[] };
 
-/** Translation and permission: whoever flushes one table alone cuts containers off, too. */
+/** Whether Docker's rules are in both the nat and the filter table. Flushing either one disconnects containers. */
 export function hasEngineRules({ nat, filter }: Record<'nat' | 'filter', Table>): boolean {
   return [
     ['-A PREROUTING ', nat],
@@ -22,7 +25,7 @@ export function hasEngineRules({ nat, filter }: Record<'nat' | 'filter', Table>)
   );
 }
 
-/** Since release 29 an engine may be told to keep its rules in tables of its own. */
+/** Whether Docker keeps its rules in its own nftables tables, which is an option since Docker 29. */
 export async function hasOwnTables(signal?: AbortSignal): Promise<boolean> {
   const { stdout } = await runTool('nft', ['list', 'tables'], signal && { signal });
   return stdout.includes(' docker-bridges');

@@ -1,21 +1,20 @@
-/** Files of this plugin and the one file of the host that it shares with others. */
+/** Reads and writes the names plugin's files and /etc/hosts, which it shares with other programs. */
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
 import { chmod, chown, mkdir, open, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
 /**
- * Others write the file that we share with them in whatever encoding they like. One character per byte keeps every byte; what is
- * ours in it is ASCII.
+ * Other programs may write /etc/hosts in any encoding. Latin-1 preserves every byte, and the Trellis lines are ASCII.
  */
 const sharedEncoding = 'latin1';
 
-/** Null when there is none. */
+/** Reads a text file, or returns null if it does not exist. */
 export function readText(path: string): Promise<string | null> {
   return readAs(path, 'utf8');
 }
 
-/** As `replaceShared` takes it back. */
+/** Reads a shared file in the encoding that `replaceShared` writes. */
 export function readShared(path: string): Promise<string | null> {
   return readAs(path, sharedEncoding);
 }
@@ -29,7 +28,7 @@ async function readAs(path: string, encoding: BufferEncoding): Promise<string | 
   }
 }
 
-/** Temporary file, fsync, rename. */
+/** Writes a file atomically, through a temporary file, fsync and rename. */
 export async function writeAtomic(path: string, text: string, mode: number): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   const temporary = `${path}.new`;
@@ -38,17 +37,17 @@ export async function writeAtomic(path: string, text: string, mode: number): Pro
 }
 
 /**
- * Replaces a file that others own too: same mode, same owner, atomically where the file system lets us. In a container
- * /etc/hosts is a bind mount that nothing can be renamed over (EBUSY): then it is rewritten in place.
+ * Replaces a shared file, keeping its mode and owner, atomically if possible. In a container, /etc/hosts is a bind
+ * mount that cannot be renamed over (EBUSY), so it is rewritten in place.
  */
 export async function replaceShared(path: string, text: string): Promise<void> {
-  // A symbolic link stays one: its target is replaced.
+  // Replace the target of a symbolic link, not the link itself.
   const real = await realpath(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return path;
     throw error;
   });
   const old = await stat(real).catch(() => null);
-  // Daemons may share a machine, and so this file: each its own name.
+  // Use a unique temporary name, because several daemons may share this machine and this file.
   const bytes = Buffer.from(text, sharedEncoding);
   const temporary = `${real}.${randomBytes(4).toString('hex')}.trellis-new`;
   try {
@@ -71,7 +70,7 @@ async function writeSynced(path: string, bytes: Uint8Array, mode: number): Promi
   } finally {
     await file.close();
   }
-  // The process's umask may have taken bits away, and an older file keeps its own mode.
+  // Set the mode explicitly, because the umask may have cleared bits and an existing file keeps its old mode.
   await chmod(path, mode);
 }
 

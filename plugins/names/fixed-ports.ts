@@ -1,9 +1,9 @@
 /**
- * Fixed ports of this host and the programs that want the same ones.
+ * Resolves conflicts between services' fixed ports and other programs on this host.
  *
- * Rules lead a port away from whoever listens there, and nobody would notice. So a port that another program has is left to it;
- * one that leads to a service is held, and no other program can open it. Only while no daemon runs can somebody take a port that
- * leads to a service: the service keeps it, and the program is named.
+ * A forwarding rule would silently steal traffic from a program that listens on the port, so a port that is in use is
+ * left to that program. A port that is forwarded to a service is reserved so that no other program can open it. That
+ * can only happen while the daemon is down; the service then keeps the port, and the program is reported.
  */
 import { accessSync, constants, readFileSync } from 'node:fs';
 import type { FixedPort, ItemFailure, PortForwarding } from '../api.ts';
@@ -20,14 +20,14 @@ export interface Situation {
   readonly hostName: string;
   readonly advertise: string;
   readonly bridges: readonly Bridge[];
-  /** Keys of ports that led to services before. */
+  /** The keys of ports that were already forwarded to services. */
   readonly served: ReadonlySet<string>;
-  /** Where an engine's own rules lead a port, an address; null: nowhere. */
+  /** Returns the address that the engine's own rules forward a port to, or null if there is none. */
   engineTarget(key: string): string | null;
 }
 
 export interface Looked {
-  /** Ports that rules may lead away. */
+  /** The ports that may be forwarded. */
   readonly open: readonly OpenPort[];
   readonly failures: readonly ItemFailure[];
 }
@@ -40,9 +40,9 @@ interface Rights {
 
 export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'> {
   readonly #held = new HeldPorts();
-  /** Other programs had them at the last look, by port. */
+  /** The ports that other programs were using at the last check. */
   readonly #taken = new Map<string, PortPlace>();
-  /** Addresses of ports that this host does not have now. */
+  /** Addresses that ports are configured on but that this host does not currently have. */
   #awaited: readonly string[] = [];
   readonly #rights: Rights;
 
@@ -50,15 +50,15 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
     this.#rights = rights;
   }
 
-  /** `program`: as in the configuration of the plugin. */
+  /** `program` is the iptables command from the plugin's configuration. */
   static async create(program: string): Promise<FixedPorts> {
     const isAdmin = (capabilities() & netAdmin) !== 0n;
-    // A container may have the right and no table.
+    // A daemon in a container may have NET_ADMIN but no nat table.
     const rules = isAdmin && (await runTool(program, ['-t', 'nat', '-S', 'PREROUTING'])).code === 0;
     return new FixedPorts({ isAdmin, rules, loopback: rules && maySetInterfaces() });
   }
 
-  /** To change anything of the host's network. */
+  /** Whether the daemon may change the host's network (CAP_NET_ADMIN). */
   get hasRight(): boolean {
     return this.#rights.isAdmin;
   }
@@ -94,7 +94,8 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
       const place = placeOf(fixed, protocol, situation.advertise);
       const isOpen = await this.#held.isFree(place);
       const owner = isOpen ? null : await ownerOf(protocol, fixed.number);
-      // Published by the engine for the very container: of an earlier release, or left behind by an engine that was killed.
+      // The port is free, or the engine published it for a Trellis container, as an earlier release or a killed engine
+      // may have left it.
       if (owner === null || isOurs(owner, key)) {
         open.push(port);
         continue;
@@ -107,7 +108,9 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
     return { open, failures };
   }
 
-  /** Has another program let go of one since it was last found to have it, or has an address come to this host? */
+  /**
+   * Whether another program has released a port since the last check, or an awaited address has appeared on this host.
+   */
   async isAnyFreed(): Promise<boolean> {
     if (this.#awaited.some(isHere)) return true;
     const before = this.#taken.size;
@@ -116,7 +119,10 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
     return this.#taken.size < before;
   }
 
-  /** After the rules are in force: whoever comes before would find somebody who does not answer. */
+  /**
+   * Reserves the ports. Call this after the rules are active, or an early client would reach a socket that does not
+   * respond.
+   */
   async hold(ports: readonly OpenPort[], advertise: string): Promise<void> {
     const places = besideEachOther(
       ports.map(({ route, fixed, ways }) => ({
@@ -128,7 +134,7 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
     this.#awaited = places.flatMap(({ place }) =>
       place.isAlone === true && !isHere(place.address) ? [place.address] : [],
     );
-    // Another program that was quicker is found at the next look.
+    // If another program takes the port first, the next check finds it.
     for (const { place, ways } of places) await this.#held.hold(place, ways);
   }
 
@@ -137,7 +143,10 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
   }
 }
 
-/** Nothing is tried again, and nobody has to wait for it: a port that is free again is noticed. */
+/**
+ * Builds a port conflict failure. It is not transient and nothing waits for it, because a port that becomes free is
+ * detected anyway.
+ */
 function taken(
   { route, fixed, key, ways }: OpenPort,
   { owner, isServed, host }: { owner: string; isServed: boolean; host: string },
@@ -148,7 +157,7 @@ function taken(
     const details = { port: fixed.number, host, owner };
     return { item, code: 'PORT_TAKEN', message, details, isTransient: false };
   }
-  // The service, which runs elsewhere or is reached, has nothing to complain of.
+  // The service runs elsewhere or is still reachable, so this is reported as a host problem.
   const reason = isServed
     ? `port ${key} leads to ${item}; ${owner} listens there too, and nobody reaches it`
     : `port ${key} is in use by ${owner}: ${item} is reached at other hosts, not at this one`;
@@ -164,7 +173,7 @@ function placeOf(fixed: FixedPort, protocol: 'tcp' | 'udp', advertise: string): 
   return { protocol, port, address: isPublic ? '0.0.0.0' : advertise };
 }
 
-/** Of capabilities(7). */
+/** CAP_NET_ADMIN, from capabilities(7). */
 const netAdmin = 1n << 12n;
 
 function capabilities(): bigint {
@@ -172,11 +181,11 @@ function capabilities(): bigint {
     const status = readFileSync('/proc/self/status', 'utf8');
     return BigInt(`0x${/^CapEff:\s*([0-9a-f]+)/m.exec(status)?.[1] ?? '0'}`);
   } catch {
-    return 0n; // Not Linux.
+    return 0n; // This is not a Linux system.
   }
 }
 
-/** In a container the settings of the kernel are read-only. */
+/** Whether interface sysctls are writable. In a container they are read-only. */
 function maySetInterfaces(): boolean {
   try {
     accessSync('/proc/sys/net/ipv4/conf/lo/route_localnet', constants.W_OK);

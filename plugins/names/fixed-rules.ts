@@ -1,9 +1,10 @@
 /**
- * Rules for ports that services have on hosts under a number of their own choice. Pure.
+ * Generates the iptables rules for services' fixed host ports. No side effects.
  *
- * A port of one host leads to the container there. A port of the cluster leads from every host to all live instances: to those
- * elsewhere by the service's number, which only members know. What leaves for another host then has this host's address, because
- * its answer must come back this way; what stays keeps the client's. A port at one address is led likewise, on the host that has it.
+ * A host port is forwarded to the container on that host. A cluster port is forwarded from every host to all live
+ * instances, using the service's cluster-wide port number for remote ones. Traffic to another host is masqueraded so
+ * that replies come back this way, while local traffic keeps the client's address. A port on a specific address works
+ * like a cluster port, on the host that has that address.
  */
 import { isHostAddress } from '../../crdt/addresses/host-address.ts';
 import type { FixedPort, RoutePort } from '../api.ts';
@@ -12,8 +13,8 @@ import type { OpenPort, RuleInputs } from './rule-inputs.ts';
 import { isIpv4, isPort, type UsableRoute } from './usable-routes.ts';
 
 /**
- * A port that is open on this host alone comes before the same number of a service that every host answers for; of two others the first
- * has it, until the other is gone from this host. Those at one address stand first, since the first rule that fits is obeyed.
+ * Picks the fixed ports to open. A host-only port wins over a cluster port with the same number; otherwise the first
+ * service keeps it. Ports on a specific address are sorted first, because the first matching rule applies.
  */
 export function openPortsOf(routes: readonly UsableRoute[]): readonly OpenPort[] {
   const open = new Map<string, OpenPort>();
@@ -30,28 +31,28 @@ export function openPortsOf(routes: readonly UsableRoute[]): readonly OpenPort[]
   return [...open.values()].toSorted((a, b) => isAnywhere(a) - isAnywhere(b));
 }
 
-/** The only one at which the port is open; null: there are more. */
+/** Returns the only address that a port is open on, or null if it is open on several. */
 export function addressOf({ reach }: FixedPort): string | null {
   if (reach === 'loopback') return '127.0.0.1';
   return isHostAddress(reach) ? reach : null;
 }
 
-/** As 'tcp/8080'; at one address as 'tcp/8080 at 192.168.1.5'. */
+/** Returns a port's key, such as 'tcp/8080', or 'tcp/8080 at 192.168.1.5' for a specific address. */
 export function openKey(fixed: FixedPort, protocol: string): string {
   const address = addressOf(fixed);
   return `${protocol}/${fixed.number}${address === null ? '' : ` at ${address}`}`;
 }
 
-/** [] where nothing is served. */
+/** Returns the targets of a fixed port, or an empty list if there are none. */
 function waysOf(port: RoutePort): readonly Target[] {
   const own = inboundTargetsOf(port);
   const reach = port.fixed?.reach;
   const all = reach === 'cluster' || isHostAddress(reach) ? targetsOf(port) : own;
-  // One that is about to start: the way is opened ahead.
+  // Fall back to local instances that are about to start, so that the route is ready for them.
   return all.length === 0 ? own : all;
 }
 
-/** Reached at 127.0.0.1 too, for which the kernel has to be told that such packets may leave by a bridge. */
+/** Whether the port is also reachable on 127.0.0.1, which requires `route_localnet` on the bridge. */
 export function isOnLoopback({ reach, isPublic }: OpenPort['fixed'], advertise: string): boolean {
   return !isHostAddress(reach) && (reach === 'loopback' || isPublic || isLoopback(advertise));
 }
@@ -89,26 +90,28 @@ interface FixedEntrance {
   readonly targets: readonly Target[];
 }
 
-/** At which addresses of this host the port is open, and where each leads. */
+/** Returns the host addresses that a port is open on, with the targets for each. */
 function entrancesOf(
   { reach, isPublic }: OpenPort['fixed'],
   ways: readonly Target[],
   { advertise, isAdvertiseLocal, isLoopbackLed }: RuleInputs,
 ): FixedEntrance[] {
   const toLocal = { match: '-m addrtype --dst-type LOCAL', targets: ways };
-  // No rule of ours is for IPv6: see `held-ports.ts`. The kernel knows whether this host has the address, which may come and go.
+  // Trellis has no IPv6 rules (see `held-ports.ts`). The address may come and go, so the kernel checks whether it is
+  // local.
   if (isHostAddress(reach))
     return isIpv4(reach) ? [{ ...toLocal, destination: `-d ${reach}/32` }] : [];
   if (!isLoopbackLed && (reach === 'loopback' || isLoopback(advertise))) return [];
   if (reach === 'loopback') {
-    // Not for a container that makes up such packets.
+    // Match only local sources, so that a container cannot forge packets to 127.0.0.1.
     const match = '-m addrtype --src-type LOCAL';
     return [{ destination: '-d 127.0.0.1/32', match, targets: ways }];
   }
   if (isPublic) {
     const own = isLoopbackLed ? ways.filter(({ isLocal }) => isLocal) : [];
     if (own.length === ways.length) return [{ ...toLocal, destination: '' }];
-    // The kernel lets nothing of 127.0.0.1 out to other hosts: see `held-ports.ts`.
+    // The kernel does not route packets from 127.0.0.1 to other hosts, so only local targets apply (see
+    // `held-ports.ts`).
     const loopback = { destination: '-d 127.0.0.0/8', match: '', targets: own };
     return [{ ...toLocal, destination: '! -d 127.0.0.0/8' }, ...(own.length > 0 ? [loopback] : [])];
   }

@@ -1,4 +1,7 @@
-/** The packet filter's part of a reconcile: what leads where now, and what a boot without a daemon brings back. */
+/**
+ * The iptables part of the names plugin's reconcile: the current forwarding rules, and the copy that is restored at
+ * boot without the daemon.
+ */
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { DesiredView, ItemFailure, PluginContext } from '../api.ts';
@@ -40,7 +43,7 @@ export interface Forwarded {
   readonly open: readonly OpenPort[];
 }
 
-/** Bridges of the networks that this host's services share. Null: not known yet. */
+/** Returns the bridges of the networks that this host's services share, or null if they are not known yet. */
 export type ProjectBridges = () => readonly string[] | null;
 
 const nothing: Forwarded = { changes: [], failures: [], open: [] };
@@ -73,14 +76,14 @@ export class Forwarding {
     });
   }
 
-  /** Rejects when the old rules may still be in force. */
+  /** Applies the forwarding rules. If it rejects, the old rules may still be active. */
   async keep(view: DesiredView, found: Found, signal: AbortSignal): Promise<Forwarded> {
     const { interfaces, taken } = found;
     const isAdvertiseLocal = hasAddress(interfaces, view.advertise);
     const routes = isAdvertiseLocal ? found.routes : reachedHere(found.routes, view);
     const own = bridgeNameOf(this.#context.self);
     const near = bridgesOf(interfaces, localAddresses(routes), own);
-    // A host without services needs no iptables.
+    // A host without services does not need iptables.
     if (routes.length === 0 && near.length === 0 && this.#state.now.rules === null) return nothing;
     const tables = await readTables(this.#program, signal);
     const bridges = near.map((one) => ({ ...one, isLetOut: isLetOut(one.name, tables) }));
@@ -123,7 +126,7 @@ export class Forwarding {
       { last, tables },
       signal,
     );
-    // After the rules, which keep containers from what listens on 127.0.0.1 alone.
+    // Enable this only after the rules that keep containers away from loopback-only listeners are in place.
     for (const name of loopbackBridges(inputs)) await letLoopbackIn(name);
     await this.#fixed.hold(looked.open, view.advertise);
     const hadEngineRules = this.#state.now.hasEngineRules;
@@ -148,7 +151,7 @@ export class Forwarding {
     this.#fixed.release();
   }
 
-  /** Throws PluginError. */
+  /** Removes the rules and the boot files. Throws a PluginError on failure. */
   async purge(signal: AbortSignal): Promise<void> {
     this.stop();
     for (const name of [restoreScriptName, restoreRulesName, restoreRoutesName])
@@ -161,12 +164,15 @@ export class Forwarding {
     return bridgesWithoutRules(this.#projectBridges(), { rules, chain });
   }
 
-  /** Before the rules themselves: a power cut in between must not bring older ones back. */
+  /**
+   * Saves the boot copy. This runs before the rules are applied, so that a power failure in between cannot bring back
+   * older rules.
+   */
   async #keepRestore(inputs: RuleInputs): Promise<void> {
     const keys = new Set(inputs.open.map(({ key }) => key));
     const routes = inputs.routes.map(ownFirst);
     const open = openPortsOf(routes).filter(({ key }) => keys.has(key));
-    // The engine starts anew and makes its own rules.
+    // After a boot, the engine creates its own rules again.
     const bridges = inputs.bridges.map((bridge) => ({ ...bridge, isLetOut: true }));
     const nameServers = { ...inputs.nameServers, former: [] };
     const atBoot = { ...inputs, routes, open, bridges, nameServers, projectBridges: [] };
@@ -193,21 +199,26 @@ export function localAddresses(routes: readonly UsableRoute[]): string[] {
   return [...new Set(routes.flatMap(({ port }) => [...port.local, ...inboundOf(port)]))];
 }
 
-/** A host that boots without a daemon may be alone: what it runs itself, or is about to, is all that is sure to be there. */
+/**
+ * Prefers local instances for the boot rules. A host that boots without its daemon may be isolated, so only its own
+ * instances are sure to be reachable.
+ */
 function ownFirst(route: UsableRoute): UsableRoute {
   const own = inboundOf(route.port);
   if (own.length === 0) return route;
   return { ...route, port: { ...route.port, local: own, remote: [] } };
 }
 
-/** By anybody's rule but ours: the engine's, unless somebody flushed them. */
+/**
+ * Whether a non-Trellis rule lets traffic out of the bridge. Normally the engine's rule does, unless it was flushed.
+ */
 function isLetOut(bridge: string, { filter }: Tables): boolean {
   return filter.rules.some(
     (rule) => !rule.startsWith('-A TRELLIS-') && rule.includes(` -i ${bridge} `),
   );
 }
 
-/** Where a port leads that the engine publishes; `key` as `openKey` writes it. */
+/** Returns the address that the engine forwards a published port to. `key` comes from `openKey`. */
 function engineTarget(key: string, { nat }: Tables): string | null {
   const [protocol, port] = key.split(/[/ ]/);
   const rule = nat.rules.find(
@@ -219,7 +230,7 @@ function engineTarget(key: string, { nat }: Tables): string | null {
   return /--to-destination ([\d.]+)/.exec(rule ?? '')?.[1] ?? null;
 }
 
-/** Bridges over which a port of 127.0.0.1 leads to a container. */
+/** Returns the bridges over which a port on 127.0.0.1 is forwarded to a container. */
 function loopbackBridges(inputs: RuleInputs): readonly string[] {
   const { open, bridges, advertise, isLoopbackLed } = inputs;
   const isNeeded =

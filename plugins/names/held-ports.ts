@@ -1,9 +1,9 @@
 /**
- * Keeps other programs from opening a port that rules lead away: whoever tries hears that it is in use, as people know it from
- * ports that an engine publishes, and does not wait for connections that never come.
+ * Reserves forwarded ports by listening on them. Another program that tries to bind one gets "address in use", as with
+ * Docker's published ports, instead of waiting for connections that never arrive.
  *
- * What still comes to these sockets has been sent to an address of IPv6, or to 127.0.0.1 of a host where the service does not run:
- * rules can lead neither on, so it is passed on here, for as long as this daemon runs.
+ * Connections only reach these sockets over IPv6, or through 127.0.0.1 on a host where the service does not run. The
+ * rules can forward neither, so the daemon proxies them while it runs.
  */
 import { createSocket } from 'node:dgram';
 import { connect, createServer, type Socket } from 'node:net';
@@ -12,13 +12,13 @@ import type { Target } from './balance.ts';
 export interface PortPlace {
   readonly protocol: 'tcp' | 'udp';
   readonly port: number;
-  /** Of this host; '0.0.0.0': all. */
+  /** An address of this host, or '0.0.0.0' for all of them. */
   readonly address: string;
-  /** Held at this address or not at all, and beside others of the same number. Absent: no. */
+  /** Set if the port is reserved only on this address, alongside other addresses with the same port number. */
   readonly isAlone?: true;
-  /** Another service has ::1. Absent: no. */
+  /** Set if another service uses this port on ::1. */
   readonly isWithoutIpv6?: true;
-  /** Another service has it at some other address of IPv6, so that only ::1 is left. Absent: no. */
+  /** Set if another service uses this port on a different IPv6 address, so that only ::1 is available. */
   readonly isIpv6Shared?: true;
 }
 
@@ -28,8 +28,8 @@ export interface PlaceToHold {
 }
 
 /**
- * Leaves out sockets that would be in each other's way: a port that is held at all addresses is held at each of them. Only ::1, to which
- * no rule leads, is held besides, for the service that has the port on loopback.
+ * Drops reservations that would conflict, since a port reserved on all addresses covers each of them. ::1, which no
+ * rule forwards, is still reserved for the service that has the port on loopback.
  */
 export function besideEachOther(all: readonly PlaceToHold[]): readonly PlaceToHold[] {
   const placesOf = ({ protocol, port }: PortPlace): readonly PortPlace[] =>
@@ -54,7 +54,7 @@ function isEverywhere({ address }: PortPlace): boolean {
   return address === '0.0.0.0';
 }
 
-/** Where a port is held besides; null: at no address of IPv6. */
+/** Returns the IPv6 address on which a port is also reserved, or null if there is none. */
 function ipv6Of(place: PortPlace): '::' | '::1' | null {
   if (place.protocol !== 'tcp' || place.isWithoutIpv6 === true) return null;
   if (isEverywhere(place)) return place.isIpv6Shared === true ? '::1' : '::';
@@ -69,11 +69,11 @@ interface Held {
   ways: readonly Target[];
 }
 
-/** Passed on at one time, of all ports; further ones are ended at once. */
+/** The maximum number of proxied connections across all ports. Further connections are reset. */
 const passedOnMax = 256;
 
 export class HeldPorts {
-  /** By protocol and port: at whatever address a port is held, it is in nobody else's way. Those of one address by that, too. */
+  /** The reserved ports by protocol and port number, and also by address for those on a specific address. */
   readonly #held = new Map<string, Held>();
   #passedOn = 0;
 
@@ -84,7 +84,7 @@ export class HeldPorts {
     return !place.address.includes(':') || ipv6Of(all) === '::';
   }
 
-  /** Whether no other program has it. Own sockets at single addresses are out of the way for that moment. */
+  /** Whether no other program uses the port. Trellis's own single-address sockets are closed briefly for the test. */
   async isFree(place: PortPlace): Promise<boolean> {
     if (this.has(place)) return true;
     const own = [...this.#held.values()].filter(
@@ -99,7 +99,10 @@ export class HeldPorts {
     return isOpen;
   }
 
-  /** Resolves to false when another program has it. What is held at another address is let go of first: see `keepOnly`. */
+  /**
+   * Reserves a port, and resolves to false if another program uses it. Release a reservation on another address first
+   * with `keepOnly`.
+   */
   async hold(place: PortPlace, ways: readonly Target[]): Promise<boolean> {
     const key = keyOf(place);
     const known = this.#held.get(key);
@@ -113,7 +116,7 @@ export class HeldPorts {
     const others = address === null ? [] : [{ ...place, address }];
     for (const one of [place, ...others]) {
       const first = await open(one, pass);
-      // Another program may have the port at a single address of IPv6, which leaves loopback free.
+      // Another program may use the port on one IPv6 address, which still leaves loopback free.
       const isCrowded = first === 'EADDRINUSE' && one !== place && one.address === '::';
       const opened = isCrowded ? await open({ ...one, address: '::1' }, pass) : first;
       if (typeof opened === 'function') held.sockets.push(opened);
@@ -123,7 +126,7 @@ export class HeldPorts {
     return true;
   }
 
-  /** Lets go of all but these. */
+  /** Releases all reservations except these. */
   keepOnly(places: readonly PortPlace[]): void {
     const wanted = new Map(places.map((place) => [keyOf(place), place]));
     for (const held of this.#held.values()) {
@@ -139,7 +142,7 @@ export class HeldPorts {
   }
 
   #pass(client: Socket, [way]: readonly Target[]): void {
-    // The other socket ends with this one, and tells of it.
+    // Destroying the client also closes the upstream socket.
     client.on('error', () => client.destroy());
     if (way === undefined || this.#passedOn >= passedOnMax) {
       client.resetAndDestroy();
@@ -158,7 +161,7 @@ export class HeldPorts {
   }
 }
 
-/** Whether nobody else listens there. */
+/** Whether no other process listens on this port and address. */
 export async function isFree(place: PortPlace): Promise<boolean> {
   const opened = await open(place, (client) => client.resetAndDestroy());
   if (typeof opened === 'string') return opened !== 'EADDRINUSE';
@@ -166,10 +169,10 @@ export async function isFree(place: PortPlace): Promise<boolean> {
   return true;
 }
 
-/** The function that closes it, or the code of what is in the way. */
+/** Opens a socket. Returns a function that closes it, or the error code on failure. */
 async function open(place: PortPlace, onClient: (client: Socket) => void): Promise<Close | string> {
   const opened = await (place.protocol === 'tcp' ? openTcp(place, onClient) : openUdp(place));
-  // Behind a one-to-one translation the advertised address is none of this host's: what arrives has any of them.
+  // Behind 1:1 NAT the advertised address is not a local one, and traffic may arrive on any address.
   const isElsewhere =
     opened === 'EADDRNOTAVAIL' && !place.address.startsWith('::') && place.isAlone !== true;
   return isElsewhere ? await open({ ...place, address: '0.0.0.0' }, onClient) : opened;
@@ -186,7 +189,7 @@ function openTcp(
     );
     server.unref();
     server.on('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
-    // Connections that are passed on go on when it closes.
+    // Closing the listener does not interrupt proxied connections.
     server.listen({ port, host: address, exclusive: true, ipv6Only: address === '::' }, () =>
       resolve(() => void server.close()),
     );

@@ -1,4 +1,4 @@
-/** Reads this host's interfaces and sockets for the names plugin, and makes the few changes there that it needs. */
+/** Reads this host's interfaces and sockets for the names plugin, and makes the few network changes that it needs. */
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { mustRunTool, runTool } from '../shared/tools.ts';
 import { isIpv4 } from './usable-routes.ts';
@@ -8,7 +8,7 @@ export interface Interface {
   readonly addresses: readonly { readonly address: string; readonly prefixLength: number }[];
 }
 
-/** IPv4 only. Throws PluginError. */
+/** Lists the interfaces with their IPv4 addresses. Throws a PluginError on failure. */
 export async function readInterfaces(signal?: AbortSignal): Promise<Interface[]> {
   const raw = JSON.parse(
     await mustRunTool('ip', ['-j', '-4', 'addr', 'show'], signal && { signal }),
@@ -16,7 +16,7 @@ export async function readInterfaces(signal?: AbortSignal): Promise<Interface[]>
     ifname?: string;
     addr_info?: { local?: string; prefixlen?: number }[];
   }[];
-  // iproute2 prints an empty object for every interface that the filter leaves out.
+  // iproute2 prints an empty object for every interface that the filter excludes.
   return raw
     .filter((link) => link.ifname !== undefined)
     .map((link) => ({
@@ -32,7 +32,9 @@ export function hasAddress(interfaces: readonly Interface[], address: string): b
   return interfaces.some((link) => link.addresses.some((own) => own.address === address));
 }
 
-/** Scope host: never chosen as source for others, never announced. */
+/**
+ * Adds the virtual address to lo with host scope, so that it is never announced or used as the source for other hosts.
+ */
 export async function addVirtualAddress(address: string, signal?: AbortSignal): Promise<void> {
   await mustRunTool(
     'ip',
@@ -46,8 +48,8 @@ export async function removeVirtualAddress(address: string, signal?: AbortSignal
 }
 
 /**
- * The bridges of local containers, with their subnets: interfaces that hold one of the addresses in their subnet, and the one of
- * the name `own`, whose containers may have no ports at all.
+ * Returns the bridges of local containers with their subnets: interfaces whose subnet contains one of `addresses`, and
+ * the bridge named `own`, whose containers may have no ports.
  */
 export function bridgesOf(
   interfaces: readonly Interface[],
@@ -55,7 +57,7 @@ export function bridgesOf(
   own = '',
 ): { name: string; subnet: string }[] {
   const found: { name: string; subnet: string }[] = [];
-  // A program in the network of this host has an address of this host.
+  // Skip this host's own addresses, which containers on the host network use.
   const others = addresses.filter((address) => !hasAddress(interfaces, address));
   for (const link of interfaces) {
     for (const { address, prefixLength } of link.addresses) {
@@ -70,7 +72,7 @@ export function bridgesOf(
   return found;
 }
 
-/** `subnet` as '172.30.1.0/24'. */
+/** Whether a subnet such as '172.30.1.0/24' contains an address. */
 export function contains(subnet: string, address: string): boolean {
   return subnetOf(address, Number(subnet.split('/')[1])) === subnet;
 }
@@ -83,11 +85,11 @@ export function subnetOf(address: string, prefixLength: number): string {
 }
 
 /**
- * Lets a container reach itself by its service's name: its frame has to leave by the bridge port it came in by. New
- * ports start without, so this is looked at each time. Returns the ports that were changed. Throws PluginError.
+ * Enables hairpin mode on bridge ports, so that a container can reach itself through its service name. New ports start
+ * without it, so this runs on every reconcile. Returns the changed ports, or throws a PluginError.
  *
- * The kernel's own files cost nothing, a program for each port much while many containers start. Where they cannot be written,
- * as in a container, the program can.
+ * It writes to sysfs, because running a command per port is expensive while many containers start. If sysfs is
+ * read-only, as in a container, it uses the `bridge` command.
  */
 export async function setHairpin(
   bridges: readonly string[],
@@ -113,12 +115,12 @@ async function turnOn(file: string, port: string, signal?: AbortSignal): Promise
     return true;
   } catch {
     const words = ['link', 'set', 'dev', port, 'hairpin', 'on'];
-    // A container that ended meanwhile took its port along.
+    // This fails if the container has stopped in the meantime and its port is gone.
     return (await runTool('bridge', words, signal && { signal })).code === 0;
   }
 }
 
-/** 'tcp/20001' for everything that other programs listen on at `advertise` or at all addresses. */
+/** Returns the ports, such as 'tcp/20001', that other programs listen on at `advertise` or on all addresses. */
 export async function listeners(advertise: string): Promise<Set<string>> {
   const found = new Set<string>();
   for (const protocol of ['tcp', 'udp'] as const) {
@@ -130,7 +132,7 @@ export async function listeners(advertise: string): Promise<Set<string>> {
   return found;
 }
 
-/** Containers end, and bridges go, while they are looked at. */
+/** Returns a fallback on ENOENT, because containers and bridges may disappear during the scan. */
 function whereGone<T>(otherwise: T): (error: NodeJS.ErrnoException) => T {
   return (error) => {
     if (error.code === 'ENOENT') return otherwise;
@@ -138,13 +140,13 @@ function whereGone<T>(otherwise: T): (error: NodeJS.ErrnoException) => T {
   };
 }
 
-/** A kernel without IPv6 has no such file. */
+/** Returns an empty table on ENOENT, because the file does not exist on a kernel without IPv6. */
 function noFamily(error: NodeJS.ErrnoException): string {
   if (error.code === 'ENOENT') return '';
   throw error;
 }
 
-/** Ports in a /proc/net/{tcp,udp}{,6} table. Pure. */
+/** Parses the listening ports from a /proc/net/{tcp,udp}{,6} table. */
 export function parseSockets(text: string, protocol: 'tcp' | 'udp', advertise: string): number[] {
   const wanted = new Set([
     '00000000',
@@ -152,7 +154,7 @@ export function parseSockets(text: string, protocol: 'tcp' | 'udp', advertise: s
     hexOf(advertise),
     `0000000000000000FFFF0000${hexOf(advertise)}`,
   ]);
-  // Listening (tcp); not connected to anybody (udp).
+  // The state is LISTEN for TCP, and unconnected for UDP.
   const state = protocol === 'tcp' ? '0A' : '07';
   const ports: number[] = [];
   for (const line of text.split('\n').slice(1)) {
@@ -163,7 +165,7 @@ export function parseSockets(text: string, protocol: 'tcp' | 'udp', advertise: s
   return ports;
 }
 
-/** As the kernel prints it on a little-endian machine: bytes in reverse. */
+/** Formats an address as the kernel prints it on a little-endian machine, with the bytes reversed. */
 function hexOf(address: string): string {
   if (!isIpv4(address)) return '';
   const parts = address
@@ -172,12 +174,12 @@ function hexOf(address: string): string {
   return parts.toReversed().join('');
 }
 
-/** At most so many are asked for one by one; beyond it all UDP flows to the address are forgotten. */
+/** With more changed ports than this, all UDP flows to the address are deleted at once. */
 const flushedPortsMax = 64;
 
 /**
- * Forgets the flows of UDP ports whose targets changed: datagrams of a known flow never meet the new rules. Returns false when
- * conntrack is missing.
+ * Deletes the tracked flows of UDP ports whose targets changed, because datagrams of a known flow bypass the new rules.
+ * Returns false if conntrack is not installed.
  */
 export async function flushUdp(
   addresses: readonly string[],
@@ -189,7 +191,7 @@ export async function flushUdp(
     ports.length > flushedPortsMax ? [[]] : ports.map((port) => ['--orig-port-dst', String(port)]);
   for (const address of addresses) {
     for (const choice of choices) {
-      // Exit code 1: there was no such flow.
+      // Ignore exit code 1, which means that there was no such flow.
       const result = await runTool(
         'conntrack',
         ['-D', '-p', 'udp', '--orig-dst', address, ...choice],

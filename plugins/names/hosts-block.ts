@@ -1,16 +1,17 @@
 /**
- * Service names in /etc/hosts: one marked block per daemon, every other line untouched byte for byte. Pure.
+ * Maintains service names in /etc/hosts, in one marked block per daemon. All other lines are preserved byte for byte.
+ * No side effects.
  *
- * When the file does not end with a line break, the block has to bring one; its first line says so, and taking the
- * block out takes the break out too.
+ * If the file does not end with a line break, the block adds one and notes that in its first line, so that removing the
+ * block also removes the break.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { DesiredView } from '../api.ts';
 
-/** More names are left out: a longer file would slow every lookup on the host. */
+/** The maximum number of names. A longer file would slow down every lookup on the host. */
 export const namesMax = 5_000;
 
-/** The block with its markers and line breaks; '' when there are no names. */
+/** Renders the block with its markers, or '' if there are no names. */
 export function renderHostsBlock(
   view: Pick<DesiredView, 'hostId' | 'virtualAddress' | 'routes' | 'siteNames'>,
 ): string {
@@ -27,7 +28,7 @@ export function renderHostsBlock(
   return [beginOf(view.hostId), ...lines, endOf(view.hostId), ''].join('\n');
 }
 
-/** `text` with the host's block replaced, added (at the end) or, for '', removed. */
+/** Replaces this host's block in `text`, appends it if it is missing, or removes it if `block` is ''. */
 export function replaceHostsBlock(text: string, hostId: HostId, block: string): string {
   const found = findBlock(text, hostId);
   if (found === null) {
@@ -57,7 +58,7 @@ function findBlock(
   const firstLine = text.slice(start, lineEnd(text, start)).trimEnd();
   const hasBreak = firstLine === begin + breakMark;
   let end = lineEnd(text, start);
-  // Only lines that we could have written belong to the block: a lost end marker must not swallow others' lines.
+  // Only take lines that Trellis could have written, so that a lost end marker does not swallow other lines.
   while (end < text.length) {
     const next = lineEnd(text, end);
     const line = text.slice(end, next).trimEnd();
@@ -69,7 +70,7 @@ function findBlock(
   return { before: text.slice(0, start), after: text.slice(end), hasBreak };
 }
 
-/** Tells such a line from those of others, should the end of the block be lost. */
+/** Marks a site's line as written by Trellis, in case the block's end marker is lost. */
 const siteMark = ' # site of trellis';
 const breakMark = ' (with the line break before)';
 
@@ -83,7 +84,7 @@ function isOurLine(line: string): boolean {
   return rest.length === 0 && address.startsWith('169.254.') && name.endsWith('.internal');
 }
 
-/** Index after the line that begins at `start`, with its break. */
+/** Returns the index just after the line that begins at `start`, including its line break. */
 function lineEnd(text: string, start: number): number {
   const at = text.indexOf('\n', start);
   return at < 0 ? text.length : at + 1;
