@@ -86,7 +86,7 @@ export function liveInterfaces(
 export async function withinMs<T>(limitMs: number, promise: Promise<T>, what: string): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const limit = new Promise<never>((_, reject) => {
-    const end = (): void => reject(new Error(`${what}: no answer within ${limitMs} ms`));
+    const end = (): void => reject(new Error(`${what}: timed out after ${limitMs} ms`));
     timer = setTimeout(() => (timer = setTimeout(end, limitMs / 2)), limitMs / 2);
   });
   try {

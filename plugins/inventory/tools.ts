@@ -143,7 +143,7 @@ export function askEngine(endpoint: string): Promise<InventoryFact['engine']> {
 function parseEngine(endpoint: string, text: string): InventoryFact['engine'] {
   try {
     const { Version, ApiVersion } = JSON.parse(text) as { Version?: unknown; ApiVersion?: unknown };
-    if (typeof Version !== 'string') throw new Error('no version in the answer');
+    if (typeof Version !== 'string') throw new Error('the response contains no version');
     return {
       state: 'ok',
       endpoint,

@@ -78,7 +78,7 @@ function describePort(route: UsableRoute, name: string, taken: ReadonlySet<strin
       share: 1 / targets.length,
       why: isLocal
         ? 'instance on this host'
-        : `instances on the host at ${address}, which balances between its own`,
+        : `instances on the host at ${address}, which balances across them`,
     })),
     inbound,
     why: whyOf(itemOf(route), targets.length, inbound),
@@ -86,8 +86,8 @@ function describePort(route: UsableRoute, name: string, taken: ReadonlySet<strin
 }
 
 function whyOf(item: string, targets: number, inbound: PortReport['inbound']): string {
-  if (targets === 0) return `no instance of ${item} is live: connections are refused`;
+  if (targets === 0) return `${item} has no live instances, so connections are refused`;
   if (inbound === 'taken')
-    return 'another program on this host listens on the number: others are not served from here';
+    return 'another program on this host listens on this port, so other hosts cannot reach the service here';
   return `${targets} live ${targets === 1 ? 'target' : 'targets'}`;
 }

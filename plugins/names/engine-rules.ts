@@ -33,8 +33,8 @@ export async function hasOwnTables(signal?: AbortSignal): Promise<boolean> {
 
 export const engineFlushed: ItemFailure = (() => {
   const reason =
-    'somebody removed the rules of the container engine: ports that it publishes itself, and containers of other programs, are cut off';
-  const todo = 'restart it: `systemctl restart docker`';
+    "the container engine's iptables rules were removed: ports that it publishes and containers not managed by Trellis are unreachable";
+  const todo = 'restart it with `systemctl restart docker`';
   return {
     item: 'engine-rules',
     code: 'CONFLICT',

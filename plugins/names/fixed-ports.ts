@@ -153,15 +153,15 @@ function taken(
 ): ItemFailure {
   const item = itemOf(route);
   if (!isServed && ways.some(({ isLocal }) => isLocal)) {
-    const message = `port ${key} is in use by ${owner}: ${item} is not reached there`;
+    const message = `port ${key} is in use by ${owner}: ${item} is not reachable on it`;
     const details = { port: fixed.number, host, owner };
     return { item, code: 'PORT_TAKEN', message, details, isTransient: false };
   }
   // The service runs elsewhere or is still reachable, so this is reported as a host problem.
   const reason = isServed
-    ? `port ${key} leads to ${item}; ${owner} listens there too, and nobody reaches it`
-    : `port ${key} is in use by ${owner}: ${item} is reached at other hosts, not at this one`;
-  const todo = `end that program, or choose another port for one of them`;
+    ? `port ${key} is forwarded to ${item}, so ${owner}, which also listens on it, is unreachable`
+    : `port ${key} is in use by ${owner}: ${item} is reachable on other hosts but not on this one`;
+  const todo = 'stop that program, or move one of them to a different port';
   const message = `${reason}; ${todo}`;
   return { item, code: 'CONFLICT', message, details: { reason, todo }, isTransient: false };
 }

@@ -140,7 +140,7 @@ export class Forwarding {
     });
     this.#watch.start();
     return {
-      changes: hasChanged ? [`rules for ${routes.length} ports replaced`] : [],
+      changes: hasChanged ? [`updated forwarding rules for ${routes.length} ports`] : [],
       failures: [...looked.failures, ...(isEngineFlushed ? [engineFlushed] : [])],
       open: looked.open,
     };
