@@ -1,24 +1,24 @@
 /**
- * Brings the kernel's tables to a RuleSet: reads what is there, changes only when it differs, one transaction per table.
+ * Applies a RuleSet to the kernel's iptables. It changes rules only if they differ, with one transaction per table.
  *
- * What iptables-save prints for a rule differs between versions and between the nft and legacy back ends. So after each
- * change what it prints for our chains is remembered; later the same desired rules with the same print mean "nothing to
- * do", and any tampering, flush or reboot shows as a difference.
+ * The output of iptables-save for a rule varies between versions and between the nft and legacy backends. So after each
+ * change, the output for the Trellis chains is remembered. The same desired rules with the same output mean that
+ * nothing needs to change, and any tampering, flush or reboot shows as a difference.
  */
 import { createHash } from 'node:crypto';
 import { PluginError } from '../api.ts';
 import { restoreText, type Chains, type Jump, type RuleSet } from './rules.ts';
 import { mustRunTool } from '../shared/tools.ts';
 
-/** Remembered over daemon restarts. */
+/** Fingerprints of the applied rules, which persist across daemon restarts. */
 export interface AppliedRules {
-  /** Hash of the desired rules. */
+  /** A hash of the desired rules. */
   readonly desired: string;
-  /** Hash of what iptables-save printed for our chains afterwards. */
+  /** A hash of the iptables-save output for the Trellis chains after they were applied. */
   readonly printed: string;
 }
 
-/** Seconds to wait for another program that holds the tables' lock. */
+/** How many seconds to wait for another program that holds the iptables lock. */
 const lockWaitSeconds = '5';
 
 export interface ApplyResult {
@@ -27,8 +27,8 @@ export interface ApplyResult {
 }
 
 /**
- * `program` is 'iptables', or 'iptables-nft' or 'iptables-legacy' where one must be chosen; `tables`: as they are now. Throws
- * PluginError.
+ * Applies the rules if they differ from the current `tables`. `program` is 'iptables', 'iptables-nft' or
+ * 'iptables-legacy'. Throws a PluginError on failure.
  */
 export async function applyRules(
   program: string,
@@ -55,8 +55,8 @@ export async function applyRules(
 }
 
 /**
- * An engine that makes or removes a network, or starts, edits the same chains: a rule that is to go by what was read a moment ago may be
- * gone. Then nothing was written, and it is read and written once more before it counts as a failure.
+ * Runs an edit, and retries it once with freshly read tables. The engine edits the same chains when it starts or
+ * changes a network, so a rule to delete may already be gone, in which case nothing was written.
  */
 async function editTables<T>(
   program: string,
@@ -72,7 +72,7 @@ async function editTables<T>(
   }
 }
 
-/** Removes our jumps and chains and nothing else. Returns whether there was anything. Throws PluginError. */
+/** Removes only the Trellis jumps and chains, and returns whether there were any. Throws a PluginError on failure. */
 export async function purgeRules(
   program: string,
   chains: Chains,
@@ -97,7 +97,7 @@ async function purgeFrom(
   const parts = (['filter', 'nat'] as const).map((name) => {
     const table = tables[name];
     const ours = ownChains(chains, table);
-    // Rules inside our own chains go with the chains.
+    // Rules inside the Trellis chains are removed with the chains.
     const jumps = table.rules.filter(
       (rule) =>
         ours.some((chain) => rule.endsWith(` -j ${chain}`)) &&
@@ -118,7 +118,7 @@ async function purgeFrom(
 
 export interface Table {
   readonly chains: ReadonlySet<string>;
-  /** '-A CHAIN …', in order. */
+  /** The table's rules in order, each as '-A CHAIN …'. */
   readonly rules: readonly string[];
 }
 
@@ -127,12 +127,12 @@ export interface Tables {
   readonly filter: Table;
 }
 
-/** Of all tables at once: to start a program keeps a large process from everything else for a while. */
+/** Reads all tables with one command, because spawning a process blocks a large daemon for a while. */
 export async function readTables(program: string, signal?: AbortSignal): Promise<Tables> {
   return parseTables(await mustRunTool(`${program}-save`, [], signal && { signal }));
 }
 
-/** Reads the output of `iptables-save`; a table that is not in it has no rules. */
+/** Parses the output of `iptables-save`. A table that is missing from it has no rules. */
 export function parseTables(text: string): Tables {
   const parts = new Map(
     text.split(/^\*/m).map((part) => [part.slice(0, part.indexOf('\n')).trim(), part]),
@@ -151,9 +151,10 @@ export function parseTable(text: string): Table {
 }
 
 /**
- * Adds missing jumps, takes doubled ones out, and sees to the order in FORWARD: first what the operator wrote into DOCKER-USER, which
- * may close a port, then ours, then the walls between networks. An engine (20.10 at a start with live-restore) sometimes puts its
- * walls first, and then its jump into DOCKER-USER is put where the engine says that it is. Pure.
+ * Computes the edits that add missing jumps, remove duplicates and fix the order in FORWARD: first DOCKER-USER, where
+ * an administrator may block a port, then the Trellis chain, then Docker's network isolation. Docker 20.10 with
+ * live-restore sometimes puts its isolation rules first; its jump to DOCKER-USER is then moved back to the documented
+ * position.
  */
 export function jumpEdits(
   jumps: readonly Jump[],
@@ -170,7 +171,8 @@ export function jumpEdits(
       edits[table].push(...forwardEdits(rules, to));
       continue;
     }
-    // In the engine's chain: behind what the operator put there, ahead of the final return. Elsewhere: first.
+    // In DOCKER-USER, insert after the administrator's rules and before the final RETURN. In other chains, insert
+    // first.
     const isEndedByReturn = rules.at(-1) === `-A ${from} -j RETURN`;
     const place = isEngineChain ? rules.length + (isEndedByReturn ? 0 : 1) : 1;
     if (count === 0) edits[table].push(`-I ${from} ${place} -j ${to}`);
@@ -189,7 +191,7 @@ function forwardEdits(rules: readonly string[], to: string): string[] {
     return [...removal, `-I FORWARD 1 -j ${to}`];
   }
   const first = isWalled(user) ? ['-D FORWARD -j DOCKER-USER', '-I FORWARD 1 -j DOCKER-USER'] : [];
-  // DOCKER-USER has our jump too: behind it any place will do.
+  // DOCKER-USER also jumps to the Trellis chain, so any position after it works.
   if (ours > user || (ours >= 0 && first.length > 0)) return first;
   const before = ours >= 0 && ours < user ? 1 : 0;
   const place = first.length > 0 ? 2 : user + 2 - before;
@@ -203,7 +205,7 @@ async function restore(program: string, text: string, signal?: AbortSignal): Pro
   });
 }
 
-/** Both programs in one go, for the same reason. */
+/** Runs iptables-restore and iptables-save in one shell, because spawning processes is expensive. */
 async function restoreAndRead(
   program: string,
   text: string,
@@ -223,7 +225,7 @@ function printOf(chains: Chains, { nat, filter }: Tables): string {
   return hashOf(mine(nat), mine(filter));
 }
 
-/** By their names, which end like those of this host's other chains. */
+/** Finds this host's Trellis chains by their name suffix. */
 function ownChains(chains: Chains, table: Table): string[] {
   const end = chains.nat.slice(chains.nat.lastIndexOf('-'));
   return [...table.chains].filter((chain) => chain.startsWith('TRELLIS-') && chain.endsWith(end));

@@ -1,9 +1,12 @@
-/** Where this host's rules lead the visitors of sites, for its fact: a balancer then gives up the connections that it keeps to others. Pure. */
+/**
+ * Fingerprints the containers that this host forwards site traffic to, for its status fact. When a fingerprint changes,
+ * load balancers drop their idle connections to the old containers. No side effects.
+ */
 import { hash32 } from '../../crdt/hash32.ts';
 import type { DesiredView } from '../api.ts';
 import { inboundOf } from './balance.ts';
 
-/** Read by `crdt/facts/leads-fact.ts`. */
+/** Builds the field that `crdt/facts/leads-fact.ts` reads. */
 export function leadsOf({ routes, balanced = [] }: Pick<DesiredView, 'routes' | 'balanced'>): {
   readonly leads?: Readonly<Record<string, string>>;
 } {

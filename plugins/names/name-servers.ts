@@ -1,30 +1,31 @@
 /**
- * An engine tells a container when it starts which name servers the host asks, and never again. When the host asks others by now
- * (another network, another router), what containers send to the former ones is led to the present ones.
+ * Tracks changes of the host's DNS servers. The engine only passes them to a container when it starts. If the host
+ * later uses different ones, for example on a new network, containers' queries to the old servers are redirected to the
+ * current ones.
  */
 import { readFile } from 'node:fs/promises';
 import { bootIdPath } from '../../crdt/facts/boot-id.ts';
 import { isIpv4 } from './usable-routes.ts';
 
 export interface NameServers {
-  /** Former ones belong to one boot: containers that start afterwards are told anew. */
+  /** The boot that the previous servers belong to. After a reboot, containers start with the current servers. */
   readonly bootId: string;
   readonly now: readonly string[];
-  /** Newest first. */
+  /** The previous DNS servers, newest first. */
   readonly former: readonly string[];
 }
 
 const formerMax = 8;
-/** Name servers that an engine takes when the host names none that a container could reach. */
+/** The DNS servers that Docker uses if the host has none that a container can reach. */
 const engineDefaults = ['8.8.8.8', '8.8.4.4'];
 
-/** Name servers that the host asks now, `before` being those remembered. The same object when nothing changed. */
+/** Reads the host's current DNS servers and updates `before`. Returns the same object if nothing changed. */
 export async function lookAtNameServers(before: NameServers | null): Promise<NameServers> {
   const bootId = (await textOf(bootIdPath(process.env))).trim();
   return nextNameServers(before, { bootId, now: await readNameServers() });
 }
 
-/** Pure. */
+/** Computes the new state from the previous state and the current servers. */
 export function nextNameServers(
   before: NameServers | null,
   { bootId, now }: Pick<NameServers, 'bootId' | 'now'>,
@@ -38,7 +39,7 @@ export function nextNameServers(
   return { bootId, now, former };
 }
 
-/** IPv4, without those that only this host reaches; as engines look for them. */
+/** Reads the host's IPv4 DNS servers the way Docker does, without loopback addresses. */
 async function readNameServers(): Promise<readonly string[]> {
   const own = serversIn(await textOf('/etc/resolv.conf'));
   const isStub = own.length > 0 && own.every(isLoopback);
@@ -57,7 +58,7 @@ function isLoopback(address: string): boolean {
   return address.startsWith('127.');
 }
 
-/** A host without name servers has no such file. */
+/** Reads a file, or returns '' if it does not exist, as on a host without DNS servers. */
 async function textOf(path: string): Promise<string> {
   return await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return '';

@@ -1,8 +1,10 @@
 /**
- * Makes service names and numbers work on this host, also while the daemon is dead: a virtual address on lo, packet
- * filter rules in our own chains, a block in /etc/hosts, and a script that brings it all back at boot. See ADR 5.
+ * The names plugin, which makes service names and port numbers work on this host, even while the daemon is down. It
+ * manages a virtual address on lo, iptables chains, a block in /etc/hosts, and a script that restores them at boot. See
+ * ADR 5.
  *
- * The steps do not wait for each other: a host without iptables still gets its names, one without room in /etc its rules.
+ * The steps are independent: a host without iptables still gets its names, and one with a full /etc still gets its
+ * rules.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import { isServiceNumber } from '../../crdt/addresses/numbers.ts';
@@ -43,17 +45,17 @@ import { waysOf, type Way } from './ways.ts';
 import { reasonOf } from '../shared/reason.ts';
 
 export interface NamesConfig {
-  /** 'iptables', or 'iptables-nft' or 'iptables-legacy' where the engine's choice must be matched. */
+  /** The iptables command. Use 'iptables-nft' or 'iptables-legacy' if it must match the engine's backend. */
   readonly iptables: string;
-  /** Null: no names on the host itself, only in containers. */
+  /** The host's hosts file, or null to resolve service names only inside containers. */
   readonly hostsFile: string | null;
 }
 
 export interface RunningNames extends RunningPlugin {
-  /** Null before the first reconcile. */
+  /** Returns the current report, or null before the first reconcile. */
   describe(): NamesReport | null;
   readonly forwarding: PortForwarding;
-  /** Takes away the rules and names of a member that this host was, soon. */
+  /** Schedules the removal of the rules and names of this host's previous identity. */
   forget(host: HostId): void;
 }
 
@@ -74,7 +76,7 @@ export const namesPluginWith = (projectBridges: ProjectBridges): NamesPlugin => 
   },
 });
 
-/** For a host without project networks. */
+/** The names plugin for a host without project networks. */
 export const namesPlugin: NamesPlugin = namesPluginWith(() => []);
 
 export function parseNamesConfig(raw: unknown): NamesConfig {
@@ -87,26 +89,26 @@ export function parseNamesConfig(raw: unknown): NamesConfig {
   return { iptables, hostsFile };
 }
 
-/** Larger files are left alone: something is wrong with them, and every look would read them whole. */
+/** A larger hosts file is left alone. It is probably damaged, and every reconcile would have to read all of it. */
 const hostsFileCharsMax = 8 << 20;
 
-/** In the fact. */
+/** The maximum number of failures in the status fact. */
 const faultsMax = 50;
-/** Of more a host says nothing. */
+/** With more open ports than this, the status fact lists none. */
 const openMax = 500;
 
 class Names implements RunningNames {
-  /** The engine needs the same lock of the packet filter for each container that it starts. */
+  /** The engine needs the same iptables lock for every container that it starts. */
   readonly isHeavy = true;
   readonly #context: PluginContext;
   readonly #config: NamesConfig;
   readonly #state: StateFile;
   readonly #fixed: FixedPorts;
   readonly #rules: Forwarding;
-  /** Members that this host was, and whose rules and names may still be there. */
+  /** This host's previous identities, whose rules and names may still exist. */
   readonly #former = new Set<HostId>();
   #report: NamesReport | null = null;
-  /** Container addresses to which the rules lead that are in force; null: they are those of an earlier daemon. */
+  /** The container addresses that the active rules forward to, or null while the rules are an earlier daemon's. */
   #ledTo: ReadonlySet<string> | null = null;
   #leads: ReturnType<typeof leadsOf> = {};
 
@@ -153,7 +155,8 @@ class Names implements RunningNames {
       () => listeners(view.advertise),
       new Set<string>(),
     );
-    // This daemon itself holds the ports that services chose, and a program in the network of its host has its own.
+    // Fixed ports are not conflicts: the daemon itself reserves them, and a container on the host network listens on
+    // its own.
     const chosen = new Set(routes.filter(isChosen).map(keyOf));
     const taken = new Set([...listening].filter((key) => !chosen.has(key)));
     for (const route of routes) noteTaken(run, view, route, taken);
@@ -177,7 +180,7 @@ class Names implements RunningNames {
       () => this.#keepHostsBlock(run, renderHostsBlock(view)),
       undefined,
     );
-    // By the old rules the next packet would lead to the old target again.
+    // Clear connections only if the new rules are active. Otherwise the next packet would reach the old target again.
     if (kept !== null) {
       const own = interfaces.flatMap((one) => one.addresses.map(({ address }) => address));
       const ways = waysOf(view, { routes, own, open: kept.open });
@@ -202,7 +205,8 @@ class Names implements RunningNames {
       faults: run.failures
         .slice(0, faultsMax)
         .map(({ item, code, message }) => ({ item, code, message })),
-      // A command that waits until a service is reached everywhere sees by these that this host has looked.
+      // Commands that wait for a service to be reachable everywhere use this list to see that the host has opened its
+      // ports.
       ...(kept === null || kept.open.length > openMax
         ? {}
         : { open: kept.open.map(({ key }) => key).toSorted() }),
@@ -210,7 +214,10 @@ class Names implements RunningNames {
     return { changes: run.changes, failures: run.failures };
   }
 
-  /** Names and ports go on; other programs may open a port again, and are named by the next daemon. */
+  /**
+   * Stops the plugin. Names and forwarding keep working, but ports are no longer reserved; the next daemon reports any
+   * program that takes one.
+   */
   async stop(): Promise<void> {
     this.#rules.stop();
   }
@@ -221,7 +228,7 @@ class Names implements RunningNames {
     await run.step('address', () => this.#dropAddress(signal), undefined);
     await run.step('hosts-file', () => this.#keepHostsBlock(run, ''), undefined);
     await this.#state.remove();
-    // Where there is no iptables there are no rules of ours either.
+    // A missing tool is not an error, because there are no Trellis rules without iptables.
     const failure = run.failures.find((item) => item.code !== 'TOOL_MISSING');
     if (failure) throw new PluginError(failure.code, failure.details ?? {}, failure.message);
   }
@@ -240,7 +247,7 @@ class Names implements RunningNames {
       await removeVirtualAddress(old, signal);
       run.changes.push(`address ${old} removed from lo`);
     }
-    // Written down first: an address that nobody remembers would stay for ever.
+    // Record the addresses before adding them, because an unrecorded address would never be removed.
     const wanted = [...byAddress(routes).keys()];
     const former = this.#state.now.ownAddresses;
     const all = [...new Set([...former, ...wanted])];
@@ -255,7 +262,9 @@ class Names implements RunningNames {
     await this.#state.save({ ownAddresses: wanted });
   }
 
-  /** Rules and names of a former member would go on leading to containers that are gone. */
+  /**
+   * Removes the rules and names of previous identities, which would keep pointing to containers that no longer exist.
+   */
   async #dropFormer(run: Run, signal: AbortSignal): Promise<void> {
     for (const host of this.#former) {
       if (await purgeRules(this.#config.iptables, chainsOf(host), signal))
@@ -286,13 +295,16 @@ class Names implements RunningNames {
     run.changes.push(`names in ${path} replaced`);
   }
 
-  /** Remembers the targets only after the flows are gone: else an abort in between would leave them for ever. */
+  /**
+   * Deletes the UDP flows of changed ports. The new targets are saved afterward, so that an interruption cannot leave
+   * stale flows forever.
+   */
   async #forgetFlows(
     ways: readonly Way[],
     places: {
       readonly stable: readonly string[];
       readonly own: readonly string[];
-      /** Service numbers that are open at all addresses. */
+      /** Cluster-wide port numbers that are also fixed ports, and therefore open on all addresses. */
       readonly chosen: ReadonlySet<number>;
     },
     signal: AbortSignal,
@@ -319,13 +331,16 @@ class Names implements RunningNames {
     await this.#state.save({ udp });
   }
 
-  /** Without it a client of a host that lost its power would wait for an answer until its own patience ends. */
+  /**
+   * Closes connections to an exclusive service's previous host. If that host lost power, clients would otherwise wait
+   * until their own timeout.
+   */
   async #endConnections(ways: readonly Way[], signal: AbortSignal): Promise<void> {
     const exclusive: Record<string, readonly string[]> = {};
     for (const { key, protocol, port, addresses, targets, isExclusive } of ways) {
       if (protocol !== 'tcp' || !isExclusive) continue;
       const before = this.#state.now.exclusive[key] ?? [];
-      // A target that is gone may come back as long as there is no other.
+      // Keep the previous targets while there are no new ones, because they may come back.
       exclusive[key] = targets.length === 0 ? before : targets;
       if (targets.length === 0) continue;
       for (const gone of before.filter((target) => !targets.includes(target))) {
@@ -333,7 +348,7 @@ class Names implements RunningNames {
         if (!isDone) this.#context.log.info('names.conntrack-missing', { ports: 1 });
       }
     }
-    // After an abort the former targets stay written down, so that the next reconcile ends their connections.
+    // After an abort, keep the previous targets on record so that the next reconcile closes their connections.
     signal.throwIfAborted();
     await this.#state.save({ exclusive });
   }
@@ -341,7 +356,7 @@ class Names implements RunningNames {
   async #dropAddress(signal: AbortSignal): Promise<void> {
     const { virtualAddress: address, ownAddresses } = this.#state.now;
     if (address === null || !hasAddress(await readInterfaces(signal), address)) return;
-    // Another daemon of this cluster on this machine may still lead names there.
+    // Another daemon of this cluster on the same machine may still use the address.
     const rules = await readTables(this.#config.iptables, signal).then(
       ({ nat }) => nat.rules,
       () => [],
@@ -353,20 +368,23 @@ class Names implements RunningNames {
   }
 }
 
-/** Collects what one reconcile did and could not do. */
+/** Collects the changes and failures of one reconcile. */
 class Run {
   readonly changes: string[] = [];
   readonly failures: ItemFailure[];
 
   readonly #hasRight: boolean;
 
-  /** `hasRight`: may this process change the network at all? What it may not do is no work that is still to be done. */
+  /**
+   * `hasRight` says whether this process may change the network. If not, failures are permanent and do not count as
+   * pending work.
+   */
   constructor(failures: readonly ItemFailure[], hasRight: boolean) {
     this.failures = [...failures];
     this.#hasRight = hasRight;
   }
 
-  /** A step that fails becomes an item and the next one goes on. */
+  /** Runs one step. A failure is recorded and does not stop later steps. */
   async step<T>(item: string, work: () => Promise<T>, otherwise: T): Promise<T> {
     try {
       return await work();
@@ -375,7 +393,7 @@ class Run {
       const message = reasonOf(error);
       const code = isCoded ? error.code : 'COMMAND_FAILED';
       const details = isCoded ? error.details : { command: item, reason: message };
-      // Reading and adding the address are one item to people.
+      // Reading and adding the address are reported as one item, so skip duplicates.
       if (!this.failures.some((known) => known.item === item && known.message === message)) {
         this.failures.push({ item, code, message, details, isTransient: this.#hasRight });
       }

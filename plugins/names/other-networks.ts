@@ -1,11 +1,12 @@
-/** Programs in the network of this host, and networks of the engine that have no way out. Pure. */
+/** Handles containers on the host's network, and Docker's internal networks. No side effects. */
 import type { DesiredView } from '../api.ts';
 import type { Bridge } from './rule-inputs.ts';
 import type { UsableRoute } from './usable-routes.ts';
 
 /**
- * The advertised address stands for programs in the network of this host. Behind a one-to-one translation, as in clouds, it is on no
- * interface here, and what is sent to it leaves: there they are reached at the virtual address.
+ * Replaces the advertised address, which stands for containers on the host's network, with the virtual address. This is
+ * needed behind 1:1 NAT, as in clouds, where the advertised address is not local and traffic to it would leave the
+ * host.
  */
 export function reachedHere(
   routes: readonly UsableRoute[],
@@ -21,7 +22,10 @@ export function reachedHere(
   });
 }
 
-/** The engine drops what they send elsewhere, but only after our rules have let it pass. `rules`: of the filter table. */
+/**
+ * Finds Docker's internal networks in the filter table's `rules`. Docker drops their outgoing traffic, but the Trellis
+ * rules come first and would accept it.
+ */
 export function closedNetworks(rules: readonly string[]): Pick<Bridge, 'name' | 'subnet'>[] {
   return rules.flatMap((rule) => {
     const [, subnet = '', name] = / ! -d (\S+) -i (\S+) -j DROP$/.exec(rule) ?? [];

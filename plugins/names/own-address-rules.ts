@@ -1,26 +1,27 @@
 /**
- * Rules for the addresses that services have of their own, where their ports answer under the numbers that they have inside. Pure.
+ * Generates the iptables rules for service addresses, on which a service answers under its container port numbers. No
+ * side effects.
  *
- * The kernel walks rules one by one. So OWN sends a connection on by its address to one of 64 chains of a part of the addresses
- * each. Connections to anybody else meet one rule of all this; those to a service at most 64 and the rules of its part: 35 with 1,000
- * services of one port, 340 with the 10,000 that are all that a host forwards.
+ * The kernel checks rules one by one, so the OWN chain dispatches by address to one of 64 subchains. Other traffic
+ * passes a single rule. Traffic to a service passes at most 64 plus the rules of its subchain: 35 for 1,000 single-port
+ * services, or 340 at the limit of 10,000.
  *
- * Such an address is the host's own, so that programs of the host find a way to it. But on a port that the service does not have
- * nobody may answer, neither a program of the host nor another service that is open there: it leads to NONE, and from there to
- * a port where nobody listens.
+ * A service address is local, so that host processes can route to it. Nothing may answer on a port that the service
+ * does not have, neither a host process nor another service, so such traffic goes to the NONE chain and from there to a
+ * closed port.
  */
 import { linkLocalNetwork } from '../../crdt/addresses/service-address.ts';
 import { balance, targetsOf } from './balance.ts';
 import type { RuleInputs } from './rule-inputs.ts';
 import type { UsableRoute } from './usable-routes.ts';
 
-/** Blocks of 256 addresses in one part. */
+/** The number of /24 blocks per subchain. */
 const partBlocks = 4;
-/** Of the cluster's address; the kernel refuses what comes there. */
+/** A port on the virtual address on which nothing listens, so the kernel refuses connections to it. */
 const idlePort = 1;
 
 interface OwnAddressRules {
-  /** In order; those of `nat` begin with the way into them. */
+  /** The rules of each chain, in order. `nat` starts with the jump to the OWN chain. */
   readonly nat: readonly string[];
   readonly post: readonly string[];
   readonly forward: readonly string[];
@@ -65,7 +66,7 @@ export function ownAddressRules(
           `-A ${none} -p ${protocol} -j DNAT --to-destination ${virtualAddress}:${idlePort}`,
       ),
     ],
-    // Programs of the host come with the cluster's address, to which nobody elsewhere can answer.
+    // Host processes use the virtual address as their source, which other hosts cannot reply to, so masquerade it.
     post: [`-A ${chains.post} -s ${virtualAddress}/32 ! -o lo -j MASQUERADE`],
     forward: [
       `-A ${chains.forward} -m conntrack --ctstate DNAT --ctorigdst ${linkLocalNetwork} -j ACCEPT`,
@@ -74,7 +75,7 @@ export function ownAddressRules(
   };
 }
 
-/** Sorted by address. Of several names for one port inside the first counts. */
+/** Groups routes by service address, sorted by address. If a container port has several names, the first is used. */
 export function byAddress(
   routes: readonly UsableRoute[],
 ): ReadonlyMap<string, readonly UsableRoute[]> {

@@ -1,12 +1,13 @@
 /**
- * Rules for the networks of Compose projects after a firewall reload has flushed the engine's own. Bridged traffic passes
- * through FORWARD, so a drop policy there cuts a project's containers off from each other. Pure.
+ * Generates rules for the networks of Compose projects after a firewall reload has flushed the engine's own. Bridged
+ * traffic passes through FORWARD, so a drop policy there disconnects a project's containers from each other. No side
+ * effects.
  */
 import { hasEngineJump } from './engine-rules.ts';
 
 /**
- * The bridges that the engine has no rules for. `bridges` null: the engine has not listed its networks since this daemon started,
- * and the bridges that `chain` has rules for stand in. `rules`: of the filter table.
+ * Returns the bridges that have no engine rules among the filter table's `rules`. If `bridges` is null because the
+ * engine has not listed its networks yet, the bridges that `chain` has rules for are used.
  */
 export function bridgesWithoutRules(
   bridges: readonly string[] | null,
@@ -20,7 +21,9 @@ export function bridgesWithoutRules(
   return all.filter((bridge) => !isEntered || !hasRules(bridge)).toSorted();
 }
 
-/** As for any internal network of the engine: its members reach each other, and nothing is routed in or out. */
+/**
+ * Returns the same rules as for a Docker internal network: members reach each other, and nothing is routed in or out.
+ */
 export function projectNetworkRules(chain: string, bridge: string): string[] {
   return [
     `-A ${chain} -i ${bridge} -o ${bridge} -j ACCEPT`,

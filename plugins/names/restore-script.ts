@@ -1,27 +1,27 @@
 /**
- * Writes a script, and the rules that it loads, to bring names and ports back after a reboot without the daemon. The containers come back
- * by themselves with the same addresses, so the last known rules are right for this host's own instances. Others are only
- * asked for services that do not run here: a host that boots without a daemon may be alone. Pure.
+ * Generates a script and rules that restore service names and ports after a reboot without the daemon. Containers
+ * restart automatically with the same addresses, so the last rules are still correct for local instances. Other hosts
+ * are only used for services that do not run here, because this host may be isolated. No side effects.
  */
 import { labelLine } from '../shared/rule-labels.ts';
 import { restoreText, type RuleSet } from './rules.ts';
 
 export const restoreScriptName = 'restore.sh';
 export const restoreRulesName = 'restore.rules';
-/** Services' own addresses, as `ip -batch` reads them. */
+/** The file with the service addresses, in `ip -batch` format. */
 export const restoreRoutesName = 'restore.routes';
 
-/** Loaded by the script: chains and rules without jumps, because those must not be doubled. */
+/** Returns the chains and rules that the script loads. Jumps are left out, because they must not be duplicated. */
 export function restoreRules(rules: RuleSet): string {
   return restoreText(rules, { nat: [], filter: [] });
 }
 
-/** POSIX shell; may run any number of times, before or after the engine has started. */
+/** Generates the POSIX shell script. It may run any number of times, before or after the engine starts. */
 export function restoreScript(parts: {
   rules: RuleSet;
   program: string;
   virtualAddress: string;
-  /** Bridges by which ports of 127.0.0.1 lead to containers. */
+  /** The bridges over which ports on 127.0.0.1 are forwarded to containers. */
   loopbackBridges: readonly string[];
 }): string {
   const { rules, program, virtualAddress, loopbackBridges } = parts;
@@ -29,7 +29,8 @@ export function restoreScript(parts: {
     ...rules.jumps.map(({ table, from, to }) =>
       from === 'FORWARD' ? `before_engine ${to}` : `jump ${table} ${from} ${to}`,
     ),
-    // By `exec`, or the shell keeps the caller's output open, and whoever reads that waits for the engine.
+    // Redirect with `exec`, or the subshell would keep the caller's output open and make its reader wait for the
+    // engine.
     ...loopbackBridges.map((name) => `(exec </dev/null >/dev/null 2>&1; loopback ${name}) &`),
   ];
   return `#!/bin/sh

@@ -1,26 +1,26 @@
-/** Inputs of a host's packet filter rules. */
+/** The inputs from which a host's iptables rules are generated. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { FixedPort } from '../api.ts';
 import type { Target } from './balance.ts';
 import type { NameServers } from './name-servers.ts';
 import type { UsableRoute } from './usable-routes.ts';
 
-/** On which local containers are. */
+/** A bridge that local containers are attached to. */
 export interface Bridge {
   readonly name: string;
-  /** E.g. '172.30.1.0/24'. */
+  /** The bridge's subnet, such as '172.30.1.0/24'. */
   readonly subnet: string;
-  /** Somebody else lets its containers out. */
+  /** True if non-Trellis rules already allow outgoing traffic from its containers. */
   readonly isLetOut: boolean;
 }
 
-/** A port under a number that its service chose. */
+/** A fixed host port that a service has configured. */
 export interface OpenPort {
   readonly route: UsableRoute;
   readonly fixed: FixedPort;
-  /** See `openKey`; no two open ports have the same. */
+  /** The port's unique key. See `openKey`. */
   readonly key: string;
-  /** Never empty. */
+  /** The targets that the port is forwarded to. There is at least one. */
   readonly ways: readonly Target[];
 }
 
@@ -28,24 +28,24 @@ export interface RuleInputs {
   readonly hostId: HostId;
   readonly virtualAddress: string;
   readonly advertise: string;
-  /** See `usableRoutes`: checked, sorted, no number twice. */
+  /** The validated and sorted routes, with unique port numbers. See `usableRoutes`. */
   readonly routes: readonly UsableRoute[];
   /**
-   * False when the advertised address is on no interface (behind a one-to-one translation, as in clouds): then what
-   * arrives has another address of this host.
+   * False if no interface has the advertised address (behind 1:1 NAT, as in clouds). Traffic then arrives on a
+   * different local address.
    */
   readonly isAdvertiseLocal: boolean;
   readonly bridges: readonly Bridge[];
-  /** Networks of the engine that have no way out. Absent: none. */
+  /** Docker's internal networks, which have no external access. */
   readonly closed?: readonly Pick<Bridge, 'name' | 'subnet'>[];
-  /** Bridges of project networks for which the engine's rules are gone. Absent: none. */
+  /** The bridges of project networks whose engine rules are missing. */
   readonly projectBridges?: readonly string[];
-  /** Numbers that another program listens on here, as 'tcp/20001': left out of what arrives from outside. */
+  /** Ports that another program listens on, such as 'tcp/20001'. Inbound traffic to them is not forwarded. */
   readonly taken: ReadonlySet<string>;
-  /** False where the kernel's settings are read-only: nothing of 127.0.0.1 can be led to a container. */
+  /** Whether traffic to 127.0.0.1 can be forwarded to containers. False if sysctls are read-only. */
   readonly isLoopbackLed: boolean;
-  /** Fixed ports that are open here. */
+  /** The fixed ports that are open on this host. */
   readonly open: readonly OpenPort[];
-  /** Containers may still ask the former ones. */
+  /** The host's current DNS servers, and the previous ones that containers may still use. */
   readonly nameServers: Pick<NameServers, 'now' | 'former'>;
 }

@@ -1,20 +1,19 @@
 /**
- * The packet filter rules that make service numbers work, as text for iptables-restore. Pure.
+ * Generates the iptables-restore input that forwards cluster-wide port numbers to services. No side effects.
  *
- * Chains of our own, named after the host so that several daemons on one machine share none:
- * - NAT, entered from PREROUTING and OUTPUT: (virtual address, number) goes to one of all live targets, (advertised
- *   address, number) to one of the containers on this host;
- * - POST, entered from POSTROUTING: what was sent to the virtual address leaves with the address of the interface it
- *   leaves by, because the target cannot answer to a link-local source, and because two containers of one bridge would
- *   otherwise answer each other directly, past the translation;
- * - FWD, entered from FORWARD and DOCKER-USER: what we translated may pass, whatever the engine's policy, unless it comes out of a
- *   network that has no way out;
- * - OWN, entered from NAT: services' own addresses, see `own-address-rules.ts`;
- * - IN, entered from INPUT: containers do not reach what listens on this host's 127.0.0.1 only. The kernel lets such packets in
- *   by our bridges, because ports that services have on this host are to answer there.
+ * Chain names include the host ID, so that several daemons can share a machine:
+ * - NAT, from PREROUTING and OUTPUT: forwards a port on the virtual address to any live target, and a port on the
+ *   advertised address to a local container.
+ * - POST, from POSTROUTING: masquerades traffic sent to the virtual address, because a target cannot reply to a
+ *   link-local source, and containers on one bridge would reply directly and bypass the translation.
+ * - FWD, from FORWARD and DOCKER-USER: accepts translated traffic regardless of the engine's policy, unless it comes
+ *   from an internal network.
+ * - OWN, from NAT: handles service addresses (see `own-address-rules.ts`).
+ * - IN, from INPUT: keeps containers from reaching loopback-only listeners on the host. The kernel would allow that,
+ *   because the bridges route 127.0.0.1 for fixed ports.
  *
- * What containers send elsewhere leaves with this host's address, and may leave: the engine says so too, until somebody flushes
- * its rules. The same goes for traffic within a project's network: see `project-networks.ts`.
+ * Outgoing container traffic is accepted and masqueraded. The engine has the same rules, but they can be flushed. The
+ * same applies within a project's network (see `project-networks.ts`).
  */
 import type { HostId } from '../../crdt/ids.ts';
 import { balance, inboundOf, inboundTargetsOf, probability, targetsOf } from './balance.ts';
@@ -31,11 +30,11 @@ export interface Jump {
 }
 
 export interface RuleSet {
-  /** Rules of our chains, in order, as iptables-save prints them. */
+  /** The rules of the Trellis chains, in order and as iptables-save prints them. */
   readonly nat: readonly string[];
   readonly filter: readonly string[];
   readonly chains: Chains;
-  /** Further chains in the table nat. */
+  /** Additional chains in the nat table. */
   readonly more: readonly string[];
   readonly jumps: readonly Jump[];
 }
@@ -47,13 +46,16 @@ export interface Chains {
   readonly input: string;
 }
 
-/** At most 28 characters each: what iptables allows. */
+/** Returns this host's chain names, which stay within the iptables limit of 28 characters. */
 export function chainsOf(hostId: HostId): Chains {
   const name = (purpose: string): string => `TRELLIS-${purpose}-${hostId.slice(0, 8)}`;
   return { nat: name('NAT'), post: name('POST'), forward: name('FWD'), input: name('IN') };
 }
 
-/** Jumps into our chains. DOCKER-USER only where the engine has made it: it stays ahead of the engine's own rules. */
+/**
+ * Returns the jumps to the Trellis chains. The one from DOCKER-USER, which stays ahead of the engine's own rules, is
+ * only added if that chain exists.
+ */
 export function jumpsOf(chains: Chains): Jump[] {
   return [
     { table: 'nat', from: 'PREROUTING', to: chains.nat },
@@ -127,8 +129,8 @@ function isUsable({ name, subnet }: Pick<Bridge, 'name' | 'subnet'>): boolean {
 }
 
 /**
- * Containers of one bridge would answer each other directly, past the translation, and none can answer to 127.0.0.1. The last rule
- * is what the engine does too.
+ * Masquerades forwarded traffic within a bridge. Containers would otherwise reply directly and bypass the translation,
+ * and they cannot reply to 127.0.0.1. The last rule duplicates the engine's.
  */
 function neighbourRules(chain: string, { name, subnet }: Bridge): string[] {
   const translated = `-d ${subnet} -m conntrack --ctstate DNAT -j MASQUERADE`;
@@ -174,7 +176,7 @@ function inboundRules(chain: string, inputs: RuleInputs, route: UsableRoute): st
   return balance({ chain, port: number, ...entrance }, route, inboundTargetsOf(route.port));
 }
 
-/** Whether others reach this host's instances of the port by its number. */
+/** Whether other hosts can reach this host's instances through the port's cluster-wide number. */
 export function hasInbound(
   inputs: Pick<RuleInputs, 'advertise' | 'taken'>,
   { port }: UsableRoute,
@@ -184,8 +186,8 @@ export function hasInbound(
 }
 
 /**
- * The input for `iptables-restore --noflush` that brings the tables from their present state to `rules`. `former`: chains of ours in the table nat
- * that are there and needed no more.
+ * Builds the input for `iptables-restore --noflush` that applies `rules`. `former` lists the Trellis nat chains that
+ * exist but are no longer needed.
  */
 export function restoreText(
   rules: RuleSet,
@@ -194,7 +196,7 @@ export function restoreText(
 ): string {
   const { chains, more } = rules;
   return [
-    // The permission to pass comes before the translation that needs it.
+    // Commit the filter table first, so that traffic is accepted before it is translated.
     '*filter',
     `:${chains.forward} - [0:0]`,
     `:${chains.input} - [0:0]`,

@@ -1,4 +1,4 @@
-/** The memory of the names plugin over restarts. Losing it costs one needless replacement of the rules. */
+/** The names plugin's state across restarts. Losing it only causes one unnecessary rewrite of the rules. */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { PluginContext } from '../api.ts';
@@ -8,24 +8,24 @@ import type { NameServers } from './name-servers.ts';
 
 export interface NamesState {
   readonly v: 1;
-  /** On lo because of us. */
+  /** The virtual address that Trellis added to lo. */
   readonly virtualAddress: string | null;
-  /** Services' own ones that are this host's because of us. */
+  /** The service addresses that Trellis added to this host. */
   readonly ownAddresses: readonly string[];
   readonly rules: AppliedRules | null;
-  /** Where every UDP port is reached and its targets, as of the last flush. */
+  /** The targets of every UDP port at the last flush of its flows. */
   readonly udp: Targets;
-  /** The same of the TCP ports of exclusive services: the last there were, also when there are none now. */
+  /** The last known targets of exclusive services' TCP ports. They are kept while a service has none. */
   readonly exclusive: Targets;
-  /** Fixed ports that lead to services, as 'tcp/8080'. */
+  /** The fixed ports that are forwarded to services, such as 'tcp/8080'. */
   readonly fixed: readonly string[];
-  /** Null: never looked at. */
+  /** The host's DNS servers, or null if they have never been read. */
   readonly nameServers: NameServers | null;
-  /** The engine has rules of its own, as far as it was ever seen. */
+  /** Whether the engine has been seen to have its own iptables rules. */
   readonly hasEngineRules: boolean;
 }
 
-/** 'address:port' by number, or by 'address:port' where the service has an address of its own. */
+/** Targets ('address:port'), keyed by port number, or by 'address:port' for a service address. */
 export type Targets = Readonly<Record<string, readonly string[]>>;
 
 export const emptyState: NamesState = {
@@ -74,12 +74,12 @@ export class StateFile {
   }
 }
 
-/** Null when it is damaged or of another version. */
+/** Parses the state file. Returns null if it is damaged or has a different version. */
 export function parseState(text: string): NamesState | null {
   try {
     const state = JSON.parse(text) as Partial<NamesState> | null;
     return state?.v === 1 ? { ...emptyState, ...state } : null;
   } catch {
-    return null; // Torn by a full disk; everything in it can be found out again.
+    return null; // A full disk can truncate the file. All of its content can be recomputed.
   }
 }

@@ -1,24 +1,24 @@
 /**
- * Picks from the view what may become rules. Part of it comes from facts of other hosts, and rules are text that root's
- * tools read: nothing that is not exactly an address, a number or a plain name gets past here.
+ * Validates the routes in the desired state before they become rules. Some values come from other hosts' status facts,
+ * and the rules are text for tools that run as root, so only exact addresses, numbers and plain names are let through.
  */
 import { isHostAddress } from '../../crdt/addresses/host-address.ts';
 import type { DesiredView, ItemFailure, RoutePort } from '../api.ts';
 
 export interface UsableRoute {
   readonly service: string;
-  /** The service's own; absent: it has none. */
+  /** The service's dedicated address, if it has one. */
   readonly address?: string;
   readonly port: RoutePort;
 }
 
-/** Ports with a number that one host forwards; beyond it ports are left out and reported. */
+/** The maximum number of ports that one host forwards. Further ports are skipped and reported. */
 export const routesMax = 10_000;
 export const targetsMax = 256;
 const commentCharsMax = 200;
 
 export interface UsableRoutes {
-  /** Sorted by number and protocol: the same whatever the order in the view. */
+  /** The routes sorted by port number and protocol, so that the result does not depend on the input order. */
   readonly routes: readonly UsableRoute[];
   readonly failures: readonly ItemFailure[];
 }
@@ -64,12 +64,14 @@ export function usableRoutes(view: Pick<DesiredView, 'routes' | 'advertise'>): U
   return { routes, failures };
 }
 
-/** Under the number that its service chose: whether that is free is a question of fixed ports. */
+/**
+ * Whether the cluster-wide port number is also the service's fixed port. Conflicts are then handled as for fixed ports.
+ */
 export function isChosen({ port: { fixed, number } }: UsableRoute): boolean {
   return fixed?.number === number && !isHostAddress(fixed.reach);
 }
 
-/** As 'tcp/8080'. */
+/** Returns a route's key, such as 'tcp/8080'. */
 export function keyOf({ port }: UsableRoute): string {
   return `${port.protocol}/${port.number}`;
 }
@@ -101,7 +103,9 @@ export function isPort(number: number): boolean {
   return Number.isInteger(number) && number >= 1 && number <= 65_535;
 }
 
-/** For a rule's comment: what cannot end the quotes or the line, and is short enough for the kernel. */
+/**
+ * Sanitizes text for a rule comment, so that it cannot end the quotes or the line and fits the kernel's length limit.
+ */
 export function cutOff(text: string): string {
   return text.replaceAll(/[^A-Za-z0-9/._-]/g, '_').slice(0, commentCharsMax);
 }
@@ -119,7 +123,9 @@ function unusable({ port }: UsableRoute): string | null {
   return null;
 }
 
-/** Without what is no IPv4 address, without this host among the others, sorted, bounded. */
+/**
+ * Removes invalid IPv4 addresses and this host's own address among the remote ones, then sorts and limits the targets.
+ */
 function cleaned(port: RoutePort, advertise: string): RoutePort {
   const usable = (addresses: readonly string[]) =>
     [...new Set(addresses.filter(isIpv4))].toSorted(compare).slice(0, targetsMax);

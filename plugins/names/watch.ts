@@ -1,6 +1,6 @@
 /**
- * Looks every few seconds whether something has happened that nobody reports: a firewall that was loaded anew took rules away, ours
- * or the engine's, the engine has made its own again, a program has let go of a port, or the host asks other name servers.
+ * Polls every few seconds for changes that produce no event: a firewall reload that removed Trellis or Docker rules,
+ * Docker restoring its rules, a port being released, or the host's DNS servers changing.
  */
 import { readFile } from 'node:fs/promises';
 import { hasEngineJump } from './engine-rules.ts';
@@ -8,11 +8,14 @@ import type { Chains } from './rules.ts';
 import { runTool } from '../shared/tools.ts';
 
 const lookEveryMs = 3_000;
-/** Without its rules a host is cut off: on a busy one, where each look takes its time, that must not last. */
+/**
+ * The longest poll interval. A host without its rules is unreachable, so this must stay short even on a busy host where
+ * polls are slow.
+ */
 const lookEveryMsMax = 10_000;
-/** Somebody may be waiting for a port to be free; to try costs next to nothing. */
+/** Ports are polled more often, because a user may be waiting for one and the check is very cheap. */
 const portsEveryMs = 1_000;
-/** Of all time is spent looking, also where the tables are long and read as a whole. */
+/** Limits polling to 1% of the time, even if the tables are long. */
 const shareMax = 0.01;
 
 export class Watch {
@@ -24,7 +27,7 @@ export class Watch {
   #portsTimer: NodeJS.Timeout | undefined = undefined;
   #isFilterNext = false;
   #resolver: string | null = null;
-  /** By table. */
+  /** Whether each table had a jump to a Docker chain at the last poll. */
   readonly #hasEngineJump = new Map<string, boolean>();
 
   constructor(parts: {
@@ -39,7 +42,7 @@ export class Watch {
     this.#onChange = parts.onChange;
   }
 
-  /** From the first rules on; fine to repeat. */
+  /** Starts polling once the first rules are applied. Safe to call more than once. */
   start(): void {
     if (this.#timer !== null) return;
     this.#wait(lookEveryMs);
@@ -56,7 +59,7 @@ export class Watch {
     this.#timer = setTimeout(() => {
       const startMs = performance.now();
       void this.#look().then(() => {
-        // Stopped meanwhile.
+        // The watch was stopped during the poll.
         if (this.#timer === null) return;
         const restMs = (performance.now() - startMs) / shareMax;
         this.#wait(Math.min(lookEveryMsMax, Math.max(lookEveryMs, restMs)));
@@ -69,7 +72,7 @@ export class Watch {
     if (await this.#isAnyFreed()) this.#onChange('a port is free again');
   }
 
-  /** One table at a time: whoever flushes takes both. */
+  /** Checks one table per poll, since a flush normally clears both. */
   async #look(): Promise<void> {
     const [table, from, to] = this.#isFilterNext
       ? ['filter', 'FORWARD', this.#chains.forward]

@@ -1,4 +1,6 @@
-/** Ways on which connections come to a service's ports, and where each leads now. Pure. */
+/**
+ * Lists the entry points through which connections reach a service's ports, and their current targets. No side effects.
+ */
 import type { DesiredView, FixedPort } from '../api.ts';
 import { targetsOf } from './balance.ts';
 import { addressOf, openKey } from './fixed-rules.ts';
@@ -6,18 +8,18 @@ import type { OpenPort } from './rule-inputs.ts';
 import { isIpv4, type UsableRoute } from './usable-routes.ts';
 
 export interface Way {
-  /** By which it is remembered: the port, or 'address:port' at one address alone. */
+  /** The key under which its targets are saved: the port, or 'address:port' for a specific address. */
   readonly key: string;
   readonly protocol: 'tcp' | 'udp';
   readonly port: number;
-  /** Of this host, at which clients reach it. */
+  /** The addresses on this host at which clients reach the port. */
   readonly addresses: readonly string[];
-  /** 'address:port'. */
+  /** The current targets, each as 'address:port'. */
   readonly targets: readonly string[];
   readonly isExclusive: boolean;
 }
 
-/** `own`: addresses of this host. */
+/** Lists all entry points. `own` contains this host's addresses. */
 export function waysOf(
   { virtualAddress, advertise }: DesiredView,
   found: {
@@ -52,14 +54,14 @@ export function waysOf(
         const addresses = found.own.filter((one) => !others.has(one));
         ways.push(way(number, addresses, open));
       }
-      // At an address of IPv6 this daemon passes connections on itself.
+      // IPv6 addresses are skipped, because the daemon proxies those connections itself.
       else if (isIpv4(only)) ways.push({ ...way(number, [only], open), key: `${only}:${number}` });
     }
     return ways;
   });
 }
 
-/** On this host the port leads to another service. */
+/** Whether this fixed port is forwarded to a different service on this host. */
 function isOfAnother(route: UsableRoute, fixed: FixedPort, open: readonly OpenPort[]): boolean {
   const key = openKey(fixed, route.port.protocol);
   return open.some((one) => one.key === key && one.route !== route);

@@ -1,4 +1,4 @@
-/** Addresses that this host has at the moment: some go from host to host. */
+/** Checks which addresses this host currently has, since some move between hosts. */
 import { networkInterfaces } from 'node:os';
 
 export function isHere(address: string): boolean {

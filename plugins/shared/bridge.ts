@@ -1,7 +1,9 @@
-/** The bridge that the containers of a host are on, which one plugin makes and another leads traffic to. */
+/**
+ * Names the bridge for a host's containers, which the docker plugin creates and the names plugin forwards traffic to.
+ */
 import type { ClusterId, HostId } from '../../crdt/ids.ts';
 
-/** Exactly the 15 characters that Linux allows. */
+/** Returns the bridge's name, which uses exactly the 15 characters that Linux allows. */
 export function bridgeNameOf(self: {
   readonly clusterId: ClusterId;
   readonly hostId: HostId;

@@ -1,4 +1,4 @@
-/** Whether this very program runs in a container, where the files and devices of the host are not to be seen. */
+/** Detects whether the daemon itself runs in a container, where the host's files and devices are not visible. */
 import { existsSync, readFileSync, readlinkSync } from 'node:fs';
 
 const marks = ['/.dockerenv', '/run/.containerenv'];
@@ -17,7 +17,7 @@ export function mountProblem(): string | null {
     const isShared = readlinkSync('/proc/self/ns/mnt') === readlinkSync('/proc/1/ns/mnt');
     return isShared ? null : 'the daemon has a private mount namespace';
   } catch {
-    // A sandbox hides the first process.
+    // A sandbox hides process 1.
     return 'the daemon runs in a sandbox';
   }
 }

@@ -1,4 +1,4 @@
-/** Processors whose programs the kernel of this host hands to an emulator, in the words of container engines. */
+/** Lists the CPU architectures that this host's kernel can emulate, using Docker's architecture names. */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -8,7 +8,7 @@ import { triedProcessors } from './tried-processors.ts';
 
 const directory = 'proc/sys/fs/binfmt_misc';
 
-/** As QEMU's packages and images register them, each with the processor. */
+/** Maps the binfmt_misc names that QEMU's packages and images register to architectures. */
 const emulators = {
   'qemu-x86_64': 'amd64',
   'qemu-i386': '386',
@@ -20,7 +20,10 @@ const emulators = {
   rosetta: 'amd64',
 } as const;
 
-/** A container does not see what its host has registered, and tries. Null: nobody can tell. */
+/**
+ * Returns the emulated architectures, or null if they cannot be determined. A container cannot see the host's
+ * registrations, so there they are found by running test programs.
+ */
 export async function emulatedProcessors(
   root = '/',
   tried: () => Promise<readonly string[] | null> = () =>
@@ -36,12 +39,12 @@ export async function emulatedProcessors(
   return [...new Set(found.flat())];
 }
 
-/** First line of the file; null: there is none. */
+/** Returns the first line of a binfmt_misc file, or null if it does not exist. */
 async function stateOf(root: string, name: string): Promise<string | null> {
   try {
     const text = await readFile(path.join(root, directory, name), 'utf8');
     return text.split('\n', 1)[0] ?? '';
   } catch {
-    return null; // Not registered, or not to be seen.
+    return null; // The emulator is not registered or not visible.
   }
 }

@@ -1,8 +1,8 @@
-/** Small files of a plugin that must be whole after a crash. */
+/** Reads and writes small plugin files that must stay intact after a crash. */
 import { mkdir, open, readFile, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-/** Null when there is none. */
+/** Reads a text file, or returns null if it does not exist. */
 export async function readText(path: string): Promise<string | null> {
   try {
     return await readFile(path, 'utf8');
@@ -12,7 +12,9 @@ export async function readText(path: string): Promise<string | null> {
   }
 }
 
-/** Temporary file, fsync, rename. False: the file has this text already. */
+/**
+ * Writes a file atomically, through a temporary file, fsync and rename. Returns false if it already has this content.
+ */
 export async function keepFile(path: string, text: string, mode: number): Promise<boolean> {
   if ((await readText(path)) === text) return false;
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });

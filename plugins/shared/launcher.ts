@@ -1,35 +1,37 @@
 /**
- * Runs programs from a shell that stands by, instead of from this process. After a fork each page that the large one writes costs
- * a fault: on virtual machines a program as small as `ip` took a daemon 100 ms of processor time and more.
+ * Runs commands through a pool of idle shells instead of forking the daemon. After a fork, every page that the large
+ * daemon writes causes a page fault: on virtual machines, running even `ip` cost 100 ms of CPU time or more.
  *
- * The shell runs one program after the other and says when it has ended; while one runs, the next is run by another shell.
+ * Each shell runs one command at a time and reports when it has finished. Concurrent commands use separate shells.
  */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import type { Readable, Writable } from 'node:stream';
 
 export interface Launch {
-  /** Text of whole lines. */
+  /** The command's standard input, as complete lines. */
   readonly input?: string;
   readonly signal?: AbortSignal;
   readonly timeoutMs: number;
-  /** Of each of the two outputs. */
+  /** The maximum length of stdout and of stderr. */
   readonly charsMax: number;
 }
 
 export interface Ended {
   readonly stdout: string;
-  /** Or why there is no exit code. */
+  /** The command's stderr, or the reason why there is no exit code. */
   readonly stderr: string;
-  /** Null: it could not be started, or not run to its end. */
+  /** The exit code, or null if the command could not be started or did not finish. */
   readonly code: number | null;
 }
 
-/** More are ended when their program has. */
+/** The maximum number of idle shells. Additional shells exit when their command finishes. */
 const idleMax = 4;
 const idle: Shell[] = [];
 
-/** Never rejects. What it is given stays text. A program that is not there has code 127. */
+/**
+ * Runs a command and never rejects. Arguments are never interpreted by the shell. A missing program has exit code 127.
+ */
 export async function launch(
   program: string,
   args: readonly string[],
@@ -45,17 +47,17 @@ export async function launch(
 
 class Shell {
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>;
-  /** Nobody can guess it: no program's output ends its own reading. */
+  /** A random end-of-output marker, so that no command's output can contain it. */
   readonly #mark = randomBytes(12).toString('hex');
   #onGone: (reason: string) => void = () => {};
   isThere = true;
 
   constructor() {
-    // With a group of its own, so that a program that does not end can be ended with all that it has started.
+    // Use a separate process group, so that a hung command can be killed together with its children.
     this.#child = spawn('/bin/sh', [], { stdio: ['pipe', 'pipe', 'pipe'], detached: true });
     this.#child.on('error', (error) => this.#gone(error.message));
     this.#child.on('exit', () => this.#gone('the shell that ran it has ended'));
-    // Broken when the shell has ended, which is heard above.
+    // Ignore the broken pipe when the shell exits, which the handler above reports.
     this.#child.stdin.on('error', () => undefined);
     this.#child.stdout.setEncoding('utf8');
     this.#child.stderr.setEncoding('utf8');
@@ -91,7 +93,9 @@ class Shell {
     return { stdout: out.slice(0, end), stderr, code: Number(out.slice(end + 1)) };
   }
 
-  /** One that runs a program is killed with it; one that does not ends by itself. */
+  /**
+   * Stops the shell. With a signal, it is killed together with its command; otherwise it exits when its input closes.
+   */
   end(signal?: 'SIGKILL'): void {
     this.isThere = false;
     this.#child.stdin.end();
@@ -101,7 +105,7 @@ class Shell {
     try {
       process.kill(-pid, signal);
     } catch (error) {
-      // The shell has ended a moment ago, and its exit event is still to come.
+      // The shell has just exited, and its exit event is still pending.
       if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
     }
   }
@@ -113,7 +117,7 @@ class Shell {
     this.#onGone(reason);
   }
 
-  /** Only a program that runs keeps this process from ending. */
+  /** Keeps the daemon's event loop alive only while a command is running. */
   #hold(isHeld: boolean): void {
     const { stdin, stdout, stderr } = this.#child;
     for (const one of [this.#child, stdin, stdout, stderr] as unknown as NodeJS.Timeout[])
@@ -122,7 +126,9 @@ class Shell {
   }
 }
 
-/** `mark` follows what each output has got; on the first the exit code is ahead of it. */
+/**
+ * Builds the shell input for a command. `mark` is printed after both outputs, and the exit code precedes it on stdout.
+ */
 function scriptOf(words: readonly string[], input: string | undefined, mark: string): string {
   const command = words.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(' ');
   const after = `printf '\\n%s%s' "$?" ${mark}; printf ${mark} >&2`;
@@ -131,7 +137,7 @@ function scriptOf(words: readonly string[], input: string | undefined, mark: str
   return `${command} <<'${mark}'; ${after}\n${lines}${mark}\n`;
 }
 
-/** Reads a stream up to the mark. */
+/** Reads a stream up to the end-of-output marker. */
 function untilMark(
   stream: Readable,
   { mark, charsMax, onMuch }: { mark: string; charsMax: number; onMuch: () => void },

@@ -1,13 +1,13 @@
 /**
- * Programs that services need on a host besides the engine, and how they are installed there. `bootstrap/install-engine.sh`
- * has the same names for hosts that have no Node yet; a test compares them.
+ * Maps the programs that a host needs to its distribution's packages and install command. `bootstrap/install-engine.sh`
+ * has the same names for hosts without Node, and a test compares the two.
  */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 
 const systemDirs = ['/usr/sbin', '/usr/bin', '/sbin', '/bin'];
 
-/** The first that is there installs; a host has one. */
+/** The install command of each package manager. The first one found on the host is used. */
 const installers: Readonly<Record<string, string>> = {
   'apt-get': 'apt-get install',
   dnf: 'dnf install',
@@ -17,7 +17,7 @@ const installers: Readonly<Record<string, string>> = {
   emerge: 'emerge',
 };
 
-/** The distribution's own engine. */
+/** The name of each distribution's Docker package. */
 const engines: Readonly<Record<string, string>> = {
   'apt-get': 'docker.io',
   dnf: 'moby-engine',
@@ -40,7 +40,7 @@ export function packageOf(program: string, manager: string | null): string {
   return program.startsWith('iptables') || program.startsWith('ip6tables') ? 'iptables' : program;
 }
 
-/** For people: `apt-get install nftables rsync`, in the words of this host's distribution. */
+/** Returns the install command to show users for this host's distribution, such as `apt-get install nftables rsync`. */
 export function installCommand(
   programs: readonly string[],
   manager: string | null = packageManager(),

@@ -1,4 +1,6 @@
-/** One file that Trellis keeps on this host: how it is written, and how a change by hand is found. Links are never followed. */
+/**
+ * Writes files that Trellis manages on this host and detects manual changes to them. Symbolic links are never followed.
+ */
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
 import type { Stats } from 'node:fs';
@@ -9,7 +11,7 @@ import { PluginError } from '../api.ts';
 import type { Blobs } from '../api.ts';
 import type { DesiredFile } from '../files-api.ts';
 
-/** All that is needed to write a file, so that nothing is touched before that is at hand. */
+/** Everything needed to write a file. It is gathered first, so that a failure leaves the existing file untouched. */
 export interface Writable {
   readonly bytes: Uint8Array;
   readonly mode: number;
@@ -19,7 +21,10 @@ export interface Writable {
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = constants;
 
-/** Rejects BLOB_UNAVAILABLE, and CONFLICT for an owner whom this host does not know. */
+/**
+ * Gathers a file's content and owner. Rejects with BLOB_UNAVAILABLE, or with CONFLICT if the owner does not exist on
+ * this host.
+ */
 export async function writableOf(
   { name, content, mode, owner }: DesiredFile,
   blobs: Pick<Blobs, 'fetch'>,
@@ -28,7 +33,7 @@ export async function writableOf(
     'text' in content
       ? Buffer.from(content.text)
       : await readFile(await blobs.fetch(content.blob, {}));
-  // A daemon without root can give files to nobody else.
+  // A daemon that is not root cannot give files to other users.
   const own = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   if (own.uid !== 0) return { bytes, mode, ...own };
   const [user = 'root', group = 'root'] = owner.split(':');
@@ -46,7 +51,7 @@ async function idOf(name: string, list: 'passwd' | 'group'): Promise<number | nu
   return id === undefined ? null : Number(id);
 }
 
-/** Null: nothing is there. */
+/** Returns a path's status without following links, or null if it does not exist. */
 export async function statOf(path: string): Promise<Stats | null> {
   try {
     return await lstat(path);
@@ -56,7 +61,7 @@ export async function statOf(path: string): Promise<Stats | null> {
   }
 }
 
-/** Readers see the former file or the new one, whole. */
+/** Writes a file atomically, so that readers see either the old or the new content. */
 export async function writeByRename(path: string, wanted: Writable): Promise<void> {
   const temp = join(dirname(path), `.trellis-${randomBytes(6).toString('hex')}`);
   try {
@@ -67,12 +72,14 @@ export async function writeByRename(path: string, wanted: Writable): Promise<voi
   }
 }
 
-/** For a file that is mounted singly: a container goes on seeing the inode that it was started with. */
+/**
+ * Rewrites a file in place. A single-file bind mount needs this, because the container keeps seeing the original inode.
+ */
 export async function writeInPlace(path: string, wanted: Writable): Promise<void> {
   await fillAndClose(await open(path, O_WRONLY | O_NOFOLLOW | O_NONBLOCK), wanted);
 }
 
-/** Cut to its length after the write and not before: no reader finds it empty. */
+/** Writes first and truncates afterward, so that readers never see an empty file. */
 async function fillAndClose(file: FileHandle, { bytes, mode, uid, gid }: Writable): Promise<void> {
   try {
     await file.chown(uid, gid);
@@ -86,7 +93,7 @@ async function fillAndClose(file: FileHandle, { bytes, mode, uid, gid }: Writabl
   }
 }
 
-/** How the file is not as it should be, completing 'it …'; null: it is. */
+/** Returns how a file differs from the desired one, as a phrase that completes 'it …', or null if it matches. */
 export async function driftOf(path: string, wanted: Writable): Promise<string | null> {
   const found = await statOf(path);
   if (found === null) return 'was removed';
@@ -100,11 +107,11 @@ export async function driftOf(path: string, wanted: Writable): Promise<string | 
   return isOwned ? null : `belonged to ${found.uid}:${found.gid}`;
 }
 
-/** Files that were found as they should be: they are read again only after somebody has touched them. */
+/** Caches which files were found intact, so that they are only read again after they are modified. */
 export class Verified {
   readonly #marks = new Map<string, string>();
 
-  /** Runs `check` unless the file is as it was when that last returned null. */
+  /** Runs `check`, unless the file is unchanged since `check` last returned null. */
   async drift(
     path: string,
     hash: string,
@@ -119,7 +126,7 @@ export class Verified {
     return drift;
   }
 
-  /** Of a file, or of all in a directory. */
+  /** Clears the cache for a file, or for all files in a directory. */
   forget(path: string): void {
     for (const known of this.#marks.keys())
       if (known === path || known.startsWith(`${path}/`)) this.#marks.delete(known);

@@ -1,32 +1,35 @@
-/** Finds the program that listens on a port of this host, as people know it. */
+/** Finds the process that listens on a port of this host, and describes it for users. */
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { isIPv4 } from 'node:net';
 
 export interface PortOwner {
-  /** E.g. 'nginx (process 812)'. */
+  /** The display name, such as 'nginx (process 812)'. */
   readonly name: string;
-  /** Where an engine leads what comes to it; null: it is no engine's. */
+  /** The container address that docker-proxy forwards the port to, or null if it is a different program. */
   readonly container: string | null;
 }
 
 interface Listener extends PortOwner {
-  /** Command line of the process. */
+  /** The process's command line. */
   readonly words: readonly string[];
 }
 
-/** By the sockets: to find the process takes a look at all files of all processes, and is done once. */
+/** Caches owners by socket, because finding one requires scanning the open files of all processes. */
 const known = new Map<string, Listener>();
 const knownMax = 1_000;
 
 const unknown: Listener = { name: 'another program', container: null, words: [] };
 
-/** Programs of other users and of other process namespaces are not seen: then it is 'another program'. */
+/**
+ * Returns the owner of a port. Processes of other users or PID namespaces are not visible, and are called 'another
+ * program'.
+ */
 export async function ownerOf(protocol: 'tcp' | 'udp', port: number): Promise<PortOwner> {
   const { name, container } = (await listenerOn(port, protocol)) ?? unknown;
   return { name, container };
 }
 
-/** Null: nobody listens there. */
+/** Returns the process that listens on a port, or null if there is none. */
 export async function listenerOn(
   port: number,
   protocol: 'tcp' | 'udp' = 'tcp',
@@ -58,7 +61,7 @@ async function processWith(sockets: ReadonlySet<string>): Promise<Listener> {
   return unknown;
 }
 
-/** Inodes of the sockets in a /proc/net/{tcp,udp}{,6} table that wait on a port. Pure. */
+/** Returns the inodes of the sockets that listen on a port in a /proc/net/{tcp,udp}{,6} table. */
 export function socketsOn(text: string, protocol: 'tcp' | 'udp', port: number): string[] {
   const state = protocol === 'tcp' ? '0A' : '07';
   const end = `:${port.toString(16).toUpperCase().padStart(4, '0')}`;
@@ -79,7 +82,7 @@ async function describe(pid: string): Promise<Listener> {
   return { name: `${name || 'a program'} (process ${pid})`, container: null, words };
 }
 
-/** Processes end while they are looked at. */
+/** Ignores read errors, because processes may exit during the scan. */
 function unseen(): string {
   return '';
 }
