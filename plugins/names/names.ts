@@ -82,7 +82,7 @@ export const namesPlugin: NamesPlugin = namesPluginWith(() => []);
 export function parseNamesConfig(raw: unknown): NamesConfig {
   const { iptables = 'iptables', hostsFile = '/etc/hosts' } = (raw ?? {}) as Partial<NamesConfig>;
   if (typeof iptables !== 'string' || !/^[\w./-]+$/.test(iptables))
-    throw new Error('iptables must name a program');
+    throw new Error('iptables must be the name or path of a program');
   if (hostsFile !== null && (typeof hostsFile !== 'string' || !hostsFile.startsWith('/'))) {
     throw new Error('hostsFile must be an absolute path or null');
   }
@@ -142,7 +142,7 @@ class Names implements RunningNames {
 
   forget(host: HostId): void {
     this.#former.add(host);
-    this.#context.requestReconcile('this host was another member before');
+    this.#context.requestReconcile('found a previous identity of this host');
   }
 
   async reconcile(view: DesiredView, signal: AbortSignal): Promise<ReconcileOutcome> {
@@ -258,7 +258,7 @@ class Names implements RunningNames {
     }
     const source = view.virtualAddress;
     if (await keepOwnAddresses(wanted, { former, source }, signal))
-      run.changes.push(`${wanted.length} addresses of services kept`);
+      run.changes.push(`configured ${wanted.length} service addresses`);
     await this.#state.save({ ownAddresses: wanted });
   }
 
@@ -268,7 +268,7 @@ class Names implements RunningNames {
   async #dropFormer(run: Run, signal: AbortSignal): Promise<void> {
     for (const host of this.#former) {
       if (await purgeRules(this.#config.iptables, chainsOf(host), signal))
-        run.changes.push('rules removed that this host had as another member');
+        run.changes.push("removed the forwarding rules of this host's previous identity");
       await this.#keepHostsBlock(run, '', host);
       this.#former.delete(host);
     }
@@ -285,14 +285,14 @@ class Names implements RunningNames {
     if (text.length > hostsFileCharsMax) {
       throw new PluginError(
         'COMMAND_FAILED',
-        { command: path, reason: 'it is too large' },
-        `${path} is too large to be kept`,
+        { command: path, reason: 'the file is too large' },
+        `${path} is too large to update`,
       );
     }
     const wanted = replaceHostsBlock(text, host, block);
     if (wanted === text) return;
     await replaceShared(path, wanted);
-    run.changes.push(`names in ${path} replaced`);
+    run.changes.push(`updated the names in ${path}`);
   }
 
   /**
@@ -411,7 +411,7 @@ function noteTaken(
   const { protocol, number, local } = route.port;
   if (local.length === 0 || !taken.has(`${protocol}/${number}`)) return;
   const details = { port: number, host: view.hostName, owner: 'another program' };
-  const message = `port ${number}/${protocol} is in use by another program: other hosts do not reach ${itemOf(route)} here`;
+  const message = `port ${number}/${protocol} is in use by another program: other hosts cannot reach ${itemOf(route)} on this host`;
   run.failures.push({
     item: itemOf(route),
     code: 'PORT_TAKEN',
@@ -429,7 +429,7 @@ async function keepHairpin(
 ): Promise<void> {
   const bridges = bridgesOf(interfaces, localAddresses(routes)).map(({ name }) => name);
   const changed = await setHairpin(bridges, signal);
-  if (changed.length > 0) run.changes.push(`hairpin mode on for ${changed.join(', ')}`);
+  if (changed.length > 0) run.changes.push(`enabled hairpin mode for ${changed.join(', ')}`);
 }
 
 function isWanted(key: string, routes: readonly UsableRoute[]): boolean {

@@ -44,18 +44,22 @@ export function usableRoutes(view: Pick<DesiredView, 'routes' | 'advertise'>): U
     const key = `${route.port.protocol}/${route.port.number}`;
     const other = byNumber.get(key);
     if (reason !== null)
-      failures.push(failure(route, 'INVALID', `${reason}; it gets no forwarding rule`));
+      failures.push(failure(route, 'INVALID', `${reason}; the port is not forwarded`));
     else if (other) {
       failures.push(
         failure(
           route,
           'CONFLICT',
-          `number ${route.port.number} is also ${itemOf(other)}'s, which is forwarded; give one of them another number`,
+          `port number ${route.port.number} is already forwarded to ${itemOf(other)}; give one of them a different number`,
         ),
       );
     } else if (byNumber.size >= routesMax) {
       failures.push(
-        failure(route, 'INVALID', `more than ${routesMax} ports; it gets no forwarding rule`),
+        failure(
+          route,
+          'INVALID',
+          `the limit of ${routesMax} ports is exceeded; the port is not forwarded`,
+        ),
       );
     } else byNumber.set(key, { ...route, port: cleaned(route.port, view.advertise) });
   }
@@ -115,11 +119,11 @@ export function failure(route: UsableRoute, code: string, message: string): Item
 }
 
 function unusable({ port }: UsableRoute): string | null {
-  if (!isPort(port.number)) return `${port.number} is no port number`;
+  if (!isPort(port.number)) return `${port.number} is not a valid port number`;
   const strange = [port.container, ...Object.values(port.inside ?? {})].find((one) => !isPort(one));
-  if (strange !== undefined) return `${strange} is no port number`;
+  if (strange !== undefined) return `${strange} is not a valid port number`;
   if (port.protocol !== 'tcp' && port.protocol !== 'udp')
-    return `protocol ${String(port.protocol)} is unknown`;
+    return `unknown protocol ${String(port.protocol)}`;
   return null;
 }
 

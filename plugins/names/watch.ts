@@ -69,7 +69,7 @@ export class Watch {
   }
 
   async #lookAtPorts(): Promise<void> {
-    if (await this.#isAnyFreed()) this.#onChange('a port is free again');
+    if (await this.#isAnyFreed()) this.#onChange('a port became free');
   }
 
   /** Checks one table per poll, since a flush normally clears both. */
@@ -80,15 +80,16 @@ export class Watch {
     this.#isFilterNext = !this.#isFilterNext;
     const { code, stdout } = await runTool(this.#program, ['-w', '5', '-t', table, '-S', from]);
     if (code === 0) {
-      if (!stdout.includes(` -j ${to}\n`)) this.#onChange('rules of ours are gone');
+      if (!stdout.includes(` -j ${to}\n`))
+        this.#onChange('the Trellis forwarding rules were removed');
       const hasJump = hasEngineJump(stdout);
       if ((this.#hasEngineJump.get(table) ?? hasJump) !== hasJump)
-        this.#onChange(`the engine has ${hasJump ? 'made' : 'lost'} its rules`);
+        this.#onChange(`the container engine has ${hasJump ? 'restored' : 'lost'} its rules`);
       this.#hasEngineJump.set(table, hasJump);
     }
     const resolver = await readFile('/etc/resolv.conf', 'utf8').catch(() => '');
     if (this.#resolver !== null && this.#resolver !== resolver)
-      this.#onChange('the host has other name servers');
+      this.#onChange("the host's DNS servers changed");
     this.#resolver = resolver;
   }
 }

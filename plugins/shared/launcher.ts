@@ -56,7 +56,7 @@ class Shell {
     // Use a separate process group, so that a hung command can be killed together with its children.
     this.#child = spawn('/bin/sh', [], { stdio: ['pipe', 'pipe', 'pipe'], detached: true });
     this.#child.on('error', (error) => this.#gone(error.message));
-    this.#child.on('exit', () => this.#gone('the shell that ran it has ended'));
+    this.#child.on('exit', () => this.#gone('the shell that was running the command exited'));
     // Ignore the broken pipe when the shell exits, which the handler above reports.
     this.#child.stdin.on('error', () => undefined);
     this.#child.stdout.setEncoding('utf8');
@@ -68,15 +68,15 @@ class Shell {
     const { signal, timeoutMs, charsMax } = options;
     const gone = Promise.withResolvers<string>();
     this.#onGone = gone.resolve;
-    if (!this.isThere) return { stdout: '', stderr: 'no shell could be started', code: null };
+    if (!this.isThere) return { stdout: '', stderr: 'failed to start a shell', code: null };
     const stop = (reason: string): void => {
       gone.resolve(reason);
       this.end('SIGKILL');
     };
-    const timer = setTimeout(() => stop(`not done within ${timeoutMs} ms`), timeoutMs);
+    const timer = setTimeout(() => stop(`timed out after ${timeoutMs} ms`), timeoutMs);
     const onAbort = (): void => stop('aborted');
     signal?.addEventListener('abort', onAbort, { once: true });
-    const onMuch = (): void => stop(`it printed more than ${charsMax} characters`);
+    const onMuch = (): void => stop(`the output exceeded ${charsMax} characters`);
     const outputs = [this.#child.stdout, this.#child.stderr].map((stream) =>
       untilMark(stream, { mark: this.#mark, charsMax, onMuch }),
     );

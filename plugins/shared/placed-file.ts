@@ -39,8 +39,12 @@ export async function writableOf(
   const [user = 'root', group = 'root'] = owner.split(':');
   const [uid, gid] = await Promise.all([idOf(user, 'passwd'), idOf(group, 'group')]);
   if (uid !== null && gid !== null) return { bytes, mode, uid, gid };
-  const reason = `file ${name} is to belong to ${owner}, whom this host does not know`;
-  throw new PluginError('CONFLICT', { reason, todo: 'add the user, or name a number' }, reason);
+  const reason = `the owner ${owner} of file ${name} does not exist on this host`;
+  throw new PluginError(
+    'CONFLICT',
+    { reason, todo: 'create the user, or use a numeric ID' },
+    reason,
+  );
 }
 
 async function idOf(name: string, list: 'passwd' | 'group'): Promise<number | null> {
@@ -97,14 +101,14 @@ async function fillAndClose(file: FileHandle, { bytes, mode, uid, gid }: Writabl
 export async function driftOf(path: string, wanted: Writable): Promise<string | null> {
   const found = await statOf(path);
   if (found === null) return 'was removed';
-  if (!found.isFile()) return 'was replaced by something that is no file';
-  if (found.size !== wanted.bytes.length) return 'had other content';
+  if (!found.isFile()) return 'was not a regular file';
+  if (found.size !== wanted.bytes.length) return 'had different content';
   const bytes = await readFile(path, { flag: O_RDONLY | O_NOFOLLOW | O_NONBLOCK });
-  if (!bytes.equals(wanted.bytes)) return 'had other content';
+  if (!bytes.equals(wanted.bytes)) return 'had different content';
   const mode = found.mode & 0o7777;
   if (mode !== wanted.mode) return `had mode ${mode.toString(8)}`;
   const isOwned = found.uid === wanted.uid && found.gid === wanted.gid;
-  return isOwned ? null : `belonged to ${found.uid}:${found.gid}`;
+  return isOwned ? null : `was owned by ${found.uid}:${found.gid}`;
 }
 
 /** Caches which files were found intact, so that they are only read again after they are modified. */
