@@ -1,72 +1,90 @@
 /**
- * The words of the lease protocol: who holds what, by which ballot, under which voters. Types and limits only.
+ * The basic types and limits of the lease protocol: owners, ballots, epochs and voter configurations.
  *
- * Durations are milliseconds and travel as durations, never as times of day. Two clocks of one host are told apart on
- * purpose (`Instant`): what a holder may still do is counted on the clock that also runs through a suspend, what an
- * acceptor must still refuse on the one that does not, so that both err to the safe side.
+ * Durations are in milliseconds, and messages carry only durations, never timestamps. Each host deliberately uses two
+ * clocks (`Instant`). A holder's authority is measured on a clock that keeps running during a suspend, and an
+ * acceptor's exclusion period on one that does not, so both err on the safe side.
  */
 import type { HostId } from '../../crdt/ids.ts';
 
-/** 'service/<env>/<id>', 'storage/<env>/<id>', 'planner/<env>', 'invite/<id>', 'job/<env>/<id>', 'rollout/<env>/<id>', 'lock/<name>'. */
+/**
+ * The name of a lease: 'service/<env>/<id>', 'storage/<env>/<id>', 'planner/<env>', 'invite/<id>', 'job/<env>/<id>',
+ * 'rollout/<env>/<id>' or 'lock/<name>'.
+ */
 export type LeaseName = string;
 
-/** 24 hex digits; new at every start of a guard that cannot continue the state of this boot. */
+/**
+ * A guard's session id, as 24 hex digits. A guard creates a new one whenever it cannot resume the state saved during
+ * this boot.
+ */
 export type LeaseSession = string;
 
-/** An owner is an incarnation of a guard, not a host: what a host did before it lost its memory is somebody else's. */
+/** A lease owner is a guard session, not just a host. A host that has lost its state counts as a different owner. */
 export interface Owner {
   readonly host: HostId;
   readonly session: LeaseSession;
 }
 
-/** Ordered by counter, host, session. Unique because the session is. */
+/** A Paxos ballot, ordered by counter, host and session. The session makes it unique. */
 export interface Ballot extends Owner {
   readonly counter: number;
 }
 
 /**
- * The last counter of a guard's ballots, for all of its leases: kept with the session and for as long, so that no ballot is
- * ever used twice, not even when a lease is forgotten and wanted again.
+ * The last ballot counter that a guard used, shared by all of its leases. It lives as long as the session, so no ballot
+ * is reused even if a lease is removed and added again.
  */
 export interface Ballots {
   last: number;
 }
 
-/** Fencing token of a lease: grows with every change of owner, the same over all renewals of one. From 1; 0: never held. */
+/**
+ * A lease's fencing token. It increases with every change of owner and stays the same across renewals. Epochs start at
+ * 1, and 0 means never held.
+ */
 export type Epoch = number;
 
 export type ProfileName = 'fast' | 'wan' | 'fenced';
 
-/** The fate of the workload when its lease runs out: see `daemon/docs/leases.md`. */
+/** What happens to the workload when its lease expires. See `daemon/docs/leases.md`. */
 export type OnLoss = 'stop' | 'freeze' | 'keep';
 
-/** The last resort for a gate that cannot be emptied in time, beside freezing and killing. */
+/** The fencing method to use as a last resort when freezing and killing cannot empty a gate in time. */
 export type Fence = 'none' | 'panic' | 'watchdog' | 'command';
 
-/** One reading of the clocks, taken once per handler. Milliseconds with fractions, from an arbitrary origin per boot. */
+/**
+ * A reading of both clocks, taken once per event. The values are fractional milliseconds from an arbitrary origin that
+ * changes with each boot.
+ */
 export interface Instant {
-  /** CLOCK_MONOTONIC: acceptors' exclusion and silence. */
+  /** CLOCK_MONOTONIC, which acceptors use for exclusion and abstention periods. */
   readonly monoMs: number;
-  /** The larger of CLOCK_MONOTONIC and CLOCK_BOOTTIME: holders' authority. */
+  /** The authority clock: the larger of CLOCK_MONOTONIC and CLOCK_BOOTTIME. Holders use it for lease expiry. */
   readonly authorityMs: number;
 }
 
-/** One link of an environment's chain of voters. The hash of its canonical bytes names it. */
+/**
+ * One configuration in an environment's chain of voter configurations, identified by the hash of its canonical
+ * encoding.
+ */
 export interface VoterConfig {
   readonly env: string;
-  /** The place in the chain, from 0, the founder's. */
+  /** The configuration's position in the chain. The founding host's configuration is 0. */
   readonly n: number;
-  /** '' for the first. */
+  /** The hash of the previous configuration, or '' for the first one. */
   readonly prevHash: string;
-  /** Raised only by force: a higher generation replaces every lower one, whatever its n. From 0. */
+  /**
+   * Starts at 0 and increases only with a forced reconfiguration. A higher generation supersedes all lower ones,
+   * regardless of n.
+   */
   readonly generation: number;
-  /** Sorted, distinct, at least one. */
+  /** The voting hosts, sorted and without duplicates. Never empty. */
   readonly voters: readonly HostId[];
-  /** Longest exclusion that an acceptor grants: `M`. */
+  /** The maximum exclusion period that an acceptor grants, called `M` in the protocol description. */
   readonly ttlMsMax: number;
-  /** Epochs below which nobody starts: what was accepted under earlier voters. Sorted by name. */
+  /** The epochs accepted under earlier voters, sorted by lease name. No new grant may start below them. */
   readonly floors: readonly LeaseFloor[];
-  /** The floor of every lease that `floors` does not list. */
+  /** The epoch floor for all leases that are not listed in `floors`. */
   readonly floorRest: Epoch;
 }
 
@@ -76,32 +94,38 @@ export interface LeaseFloor {
   readonly owner: Owner;
 }
 
-/** A voter configuration with the votes that chose it: what a host that missed the choice is shown. */
+/** A voter configuration together with the votes that elected it, as sent to hosts that missed the election. */
 export interface ChosenConfig {
   readonly config: VoterConfig;
-  /** Hosts that could vote: the voters of the link before, or those that a force left. Empty for the founder's link. */
+  /**
+   * The hosts that could vote: the previous voters, or the survivors in a forced reconfiguration. Empty for the first
+   * configuration.
+   */
   readonly electorate: readonly HostId[];
-  /** Hosts of a majority of the electorate that accepted it. Empty for the founder's. */
+  /** The majority of the electorate that accepted the configuration. Empty for the first configuration. */
   readonly votes: readonly HostId[];
 }
 
 export const leaseLimits = Object.freeze({
-  /** Leases that one environment may have, and one guard keeps. Beyond it, requests are refused. */
+  /** Maximum number of leases per environment and per guard. Further requests are rejected. */
   leasesMax: 4096,
   nameCharsMax: 160,
   candidatesMax: 64,
   votersMax: 7,
-  /** Hosts that a lease with a fence command still has to fence. */
+  /** Maximum number of hosts that a lease with a fence command tracks as still to be fenced. */
   unfencedMax: 16,
-  /** The largest frame between guards. */
+  /** Maximum size of a frame sent between guards. */
   frameBytesMax: 512 << 10,
   messagesPerFrameMax: 1024,
-  /** Counters and epochs: far above what can be reached, far below where doubles lose ones. */
+  /**
+   * The upper bound for counters and epochs. It is unreachable in practice, and well within the exact integer range of
+   * a double.
+   */
   counterMax: 2 ** 48,
   historyMax: 32,
 });
 
-/** A lease of a service or a storage: not of the planner, a job or a lock. */
+/** Whether the lease belongs to a service or storage, rather than to the planner, a job or a lock. */
 export function isOfObject(name: LeaseName): boolean {
   return /^(?:service|storage)\//.test(name);
 }

@@ -1,4 +1,4 @@
-/** News of a lease: events and history for people, hints for the other guards. */
+/** Reports changes to a lease: events and history entries for users, and hints for the other guards. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { Given, GivingKind } from './holder/handover-state.ts';
 import type { Hints } from './hints.ts';
@@ -8,12 +8,12 @@ import type { Shared } from './shared.ts';
 import { History } from './history.ts';
 import type { Turn } from './turn.ts';
 
-/** The lease, as its news see it. */
+/** The view of a lease that the reporter needs. */
 export interface NewsHost {
   readonly name: LeaseName;
   readonly epoch: Epoch;
   readonly hints: Hints;
-  /** Other hosts that may take it. */
+  /** Returns the other candidate hosts. */
   others(): readonly HostId[];
 }
 
@@ -26,7 +26,7 @@ export class News {
   readonly #host: NewsHost;
   readonly #shared: Shared;
   readonly history: History;
-  /** The newest that is in the history as somebody's. */
+  /** The newest epoch whose holder is recorded in the history. */
   #newest: Epoch;
 
   constructor(host: NewsHost, shared: Shared) {
@@ -37,8 +37,8 @@ export class News {
   }
 
   /**
-   * `from`: who had it before and did not give it back; null: nobody. `given`: who handed it over to this host, and why; null:
-   * nobody did.
+   * Reports an acquisition. `from` is the previous owner if it did not release the lease, and `given` describes the
+   * handover if there was one.
    */
   acquired(wasForced: boolean, from: Owner | null, turn: Turn, given: Given | null): void {
     const { name, epoch } = this.#host;
@@ -52,14 +52,17 @@ export class News {
     turn.event(`lease.${what}`, 'info', name, words);
   }
 
-  /** Another host has it: so every history has all changes of host that its guard lived to hear of. */
+  /**
+   * Records that another host holds the lease, so that the history includes every change of holder that this guard
+   * learns of.
+   */
   heard(host: HostId, epoch: Epoch, turn: Turn): void {
     if (epoch <= this.#newest) return;
     this.#newest = epoch;
     this.history.add('acquired', epoch, host, 'as it was heard of', turn.authorityMs);
   }
 
-  /** The whole environment: routes follow the holder. */
+  /** Notifies every host in the environment, because routes depend on the holder. */
   tellAll(state: 'active' | 'parked', turn: Turn): void {
     const peers = this.#shared.desired?.peers.map((peer) => peer.host) ?? [];
     this.#host.hints.tell(state, peers, turn);
@@ -88,7 +91,7 @@ export class News {
   }
 
   /**
-   * Every host that was told of the park is told of its end. The history forgets the park: it tells of changes of holder, and
+   * Reports the end of a park to all hosts. The park is removed from the history, which records changes of holder, and
    * there was none.
    */
   unparked(turn: Turn): void {
@@ -98,7 +101,7 @@ export class News {
     this.tellAll('active', turn);
   }
 
-  /** `epoch`: the one of who took it. */
+  /** Raises an alarm that another host took this host's parked lease by force. `epoch` is the new holder's epoch. */
   taken(owner: Owner, epoch: Epoch, turn: Turn): void {
     const text = `${owner.host} took it by force, epoch ${epoch}`;
     turn.event('lease.taken', 'alarm', this.#host.name, text);

@@ -1,34 +1,35 @@
 /**
- * How long everything takes, per lease, and the relations that make it safe, asserted once at import.
+ * The timing profiles for leases, and the safety constraints between their values, which are asserted at import.
  *
- * A holder's authority `D_P` runs from before its first message; an acceptor's exclusion `D_A` from acceptance, later. With
- * clocks whose rates differ by at most ρ each way, `D_P (1 + ρ) / (1 - ρ) + g <= D_A` keeps the first inside the second.
+ * A holder's authority `D_P` starts before its first message, and an acceptor's exclusion period `D_A` starts later, on
+ * acceptance. If clock rates are off by at most ρ in either direction, `D_P (1 + ρ) / (1 - ρ) + g <= D_A` ensures that
+ * the authority ends within the exclusion period.
  */
 import { invariant } from '../errors.ts';
 import type { ProfileName } from './model.ts';
 
 export interface Profile {
   readonly name: ProfileName;
-  /** `D_A`: what an acceptor refuses others for; travels in the message. */
+  /** The exclusion period `D_A`, during which an acceptor rejects other hosts. It is sent with each request. */
   readonly exclusionMs: number;
-  /** Upper bound of `D_P`. */
+  /** The upper bound of the holder's authority `D_P`, which is how long a grant lets it run the workload. */
   readonly authorityMs: number;
   readonly renewMs: number;
-  /** A voter that has not answered is asked again after this. */
+  /** The interval after which a request is retransmitted to a voter that has not responded. */
   readonly resendMs: number;
-  /** An attempt to acquire is given up after this, unless a majority has promised and has only to write it down. */
+  /** The timeout for an acquisition attempt, unless a majority has promised and only its disk writes remain. */
   readonly attemptMs: number;
-  /** Before the end of authority: freeze, kill, and be verified. */
+  /** How long before the lease expires the workload is frozen, killed, and must be verified gone. */
   readonly freezeBeforeMs: number;
   readonly killBeforeMs: number;
   readonly verifiedBeforeMs: number;
-  /** Before the end of authority: what is granted until then can still be renewed before the freeze. */
+  /** A grant that arrives at least this long before its expiry can still be renewed before the workload is frozen. */
   readonly lastChanceMs: number;
 }
 
-/** Rate error that the design allows each clock: 1 %. */
+/** The maximum rate error that the protocol tolerates in each clock (1%). */
 export const clockRateError = 0.01;
-/** `g`: granularity of timers and of the boot clock. */
+/** A safety margin for the granularity of timers and of the boot clock, called `g` in the protocol. */
 export const clockMarginMs = 20;
 
 export const profiles: Readonly<Record<ProfileName, Profile>> = Object.freeze({
@@ -71,19 +72,25 @@ export const profiles: Readonly<Record<ProfileName, Profile>> = Object.freeze({
 });
 
 /**
- * The profile that a guard names. A guard of a later release than its daemon may name an unknown one: then the longest counts.
+ * Looks up the profile that a guard reports. A guard newer than its daemon may report an unknown one, in which case the
+ * longest is assumed.
  */
 export function profileSaid(name: string): Profile {
   return Object.hasOwn(profiles, name) ? profiles[name as ProfileName] : profiles.fenced;
 }
 
-/** The longest authority that an exclusion of `exclusionMs` can contain: derived from the number in the message, so that two
- * opinions about a lease's profile can never disagree in the unsafe direction. */
+/**
+ * Returns the longest authority that safely fits within the exclusion period. Deriving it from the value in the message
+ * keeps the protocol safe even if hosts disagree about a lease's profile.
+ */
 export function authorityWithin(exclusionMs: number): number {
   return Math.floor(((exclusionMs - clockMarginMs) * (1 - clockRateError)) / (1 + clockRateError));
 }
 
-/** `D_Q`: how long an acceptor that forgot must be silent, when authority of up to `ttlMsMax` may be out. */
+/**
+ * Returns how long an acceptor that lost its grants must abstain (`D_Q`), given that grants of up to `ttlMsMax` may
+ * still be live.
+ */
 export function silenceMs(ttlMsMax: number): number {
   return ttlMsMax;
 }

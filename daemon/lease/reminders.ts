@@ -1,20 +1,23 @@
 /**
- * Reminders that a guard repeats, apart from its leases: to voters that it waits for some, to peers that it does not know who
- * votes by now, and to people that the daemon is gone. All times on the authority clock.
+ * A guard's periodic messages that do not belong to a single lease: watch requests to voters, requests to peers for the
+ * current voter configuration, and the alarm that the daemon is down. All times are on the authority clock.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { ConfigRef, Watch } from './wire/messages.ts';
 import type { LeaseName } from './model.ts';
 import type { Turn } from './turn.ts';
 
-/** Candidates remind the voters so often that they wait. */
+/** How often candidates repeat their watch requests to the voters. */
 const watchIntervalMs = 3_000;
-/** A guard that starts with no memory asks all peers who votes by now, so often and so many times. */
+/**
+ * The interval and number of requests for the voter configuration that a guard sends to all peers after starting
+ * without saved state.
+ */
 const askIntervalMs = 1_000;
 const asksMax = 4;
-/** So many leases are asked for in one greeting. */
+/** Maximum number of leases in one periodic status query to the voters. */
 const doubtfulMax = 8;
-/** The daemon is gone: said after this. */
+/** How long the daemon must be down before an alarm is raised. */
 const daemonDownMs = 5_000;
 
 export interface ReminderPorts {
@@ -23,17 +26,23 @@ export interface ReminderPorts {
     readonly hasToHear: boolean;
     readonly isHolding: boolean;
     readonly hasGate: boolean;
-    /** True when nobody has the lease by what was heard, or nothing was heard. */
+    /** Whether the lease may be free, because the latest hint reports no holder or there is no recent hint. */
     isDoubtful(turn: Turn): boolean;
   }>;
-  /** A lease that the environment wants: voters know it too, and answer. */
+  /**
+   * Returns any lease that is configured in the environment. The voters know it too, so they respond to a query about
+   * it.
+   */
   firstListed(): LeaseName | undefined;
   isListed(name: LeaseName): boolean;
   peers(): Iterable<HostId>;
   ref(): ConfigRef;
-  /** The voters in force; null: none are known. */
+  /** Returns the active voters, or null if they are unknown. */
   voters(): readonly HostId[] | null;
-  /** The voter on this host grants it to another one now: it hears every renewal, a release too, and tells of the end itself. */
+  /**
+   * Whether the local voter currently grants the lease to another host. It then sees every renewal and release, and
+   * reports the expiry itself.
+   */
   isHeardHere(name: LeaseName, turn: Turn): boolean;
 }
 
@@ -41,7 +50,7 @@ export class Reminders {
   readonly #ports: ReminderPorts;
   #watchMs = -Infinity;
   #rounds = 0;
-  /** Doubtful leases are asked for in turn: this one is next, by its place among them. */
+  /** The round-robin position in the list of leases whose holder is uncertain. */
   #doubtfulFrom = 0;
   #askMs = Infinity;
   #asksLeft = 0;
@@ -61,12 +70,15 @@ export class Reminders {
     if (turn.authorityMs >= this.#askMs) this.#askPeers(turn);
   }
 
-  /** This guard has forgotten, and others may have been made voters meanwhile: it asks as soon as it knows whom. */
+  /**
+   * Requests the voter configuration from peers as soon as they are known. This guard lost state, and the voters may
+   * have changed.
+   */
   mustAsk(): void {
     this.#asksLeft = asksMax;
   }
 
-  /** There are new peers or leases. */
+  /** Makes watch and configuration requests due, because the peers or leases may have changed. */
   onDesired(turn: Turn): void {
     this.#watchMs = turn.authorityMs;
     if (this.#asksLeft > 0 || this.#ports.voters() === null)
@@ -77,7 +89,7 @@ export class Reminders {
     this.#watchMs = turn.authorityMs;
   }
 
-  /** Without having said so. */
+  /** Schedules an alarm because the daemon disconnected without announcing a shutdown. */
   onDaemonGone(turn: Turn): void {
     this.#daemonAlarmMs = turn.authorityMs + daemonDownMs;
   }
@@ -99,13 +111,13 @@ export class Reminders {
   }
 
   /**
-   * Asks voters for a lease every second time where this host would otherwise hear none of them, and could not tell whether
-   * they are there at all. A host that holds a lease hears them with every renewal. One that may take nothing (frozen, drained,
-   * a witness, no candidate) asks for nothing by itself, and for leases of which its own voter tells it no other voter is
-   * asked.
+   * Queries the voters about a lease in every second round if this host would otherwise have no contact with them and
+   * could not tell whether they are up. A holder hears from them with every renewal. A host that cannot acquire
+   * anything (frozen, drained, a witness or not a candidate) sends no requests otherwise, and neither does one whose
+   * local voter tracks all its leases.
    *
-   * A host that does not vote also asks for leases that it does not wait for: it is told only who took such a lease, not that
-   * it goes on or that it ended.
+   * A non-voter also queries leases that it is not waiting for, because it is told only who acquired them, not whether
+   * they were renewed or ended.
    */
   #greet(own: { readonly names: readonly LeaseName[]; readonly isHolding: boolean }, turn: Turn) {
     const voters = this.#ports.voters() ?? [];
@@ -118,7 +130,9 @@ export class Reminders {
     for (const voter of voters) if (voter !== turn.self) turn.send(voter, this.#watch(asked));
   }
 
-  /** Some doubtful leases, in turn, apart from those that are asked for anyway. */
+  /**
+   * Returns the next round-robin batch of leases whose holder is uncertain, excluding those that are already watched.
+   */
   #someDoubtful(names: readonly LeaseName[], turn: Turn): LeaseName[] {
     const waiting = new Set(names);
     const all: LeaseName[] = [];
@@ -134,8 +148,9 @@ export class Reminders {
   }
 
   /**
-   * Waited for from now on, or still. Voters answer for each of them: not all are asked for when one is lost, since then
-   * hundreds that are lost together make a hundred thousand answers. The other voters need not say what our own one knows.
+   * Asks the voters to report on these leases. Voters respond once per lease, so do not resend all watches when one
+   * lease is lost: losing hundreds at once would cause a hundred thousand responses. Remote voters are not asked about
+   * leases that the local voter tracks.
    */
   sendWatch(names: readonly LeaseName[], turn: Turn): void {
     const voters = this.#ports.voters();
@@ -153,7 +168,7 @@ export class Reminders {
 
   #askPeers(turn: Turn): void {
     if (this.#asksLeft > 0) this.#asksLeft--;
-    // A guard that knows no voters at all can do nothing else.
+    // Keep asking while no voters are known, because the guard can do nothing without them.
     const mustAsk = this.#asksLeft > 0 || this.#ports.voters() === null;
     this.#askMs = mustAsk ? turn.authorityMs + askIntervalMs : Infinity;
     const ref = this.#ports.ref();

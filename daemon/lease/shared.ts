@@ -1,4 +1,4 @@
-/** The state that all leases of a host share; the core changes it. */
+/** The state shared by all leases on a host. The lease core updates it. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { Random } from '../ports.ts';
 import { AttemptWindow } from './holder/attempt-window.ts';
@@ -8,7 +8,7 @@ import type { Ballots, Instant, LeaseName } from './model.ts';
 import type { Electorate } from './chain/electorate.ts';
 import type { HistoryEntry } from './history.ts';
 
-/** The time that a command for one lease may take at the voters. */
+/** The timeout for the voters to complete a command for one lease. */
 export const commandMsMax = 5_000;
 
 export interface Shared {
@@ -17,23 +17,31 @@ export interface Shared {
   session: string;
   readonly ballots: Ballots;
   readonly attempts: AttemptWindow;
-  /** Histories of earlier processes, by lease. */
+  /** The lease histories saved by earlier guard processes, by lease name. */
   readonly remembered: ReadonlyMap<LeaseName, readonly HistoryEntry[]>;
   electorate: Electorate | null;
   desired: GuardDesired | null;
   isDaemonHere: boolean;
-  /** The time at which the daemon went without having said so, on the authority clock; Infinity: it did not. */
+  /**
+   * The time at which the daemon disconnected without announcing a shutdown, on the authority clock, or Infinity if it
+   * has not.
+   */
   daemonGoneMs: number;
-  /** As `daemonGoneMs`, also when the daemon had said so. */
+  /** Like `daemonGoneMs`, but also set after a clean daemon shutdown. */
   daemonAwayMs: number;
-  /** The last turn in which anything was renewed, and how long after it that is due again, in parts of the period. */
+  /**
+   * The time of the most recent renewal of any lease, and the jittered fraction of the renewal period until the next
+   * one.
+   */
   renewedAtMs: number;
   renewFactor: number;
-  /** Leases that are waited for from now on: the voters should hear of it. */
+  /**
+   * The leases that this host has just started waiting for, and for which it must send watch requests to the voters.
+   */
   watchDue: LeaseName[];
 }
 
-/** The daemon has not been heard of yet. */
+/** Creates the initial shared state, in which the daemon has not connected yet. */
 export function newShared(start: CoreStart, random: Random, now: Instant): Shared {
   const { self, attemptsMax } = start;
   return {

@@ -1,22 +1,25 @@
-/** The state of a lease as people are told of it: who holds it as far as is known here, and why not this host. */
+/** Builds the status report for one lease: who holds it as far as this host knows, and why this host does not. */
 import type { Gate } from './holder/gate.ts';
 import type { LeaseDesired, LeaseMoving, LeaseState, LeaseStatus } from './guard-api.ts';
 import type { History } from './history.ts';
 import type { Epoch, Instant, LeaseName, Owner } from './model.ts';
 
-/** Hints come every few seconds; an older one says nothing. */
+/** A hint is ignored this long after its lease would have expired, because holders send one every few seconds. */
 const hintMsMax = 10_000;
 
-/** The word of others about a lease. A hint: it delays and directs, and never starts anything. */
+/**
+ * Another host's report about a lease. Hints only affect when and where attempts are made; they never allow a workload
+ * to start.
+ */
 export interface Hint {
   readonly owner: Owner;
   readonly epoch: Epoch;
   readonly state: 'active' | 'parked' | 'released';
-  /** On the authority clock. */
+  /** The time at which the reported lease expires, on the authority clock. */
   readonly untilMs: number;
 }
 
-/** The grant or park that this host's own acceptor keeps. */
+/** The grant or parked lease stored by the local acceptor. */
 export interface Seen {
   readonly owner: Owner;
   readonly epoch: Epoch;
@@ -29,22 +32,22 @@ export interface StatusView {
   readonly desired: LeaseDesired | null;
   readonly isHolding: boolean;
   readonly isParked: boolean;
-  /** The workload is being, or was, stopped for a handover. */
+  /** Whether the workload is being stopped, or was stopped, for a handover. */
   readonly isStopping: boolean;
   readonly moving: LeaseMoving | null;
   readonly isAcquiring: boolean;
   readonly whyNotHere: string;
-  /** This host, in the session in which it held the lease last. */
+  /** This host, with the session in which it last held the lease. */
   readonly owner: Owner;
   readonly epoch: Epoch;
-  /** The end of our authority, on the authority clock; null: not held. */
+  /** The time at which this host's lease expires, on the authority clock, or null if it is not held. */
   readonly untilMs: number | null;
   readonly gate: Gate;
   readonly hint: Hint | null;
   readonly seen: Seen | null;
   readonly history: History;
   readonly now: Instant;
-  /** The wall clock at `now`. */
+  /** The wall-clock time that corresponds to `now`. */
   readonly wallMs: number;
 }
 
@@ -52,7 +55,7 @@ export function leaseStatus(view: StatusView): LeaseStatus {
   const { desired, now } = view;
   const isOurs = view.isHolding || view.isParked;
   const { gate } = view;
-  // A workload that runs on without its lease does so under the epoch that it had, even when another host has a newer one.
+  // A workload that keeps running without its lease reports its old epoch, even if another host has a newer one.
   const runsOn = gate.onLoss === 'keep' && gate.state === 'open' && gate.epoch > 0;
   const heard = runsOn ? gate.epoch : Math.max(view.hint?.epoch ?? 0, view.seen?.epoch ?? 0);
   return {
@@ -90,7 +93,7 @@ function holderOf(view: StatusView): LeaseStatus['holder'] {
   if (view.untilMs !== null)
     return { owner, state: 'active', remainMs: Math.max(0, view.untilMs - now.authorityMs) };
   if (view.isParked) return { owner, state: 'parked', remainMs: 0 };
-  // A voter that was away keeps what it granted last; whoever has a later epoch says so.
+  // A voter that was offline still has its last grant, so prefer a hint with a later epoch.
   if (view.seen && view.seen.epoch >= (hint?.epoch ?? 0)) {
     const { owner: by, state, remainMs } = view.seen;
     return { owner: by, state, remainMs };

@@ -1,7 +1,7 @@
 /**
- * One event being handled: the clocks as they were read for it, and what is to be carried out for it, in order.
+ * The context for handling one event: the clock readings and the ordered list of resulting effects.
  *
- * What this host says to itself does not leave it: the core hands it on within the same turn.
+ * Messages addressed to the local host bypass the network. The core delivers them before the event finishes.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { CoreEffect, DurableRecord } from './core-api.ts';
@@ -11,7 +11,7 @@ import type { Instant, LeaseName } from './model.ts';
 
 const noEffects: readonly CoreEffect[] = Object.freeze([]);
 
-/** A command that is answered later, and not later than this on the authority clock. */
+/** A command whose reply is pending, with its deadline on the authority clock. */
 export interface Waiting {
   readonly id: number;
   readonly untilMs: number;
@@ -19,11 +19,11 @@ export interface Waiting {
 
 export class Turn {
   readonly self: HostId;
-  /** As `Instant`. */
+  /** The clock readings for this event. See `Instant`. */
   monoMs = 0;
   authorityMs = 0;
   effects: CoreEffect[] = [];
-  /** Messages of this host to itself that are not handled yet. */
+  /** Messages from this host to itself that have not been delivered yet. */
   local: Message[] = [];
   #token: number;
 
@@ -38,7 +38,10 @@ export class Turn {
     this.effects = [];
   }
 
-  /** Names one durable write or one act of a gate. Never repeats, not even after a restart with intact state. */
+  /**
+   * Returns a token that identifies one disk write or gate operation. Tokens are never reused, even after a restart
+   * that resumes saved state.
+   */
   nextToken(): number {
     return ++this.#token;
   }
@@ -52,7 +55,7 @@ export class Turn {
     else this.effects.push({ kind: 'send', to, message });
   }
 
-  /** Returns the token that `persisted` will carry. */
+  /** Requests a durable write, and returns the token that its `persisted` event will carry. */
   persist(records: readonly DurableRecord[]): number {
     const token = this.nextToken();
     this.effects.push({ kind: 'persist', token, records, then: noEffects });
@@ -76,7 +79,7 @@ export class Turn {
     this.notice({ kind: 'event', event, severity, name, text });
   }
 
-  /** Answers to parts of a command that the core has split: their ids are negative. */
+  /** Receives replies to the subcommands that the core splits a command into. Their ids are negative. */
   onInnerReply: ((id: number, reply: GuardReply) => void) | null = null;
 
   reply(id: number, reply: GuardReply): void {

@@ -1,18 +1,20 @@
 /**
- * The proposer of one lease: attempts to acquire it, renews it, parks it, gives it back.
+ * The Paxos proposer for one lease. It acquires, renews, parks and releases the lease.
  *
- * The idea: authority `D_P` is counted from before the first message of an attempt leaves, exclusion `D_A` from when a voter
- * grants it, later; so the first always ends inside the second, whatever the network does. `D_P` is derived from the same
- * number that travels.
+ * The holder's authority `D_P` is measured from before an attempt's first message is sent, and a voter's exclusion
+ * period `D_A` from the later time at which it grants the lease. The authority therefore always ends within the
+ * exclusion period, regardless of network behavior. `D_P` is derived from the same duration that is sent to the voters.
  *
- * Source: M. Trencseni, "PaxosLease Revisited" (2026). What we changed, and why:
- * - A renewal is one round, an `accept` with a higher ballot: exclusion rests on grants alone. It counts only when a majority
- *   granted it AND the authority that it extends has not ended meanwhile. Without the second clause pair mode breaks at once.
- * - In a configuration of two, one grant renews (the other side needs both, and ours refuses while our grant is live), unless
- *   a voter says that it is about to leave that configuration; and only once both have granted this tenure under it. Without
- *   that, the only voter of the link before, which had not heard of this one, gave the lease to a second holder (simulator).
- * - An epoch goes with every grant. A rival's half-done attempt may have left a higher one at some voter: then renewals go on
- *   under a higher number, while the workload keeps the one under which it was started.
+ * Based on M. Trencseni, "PaxosLease Revisited" (2026), with these changes:
+ * - A renewal is a single round, an `accept` with a higher ballot, because mutual exclusion depends only on grants. It
+ *   counts only if a majority granted it AND the lease being extended has not expired in the meantime. Without the
+ *   second condition, two-voter mode is unsafe.
+ * - With two voters, one grant is enough to renew, because a competitor needs both and our voter refuses it while our
+ *   grant is live. This applies only after both voters have granted the lease under this configuration, and not once a
+ *   voter reports that it intends to reconfigure. Without the first restriction, the simulator found that the sole
+ *   voter of the previous configuration, unaware of the new one, could grant the lease to a second holder.
+ * - Every grant carries an epoch. If a competitor's incomplete attempt left a higher epoch at some voter, renewals
+ *   continue with a higher one, while the workload keeps the epoch that it was started with.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { bitCount, voterBit } from '../chain/electorate.ts';
@@ -30,23 +32,23 @@ import { authorityWithin } from '../profiles.ts';
 import type { Profile } from '../profiles.ts';
 import type { Turn } from '../turn.ts';
 
-/** A renewal that was outrun by a higher ballot is repeated at once, at most so often within one renewal period. */
+/** Maximum number of immediate retries per renewal period when a renewal is rejected because of a higher ballot. */
 const raisesMax = 8;
 
 export class Proposer {
   readonly name: LeaseName;
-  /** The wanted profile: the next attempt is made under it. */
+  /** The configured timing profile, which the next attempt will use. */
   profile: Profile;
   readonly tenure = new Tenure();
-  /** Has this lease a fence command? */
+  /** Whether this lease has a fence command. */
   hasFence = false;
   readonly #ballots: Ballots;
   #attempt: Attempt | null = null;
   #force: Force | null = null;
   #raises = 0;
-  /** The ballot of the last attempt that failed and may have left grants with voters. */
+  /** The ballot of the last failed attempt that may have left grants at some voters. */
   #failed: Ballot | null = null;
-  /** Highest seen anywhere: where the next attempt starts from. */
+  /** The highest epoch seen from any host. The next acquisition uses a higher one. */
   #epochSeen: Epoch = 0;
 
   constructor(name: LeaseName, profile: Profile, ballots: Ballots) {
@@ -55,12 +57,12 @@ export class Proposer {
     this.#ballots = ballots;
   }
 
-  /** The purpose of the attempt under way; null: there is none. */
+  /** The purpose of the attempt in progress, or null if there is none. */
   get purpose(): Purpose | null {
     return this.#attempt?.purpose ?? null;
   }
 
-  /** The profile of the last grant: a held lease lasts as long as that says, whatever is wanted by now. */
+  /** The timing profile of the last grant. It governs a held lease even if the configured profile has changed since. */
   get granted(): Profile {
     return this.tenure.profile ?? this.profile;
   }
@@ -74,38 +76,42 @@ export class Proposer {
     if (epoch > this.#epochSeen) this.#epochSeen = epoch;
   }
 
-  // ---- Beginnings -------------------------------------------------------------------------------------------------------
+  // ---- Starting attempts
+  // --------------------------------------------------------------------------------------------------
 
-  /** `force`: null: in its turn, as any candidate. */
+  /** Starts an attempt to acquire the lease. `force` is null unless this is a forced takeover. */
   acquire(electorate: Electorate, session: string, force: Force | null, turn: Turn): void {
     this.#force = force;
     this.#begin('acquire', electorate, session, force !== null, turn);
   }
 
-  /** Only while held. */
+  /** Starts a renewal. Call only while the lease is held. */
   renew(electorate: Electorate, session: string, turn: Turn): void {
     this.#raises = 0;
     this.#begin('renew', electorate, session, false, turn);
   }
 
-  /** Only while held. Every try has an epoch of its own, so that no late `unpark` can end a later park. */
+  /**
+   * Starts an attempt to park a held lease. Each attempt uses a new epoch, so that a delayed `unpark` cannot end a
+   * later park.
+   */
   park(electorate: Electorate, session: string, turn: Turn): void {
     this.tenure.serveEpoch = Math.max(this.tenure.serveEpoch, this.#epochSeen) + 1;
     this.#begin('park', electorate, session, false, turn);
   }
 
-  /** Called by the session that parked. */
+  /** Starts an attempt to unpark the lease. Only the session that parked it may call this. */
   unpark(electorate: Electorate, session: string, turn: Turn): void {
     this.#begin('unpark', electorate, session, false, turn);
   }
 
-  /** Ends a park that this host has outlived, at one voter; asks for no grant. */
+  /** Tells one voter to remove a park left by an earlier session of this host, without requesting a grant. */
   disown(to: HostId, electorate: Electorate, session: string, epoch: Epoch, turn: Turn): void {
     const ballot = { counter: ++this.#ballots.last, host: turn.self, session };
     sendDisowned(this.name, to, electorate, { ballot, epoch }, turn);
   }
 
-  /** Gives back what is held, or what an attempt may have left with the voters. Authority ends here and now. */
+  /** Releases the lease, or any grants from the attempt in progress. The local authority ends immediately. */
   release(electorate: Electorate, successor: HostId | null, turn: Turn): void {
     const ballot = this.#attempt?.isAccepting ? this.#attempt.ballot : this.tenure.ballot;
     this.#attempt = null;
@@ -113,13 +119,13 @@ export class Proposer {
     if (ballot) sendRelease(this.name, ballot, electorate, successor, turn);
   }
 
-  /** Grants of an attempt that failed, while nothing is held and nothing runs. */
+  /** Releases the grants of a failed attempt. Call only while the lease is not held and no workload is running. */
   giveBack(electorate: Electorate, turn: Turn): void {
     if (this.#failed) sendRelease(this.name, this.#failed, electorate, null, turn);
     this.#failed = null;
   }
 
-  /** Forgets what is held and tried, without a word. */
+  /** Discards the held lease and any attempt in progress without notifying the voters. */
   drop(): void {
     this.#attempt = null;
     this.tenure.end();
@@ -140,7 +146,7 @@ export class Proposer {
     const authorityMs = Math.min(this.profile.authorityMs, authorityWithin(exclusionMs));
     const now = turn.authorityMs;
     const isAccepting = purpose !== 'acquire';
-    // A park waits for disks, too, as long as what is held can still be renewed after it.
+    // Parking needs disk writes at the voters, so wait for as long as the lease could still be renewed afterward.
     const endMs = purpose === 'park' ? this.tenure.untilMs : 0;
     this.#attempt = {
       purpose,
@@ -172,7 +178,8 @@ export class Proposer {
     sendAttempt(this.name, this.#attempt, turn);
   }
 
-  // ---- Answers ----------------------------------------------------------------------------------------------------------
+  // ---- Responses
+  // ----------------------------------------------------------------------------------------------------------
 
   onAnswer(from: HostId, message: PromiseReply | Accepted | Reject, turn: Turn): Outcome | null {
     switch (message.kind) {
@@ -202,7 +209,7 @@ export class Proposer {
     }
     const { parkedBy } = message;
     if (parkedBy && parkedBy.host !== turn.self && !isSame(parkedBy, this.#force?.victim ?? null)) {
-      // Parked by somebody whom nobody has declared dead.
+      // The lease is parked by a host that was not declared dead.
       attempt.other = parkedBy;
       return this.#fail('parked', turn);
     }
@@ -215,7 +222,7 @@ export class Proposer {
       if (owner && !isOurs && message.maxEpoch > this.tenure.heldEpoch) attempt.other = owner;
     }
     if (bitCount(attempt.open) < majorityOf(attempt.electorate.voters.length)) return null;
-    // A majority has granted an attempt of ours, and we did not hear of it in time.
+    // Account for an earlier attempt of ours that a majority granted, but whose responses did not arrive in time.
     this.tenure.heldEpoch = Math.max(this.tenure.heldEpoch, attempt.ownLeast);
     if (turn.authorityMs >= attempt.untilMs) return this.#fail('late', turn);
     const victim = victimOf(attempt);
@@ -224,7 +231,7 @@ export class Proposer {
       return this.#fail('busy', turn);
     }
     attempt.isAccepting = true;
-    // Only their disks are waited for now, and every further attempt would ask them for another write.
+    // Extend the timeout: only the voters' disk writes remain, and a new attempt would just cause more writes.
     attempt.giveUpMs = Math.max(attempt.giveUpMs, attempt.untilMs - this.profile.lastChanceMs);
     attempt.epoch = Math.max(attempt.epochSeen, this.#epochSeen, this.tenure.serveEpoch) + 1;
     if (this.hasFence) attempt.unfenced = unfencedBefore(attempt, turn.self);
@@ -235,7 +242,9 @@ export class Proposer {
     return null;
   }
 
-  /** The operator meant another one. What this host itself has tried is in nobody's way. */
+  /**
+   * Whether a forced takeover must not displace this owner, because it is neither the host declared dead nor this host.
+   */
   #isSpared({ host }: Owner, turn: Turn): boolean {
     const of = this.#force?.of ?? null;
     return of !== null && host !== of && host !== turn.self;
@@ -249,7 +258,8 @@ export class Proposer {
     attempt.accepted |= bit;
     if (message.isFull) attempt.isFull = true;
     const count = attempt.electorate.voters.length;
-    // A rival needs a majority. Of two voters one suffices to deny it that, so that one grant renews.
+    // A competitor needs a majority, which one of two voters can deny. So with two voters, one grant is enough to
+    // renew.
     const isPair =
       count === 2 &&
       attempt.purpose === 'renew' &&
@@ -270,7 +280,7 @@ export class Proposer {
     const { tenure } = this;
     const attempt = this.#match(message);
     if (!attempt) {
-      // A majority was faster; that voter serves us again from the next renewal on.
+      // A majority already granted this ballot. Raise the epoch so that this voter also accepts the next renewal.
       const isOurs = tenure.ballot !== null && message.ballot.session === tenure.ballot.session;
       if (message.why === 'epoch' && isOurs && message.ballot.counter === tenure.ballot?.counter)
         tenure.serveEpoch = Math.max(tenure.serveEpoch, message.maxEpoch + 1);
@@ -280,7 +290,7 @@ export class Proposer {
     if (bit === 0) return null;
     attempt.why = message.why;
     if (attempt.purpose === 'renew') {
-      // A voter that was outrun, or got a rival's higher epoch, serves us again under higher numbers.
+      // The voter has seen a competitor's higher ballot or epoch, so retry with higher numbers.
       if (message.why === 'epoch')
         tenure.serveEpoch = Math.max(tenure.serveEpoch, message.maxEpoch + 1);
       else if (message.why !== 'ballot') return null;
@@ -289,7 +299,8 @@ export class Proposer {
       this.#begin('renew', attempt.electorate, attempt.ballot.session, false, turn);
       return null;
     }
-    // A rival was faster there, and whoever is silent may be dead: another attempt goes past both.
+    // A competitor reached this voter first, and unresponsive voters may be dead. Time out normally so that a new
+    // attempt can succeed.
     if (attempt.isAccepting && ['ballot', 'busy', 'epoch'].includes(message.why))
       attempt.giveUpMs = Math.min(attempt.giveUpMs, attempt.attemptEndMs);
     if (((attempt.rejected | attempt.open) & bit) !== 0 && !attempt.isAccepting) return null;
@@ -301,7 +312,7 @@ export class Proposer {
     return this.#failIfHopeless(attempt, turn);
   }
 
-  /** Resends, and gives up. */
+  /** Retransmits requests and fails the attempt when it times out. */
   tick(turn: Turn): Outcome | null {
     const attempt = this.#attempt;
     if (!attempt) return null;
@@ -321,7 +332,7 @@ export class Proposer {
     this.#raises = 0;
     tenure.ballot = attempt.ballot;
     tenure.exclusionMs = attempt.exclusionMs;
-    // After a change to a shorter profile the longer grants stand, here as with the voters.
+    // After a change to a shorter profile, the earlier and longer grant remains valid, as it does at the voters.
     const isExtended = attempt.purpose === 'renew' || attempt.purpose === 'park';
     tenure.untilMs = isExtended ? Math.max(tenure.untilMs, attempt.untilMs) : attempt.untilMs;
     tenure.serveEpoch = attempt.epoch;
@@ -364,7 +375,7 @@ export class Proposer {
     if (epoch > this.#epochSeen) this.#epochSeen = epoch;
   }
 
-  /** The attempt under way, if this is an answer to it under the same voters. */
+  /** Returns the attempt in progress if the message responds to it under the same voter configuration. */
   #match(message: PromiseReply | Accepted | Reject): Attempt | null {
     const attempt = this.#attempt;
     return attempt && isAnswerTo(attempt, message) ? attempt : null;

@@ -1,15 +1,18 @@
-/** When a held lease is renewed: leases that are due at about the same time are renewed together, and share frames. */
+/**
+ * Schedules the renewals of a held lease. Leases that are due at about the same time are renewed together and share
+ * network frames.
+ */
 import type { Proposer } from './proposer.ts';
 import type { Shared } from '../shared.ts';
 import type { Turn } from '../turn.ts';
 
-/** Share of the renewal period by which a lease may be renewed early, together with another. */
+/** The fraction of the renewal period by which a lease may be renewed early to join another lease's renewal. */
 const earlyShare = 0.15;
 
 export class Renewal {
   readonly #shared: Shared;
   readonly #proposer: Proposer;
-  /** The next renewal, on the authority clock; 0: at once. */
+  /** The time of the next renewal on the authority clock, or 0 to renew immediately. */
   dueMs = 0;
 
   constructor(shared: Shared, proposer: Proposer) {
@@ -17,7 +20,10 @@ export class Renewal {
     this.#proposer = proposer;
   }
 
-  /** Draws one chance for all leases that are renewed together, so that they stay together. */
+  /**
+   * Schedules the next renewal. Leases that are renewed together share one random jitter, so that they stay
+   * synchronized.
+   */
   next(turn: Turn): void {
     const shared = this.#shared;
     if (shared.renewedAtMs !== turn.authorityMs) {
@@ -27,7 +33,10 @@ export class Renewal {
     this.dueMs = turn.authorityMs + this.#periodMs * shared.renewFactor;
   }
 
-  /** The first renewal after a grant: when the grant took long, not much of its time is left. In a turn of its own. */
+  /**
+   * Schedules the first renewal after a grant. It comes early if a slow grant left little time, but never within the
+   * current event.
+   */
   first(turn: Turn): void {
     this.next(turn);
     const { tenure, granted } = this.#proposer;
@@ -35,14 +44,20 @@ export class Renewal {
     this.dueMs = Math.min(this.dueMs, Math.max(tenure.untilMs - granted.lastChanceMs, soonMs));
   }
 
-  /** True also when another lease is being renewed and this one would be soon: they share frames from then on. */
+  /**
+   * Whether a renewal is due. A lease that is almost due joins another lease's renewal, so that they share frames from
+   * then on.
+   */
   isDue(turn: Turn): boolean {
     const isShared = this.#shared.renewedAtMs === turn.authorityMs;
     const earlyMs = isShared ? earlyShare * this.#periodMs : 0;
     return turn.authorityMs >= this.dueMs - earlyMs;
   }
 
-  /** A lease that is held under a shorter profile than is wanted does not last for the longer period. */
+  /**
+   * Uses the shorter renewal period, because a lease granted with a shorter profile would expire before the configured
+   * period ends.
+   */
   get #periodMs(): number {
     const { profile, granted } = this.#proposer;
     return Math.min(profile.renewMs, granted.renewMs);

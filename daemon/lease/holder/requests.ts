@@ -1,4 +1,4 @@
-/** The requests of a proposer, as they go to the voters: a question (`prepare`), a claim (`accept`), and giving back. */
+/** Builds and sends a proposer's requests to the voters: `prepare`, `accept` and `release`. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Electorate } from '../chain/electorate.ts';
 import type { Ballot, Epoch, LeaseName } from '../model.ts';
@@ -6,7 +6,7 @@ import type { Turn } from '../turn.ts';
 import type { Accept, Prepare, Release } from '../wire/messages.ts';
 import type { Attempt } from './attempt.ts';
 
-/** To every voter that has not answered this round of the attempt. */
+/** Sends the current phase's request to every voter that has not responded to it. */
 export function sendAttempt(name: LeaseName, attempt: Attempt, turn: Turn): void {
   const { voters } = attempt.electorate;
   const done = attempt.isAccepting ? attempt.accepted : attempt.open | attempt.closed;
@@ -16,7 +16,7 @@ export function sendAttempt(name: LeaseName, attempt: Attempt, turn: Turn): void
   }
 }
 
-/** Takes back what was granted up to this ballot. `successor`: reserved for that host; null: for nobody. */
+/** Releases all grants up to this ballot. If `successor` is set, the voters briefly reserve the lease for that host. */
 export function sendRelease(
   name: LeaseName,
   ballot: Ballot,
@@ -37,7 +37,7 @@ export function sendRelease(
   for (const voter of electorate.voters) turn.send(voter, message);
 }
 
-/** Ends a park that this host has outlived, at one voter; asks for no grant. */
+/** Tells one voter to remove a park left by an earlier session of this host, without requesting a grant. */
 export function sendDisowned(
   name: LeaseName,
   to: HostId,

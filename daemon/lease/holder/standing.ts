@@ -1,4 +1,7 @@
-/** May this host take a lease, under which profile, and if not, why not. */
+/**
+ * Decides whether this host is eligible to acquire a lease, and with which timing profile, and gives the reason if it
+ * is not.
+ */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Gate } from './gate.ts';
 import type { LeaseDesired } from '../guard-api.ts';
@@ -9,25 +12,25 @@ import type { Profile } from '../profiles.ts';
 import type { Shared } from '../shared.ts';
 import type { Turn } from '../turn.ts';
 
-/** After it was given away nobody here takes it for so long. */
+/** How long this host waits before reacquiring a lease that it gave up, by reason. */
 const holdOffMs = Object.freeze({ handover: 5_000, release: 15_000, 'start-failed': 900_000 });
 
-/** The lease, as its standing is judged. */
+/** The view of a lease that the eligibility check needs. */
 export interface StandingHost {
   readonly name: LeaseName;
   readonly desired: LeaseDesired | null;
   readonly isByCommand: boolean;
   readonly gate: Gate;
-  /** Nothing is left inside, and it is closed. */
+  /** Whether the gate is closed and contains no processes. */
   readonly isGateEmpty: boolean;
-  /** The contents of the gate have no right to run any more, and are not gone yet. */
+  /** Whether the gate still contains processes that are no longer allowed to run. */
   readonly isOusted: boolean;
 }
 
 export class Standing {
   readonly #host: StandingHost;
   readonly #shared: Shared;
-  /** The voters do not grant what the wanted profile needs. */
+  /** True if the configured profile needs a longer exclusion period than the voters allow. */
   #isTooLong = false;
   #untilMs = 0;
   #why = '';
@@ -37,7 +40,7 @@ export class Standing {
     this.#shared = shared;
   }
 
-  /** '' when it may. */
+  /** Returns the reason why this host may not acquire the lease, or '' if it may. */
   whyNot(): string {
     const { desired, gate } = this.#host;
     const shared = this.#shared;
@@ -55,9 +58,9 @@ export class Standing {
   }
 
   /**
-   * Nobody would make use of it here: without its daemon a guard can thaw what stands still inside the gate, and start nothing.
-   * What is being stopped does not stand still, and a guard that took the lease meanwhile would keep it for nothing. What nothing
-   * runs under is for the daemon alone.
+   * Whether acquiring the lease would be pointless because the daemon is down. On its own, a guard can thaw a frozen
+   * workload but cannot start one, and a workload that is being killed cannot be thawed. A lease without a workload is
+   * used only by the daemon.
    */
   #isUseless({ gate, onDaemonDown }: LeaseDesired): boolean {
     if (this.#shared.isDaemonHere || this.#host.isByCommand) return false;
@@ -66,21 +69,25 @@ export class Standing {
     return isGateEmpty || isOusted || found.onLoss === 'stop';
   }
 
-  /** A frozen environment or host moves nothing by itself; what is taken by command somebody asked for. */
+  /**
+   * Whether the lease is frozen. Freezing an environment or host does not affect leases that a client requests
+   * explicitly.
+   */
   get isFrozen(): boolean {
     const { desired, isByCommand } = this.#host;
     const isAllFrozen = this.#shared.desired?.isFrozen === true && !isByCommand;
     return isAllFrozen || desired?.isFrozen === true;
   }
 
-  /** Other candidates, best first. */
+  /** Returns the other candidate hosts in order of preference. */
   others(): readonly HostId[] {
     return this.#host.desired?.candidates.filter((host) => host !== this.#shared.self) ?? [];
   }
 
   /**
-   * The wanted profile, when the voters grant so long an exclusion. Until they do, what is held (and what has no gate, so
-   * that the planner can make them) goes on under the longest that fits; nothing else is taken under a shorter one.
+   * Returns the configured profile if the voters allow its exclusion period, and otherwise the longest profile that
+   * fits. That fallback is used only for leases that are already held or have no gate (so that the planner can raise
+   * the limit). Other leases are not acquired until their profile fits.
    */
   profileOf(desired: LeaseDesired): Profile {
     const ttlMsMax = this.#shared.electorate?.ttlMsMax ?? Infinity;
@@ -94,12 +101,13 @@ export class Standing {
     return profile;
   }
 
-  // ---- Held off -----------------------------------------------------------------------------------------------------------
+  // ---- Backoff
+  // ------------------------------------------------------------------------------------------------------------
 
-  /** The lease was given away: this host does not take it back at once. */
+  /** Starts a backoff after this host gave up the lease, so that it does not reacquire it immediately. */
   onReleased(kind: GivingKind, why: string, turn: Turn): void {
     if (kind === 'handover') this.#holdOff(holdOffMs.handover, 'handed over', turn);
-    // A lease that was taken by command is asked for again only when somebody wants it.
+    // A lease acquired by command needs no backoff, because it is only reacquired on request.
     if (kind === 'release' && !this.#host.isByCommand)
       this.#holdOff(holdOffMs.release, 'released', turn);
     if (kind === 'start-failed')
@@ -111,7 +119,7 @@ export class Standing {
     this.#why = why;
   }
 
-  /** A new wish ends what held an attempt off. */
+  /** Ends the backoff if the lease's desired state has changed. */
   onWish(before: LeaseDesired, desired: LeaseDesired): void {
     if (this.#why !== '' && isChanged(before, desired)) this.endHoldOff();
   }

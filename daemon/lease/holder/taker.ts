@@ -1,4 +1,7 @@
-/** The end of a handover that takes the lease: it gets ready, takes the last of the storage, and tries when it is told to go. */
+/**
+ * The target side of a lease handover. It prepares the workload, receives the final storage changes, and acquires the
+ * lease on `go`.
+ */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Given, Taking } from './handover-state.ts';
 import { handoverLimits, say } from './handover-talk.ts';
@@ -17,14 +20,14 @@ export class Taker {
     this.#askDaemon = askDaemon;
   }
 
-  /** Null: nobody has let go of it for this host. */
+  /** The host that handed the lease over to this one and its reason, or null if there was no handover. */
   get given(): Given | null {
     const taking = this.#taking;
     const isGiven = taking?.step === 'going' || taking?.step === 'settled';
     return isGiven ? { from: taking.from, why: taking.why } : null;
   }
 
-  /** The daemon has to prepare or settle. */
+  /** Whether the handover is waiting for the daemon to prepare the workload or finish syncing storage. */
   get isDaemonAsked(): boolean {
     const step = this.#taking?.step;
     return step === 'preparing' || step === 'settling';
@@ -63,7 +66,7 @@ export class Taker {
     }
   }
 
-  /** This host holds the lease now: the host that gave it away hears so. */
+  /** Confirms to the previous holder that this host now holds the lease. */
   onActive(epoch: Epoch, turn: Turn): void {
     const taking = this.#taking;
     if (!taking) return;
@@ -71,7 +74,10 @@ export class Taker {
     this.#answer(taking.from, 'done', taking.id, turn, { epoch });
   }
 
-  /** Repeated, since the daemon may have forgotten what it was asked. */
+  /**
+   * Asks the daemon to prepare the workload or finish syncing. The request is repeated because the daemon may have lost
+   * it.
+   */
   tellDaemon(turn: Turn): void {
     const { name } = this.#host;
     const taking = this.#taking;
@@ -81,7 +87,8 @@ export class Taker {
       turn.notice({ kind: 'settle', name, id: taking.id, from: taking.from });
   }
 
-  // ---- Messages of the holder ---------------------------------------------------------------------------------------------
+  // ---- Messages from the holder
+  // -------------------------------------------------------------------------------------------
 
   onPrepare(from: HostId, message: Handover, turn: Turn): void {
     if (message.to !== turn.self) return;
@@ -104,7 +111,10 @@ export class Taker {
     } else this.#takingStep(true, 'ready', '', turn);
   }
 
-  /** Said only while a daemon works at it here: without one this host would never be ready. */
+  /**
+   * Tells the holder that this host is still working. Nothing is sent while the daemon is down, because the host would
+   * never become ready.
+   */
   #sayHere(taking: Taking, turn: Turn): void {
     if (this.#host.isDaemonHere) this.#answer(taking.from, 'here', taking.id, turn);
   }
@@ -112,7 +122,7 @@ export class Taker {
   onStopped(from: HostId, message: Handover, turn: Turn): void {
     const taking = this.#taking;
     if (taking?.id !== message.id || taking.from !== from) {
-      // We forgot (a restart): the holder goes on.
+      // This guard has restarted and lost the handover's state, so abort and let the holder continue.
       this.#answer(from, 'abort', message.id, turn, { reason: 'the target has restarted' });
       return;
     }
@@ -125,15 +135,15 @@ export class Taker {
     } else if (taking.step === 'settling') this.#sayHere(taking, turn);
   }
 
-  /** The holder has released it for this host. */
+  /** Acquires the lease immediately, because the holder has released it for this host. */
   onGo(from: HostId, message: Handover, turn: Turn): void {
     this.#taking ??= newTaking(message, from, turn);
-    // An old `go` says nothing about a handover that has begun since.
+    // A stale `go` message must not advance a newer handover.
     if (this.#taking.id === message.id) this.#taking.step = 'going';
     this.#host.tryNow(turn);
   }
 
-  /** False: it is of no handover to this host. */
+  /** Handles an abort from the holder. Returns false if it does not refer to a handover to this host. */
   onAbort(from: HostId, message: Handover, turn: Turn): boolean {
     const taking = this.#taking;
     if (taking?.id !== message.id || taking.from !== from) return false;

@@ -1,4 +1,4 @@
-/** The tenure of this host: what the voters have granted it of one lease, under which epoch, and until when. */
+/** This host's grant for one lease: what the voters granted, with which epoch, and until when. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Ballot, Epoch } from '../model.ts';
 import { profiles } from '../profiles.ts';
@@ -6,36 +6,36 @@ import type { Profile } from '../profiles.ts';
 import type { Turn } from '../turn.ts';
 import type { ConfigRef } from '../wire/messages.ts';
 
-/** As `volatile()` gives it. */
+/** The grant state that `volatile()` returns, from which a restarted guard resumes. */
 export interface TenureState {
   readonly epoch: Epoch;
   readonly serveEpoch: Epoch;
   readonly heldEpoch: Epoch;
   readonly untilMs: number;
   readonly exclusionMs: number;
-  /** Generation and number of the link. */
+  /** The generation and number of the voter configuration under which a full majority last granted the lease. */
   readonly full: readonly [number, number];
   readonly ballot: Ballot | null;
-  /** Absent in what older guards kept. */
+  /** Missing in state saved by older guards. */
   readonly unfenced?: readonly HostId[];
 }
 
 export class Tenure {
-  /** The epoch under which the lease was acquired: the workload's token. */
+  /** The epoch in which the lease was acquired. The workload uses it as its fencing token. */
   epoch: Epoch = 0;
-  /** End of our authority, on the authority clock; 0: not held. */
+  /** The time at which the lease expires, on the authority clock, or 0 if it is not held. */
   untilMs = 0;
-  /** Hosts that have to be fenced before anything runs under what is held; each goes from here once it is. */
+  /** The hosts that must be fenced before the workload may run. Each is removed once it has been fenced. */
   unfenced: readonly HostId[] = [];
-  /** The epoch of the next grant; raised also by attempts that come to nothing. */
+  /** The epoch to request in the next grant. Failed attempts can raise it too. */
   serveEpoch: Epoch = 0;
-  /** The epoch of the last grant by a quorum. */
+  /** The epoch of the last grant by a quorum of voters. */
   heldEpoch: Epoch = 0;
-  /** The ballot of the last grant; null: nothing is held. */
+  /** The ballot of the last grant, or null if the lease is not held. */
   ballot: Ballot | null = null;
-  /** Voters refuse others for so long after the last grant. */
+  /** How long the voters reject other hosts after the last grant. */
   exclusionMs = 0;
-  /** The link under which a full majority granted last, with `heldEpoch`. */
+  /** The voter configuration under which a full majority last granted the lease, with `heldEpoch`. */
   #fullGeneration = 0;
   #fullN = -1;
 
@@ -68,13 +68,13 @@ export class Tenure {
     return turn.authorityMs < this.untilMs;
   }
 
-  /** The profile of the last grant, whatever is wanted by now; null: there was none. */
+  /** The timing profile of the last grant, regardless of the configured one, or null if there has been no grant. */
   get profile(): Profile | null {
     const isIt = ({ exclusionMs }: Profile): boolean => exclusionMs === this.exclusionMs;
     return Object.values(profiles).find(isIt) ?? null;
   }
 
-  /** Authority ends here and now. The epochs stay: none may come again. */
+  /** Ends the local authority immediately. The epochs are kept so that none is reused. */
   end(): void {
     this.untilMs = 0;
     this.unfenced = [];
@@ -86,15 +86,19 @@ export class Tenure {
     this.#fullN = ref.n;
   }
 
-  /** Before this, a voter of the link before may not know this tenure yet, and grant the lease to others on its own. */
+  /**
+   * Whether a full majority of this configuration has granted the lease. Until then, a voter of the previous
+   * configuration may be unaware of the grant and give the lease to another host on its own.
+   */
   isFullUnder(ref: ConfigRef): boolean {
     return this.#fullN === ref.n && this.#fullGeneration === ref.generation;
   }
 
   /**
-   * Up to this epoch a voter that names us as its owner hides nobody who came after us. Our own attempts that came to nothing may
-   * have overwritten such an owner, but never with the very next epoch: that owner has it or a higher one, and no voter gives one
-   * epoch to two. After a change of voters it may: floors name one owner of an epoch, where two voters knew two.
+   * Returns the highest epoch at which a voter that names this session as owner proves that no other host held the
+   * lease after us. Our own failed attempts may have overwritten such an owner, but never with the very next epoch:
+   * that owner has this epoch or a higher one, and no voter gives one epoch to two owners. After a reconfiguration this
+   * no longer holds, because an epoch floor names only one owner where two voters may have known two.
    */
   sinceUsMax(ref: ConfigRef): Epoch {
     return this.isFullUnder(ref) ? this.heldEpoch + 1 : this.heldEpoch;

@@ -1,6 +1,6 @@
 /**
- * The answers of a voter, and when they leave: what has to be durable first is handed to the disk, and every answer about that
- * lease waits until it is there.
+ * Builds and sends a voter's responses. State that must be durable is written first, and all responses about that lease
+ * are held back until the write completes.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { DurableRecord } from '../core-api.ts';
@@ -9,20 +9,22 @@ import { isSame } from './seat.ts';
 import type { Seat } from './seat.ts';
 import type { Turn } from '../turn.ts';
 
-/** Answers held back for one durable write; further ones are dropped, and asked for again. */
+/**
+ * Maximum number of responses held back for a pending write. Further ones are dropped, and the proposer retransmits.
+ */
 const heldBackMax = 64;
 
 export class Answers {
-  /** Token of a durable write -> the lease that waits for it. */
+  /** Maps the token of each pending write to the lease that is waiting for it. */
   readonly #writes = new Map<number, Seat>();
 
-  /** Null: about no lease that is known here. */
+  /** Sends a response, or holds it back while the lease has a pending write. `seat` is null for an unknown lease. */
   send(seat: Seat | null, to: HostId, message: Message, turn: Turn): void {
     if (seat === null || seat.pending === 0) turn.send(to, message);
     else if (seat.held.length < heldBackMax) seat.held.push({ to, message });
   }
 
-  /** Before the answer: what changed that must not go back. */
+  /** Persists any changes to the lease's epoch, owner, unfenced hosts or park. Must be called before responding. */
   save(seat: Seat, turn: Turn): void {
     const records: DurableRecord[] = [];
     const owner = seat.maxOwner;
@@ -49,7 +51,10 @@ export class Answers {
     this.#writes.set(turn.persist(records), seat);
   }
 
-  /** A durable write is done: what waited for it may leave. False: it was of another part. */
+  /**
+   * Sends the responses that were waiting for a completed write. Returns false if the token belongs to another
+   * component.
+   */
   onPersisted(token: number, isSilent: boolean, turn: Turn): boolean {
     const seat = this.#writes.get(token);
     if (!seat) return false;

@@ -1,6 +1,7 @@
 /**
- * Hints that a voter sends unasked: to waiting candidates that a grant has lapsed or was given back, and to the host that
- * parked a lease that somebody met its park. A candidate that hears none of it tries by itself, later.
+ * The notifications that a voter sends on its own. It tells waiting candidates that a grant expired or was released,
+ * and tells a host that its parked lease is blocking another. A candidate that misses a notification retries later
+ * anyway.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Answers } from './acceptor-answers.ts';
@@ -10,22 +11,22 @@ import type { LeaseName, Owner } from '../model.ts';
 import type { Seat } from './seat.ts';
 import type { Turn } from '../turn.ts';
 
-/** A candidate that does not ask again is forgotten after this. */
+/** A candidate's watch expires after this long unless it is repeated. */
 const watchMs = 10_000;
-/** The host that parked, and the other voters, are told of a park at most so often. */
+/** Minimum interval between notifications about a parked lease, to the host that parked it and to the other voters. */
 const parkHintMs = 1_000;
 
 export interface WatcherPorts {
   env(): string;
   voters(): readonly HostId[];
-  /** Extra exclusion after an expiry without release. */
+  /** Returns how much longer other hosts must wait after the lease expires without being released. */
   lockDelayMs(name: LeaseName): number;
 }
 
 export class Watchers {
   readonly #ports: WatcherPorts;
   readonly #answers: Answers;
-  /** No grant lapses before; on the monotonic clock. */
+  /** The earliest time at which any grant can expire, on the monotonic clock. */
   #dueMs = Infinity;
 
   constructor(ports: WatcherPorts, answers: Answers) {
@@ -37,12 +38,12 @@ export class Watchers {
     return this.#dueMs;
   }
 
-  /** A grant may lapse as soon as this. */
+  /** Ensures that grants are checked for expiry no later than this time. */
   dueAtLatest(atMs: number): void {
     if (atMs < this.#dueMs) this.#dueMs = atMs;
   }
 
-  /** A candidate waits; it hears at once how things stand, also where there is no room for it to wait. */
+  /** Registers a candidate's watch and immediately reports the lease's state, even if the watcher list is full. */
   add(from: HostId, seat: Seat, turn: Turn): void {
     const watchers = (seat.watchers ??= new Map());
     if (!watchers.has(from) && watchers.size >= leaseLimits.candidatesMax)
@@ -55,7 +56,7 @@ export class Watchers {
     else turn.send(from, this.#expired(seat));
   }
 
-  /** Tells watchers of grants that have lapsed. */
+  /** Notifies watchers of grants that have expired. */
   tick(seats: Iterable<Seat>, isSilent: boolean, turn: Turn): void {
     if (turn.monoMs < this.#dueMs) return;
     let dueMs = Infinity;
@@ -72,7 +73,7 @@ export class Watchers {
     this.#dueMs = dueMs;
   }
 
-  /** The grant of this lease has lapsed or was given back. */
+  /** Notifies the lease's watchers that its grant expired or was released. */
   tellExpired(seat: Seat, turn: Turn): void {
     seat.isExpiryTold = true;
     if (!seat.watchers) return;
@@ -82,7 +83,10 @@ export class Watchers {
     }
   }
 
-  /** The host that parked may have forgotten it (a reboot): then it says so, and the park ends. */
+  /**
+   * Reminds the host that parked the lease. If it has lost track of the park, for example in a reboot, it responds by
+   * ending it.
+   */
   hintPark(seat: Seat, turn: Turn): void {
     if (!seat.parked || turn.monoMs < seat.parkHintAtMs) return;
     seat.parkHintAtMs = turn.monoMs + parkHintMs;
@@ -90,8 +94,8 @@ export class Watchers {
   }
 
   /**
-   * The host that parked the lease is back: the other voters are told to let it in, too. Some of them may never have heard of
-   * the park, and know that host as no candidate any more.
+   * Tells the other voters to admit the host that parked the lease, now that it is back. Some may never have learned of
+   * the park and may no longer consider that host a candidate.
    */
   passOnPark(from: HostId, seat: Seat | null, turn: Turn): void {
     if (seat?.parked?.owner.host !== from || turn.monoMs < seat.parkPassedOnAtMs) return;

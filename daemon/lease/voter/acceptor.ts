@@ -1,17 +1,20 @@
 /**
- * The acceptor: what one voter has promised and granted, per lease. Diskless for everything that ends by itself, durable for
- * what must not go back: the highest epoch with its owner, and parks.
+ * The Paxos acceptor for leases, which tracks one voter's promises and grants. Anything that expires on its own is kept
+ * in memory. State that must never regress is stored on disk: the highest epoch with its owner, and parked leases.
  *
- * The idea (PaxosLease): a grant is a vote that lapses by the voter's own clock, so that nothing needs to be remembered for
- * longer than that; a voter that forgot keeps silent until everything it may have forgotten has lapsed.
+ * In PaxosLease, a grant is a vote that expires on the voter's own clock, so it need not be remembered for longer than
+ * that. A voter that loses its state abstains until every grant that it may have lost has expired.
  *
- * Source: M. Trencseni, "PaxosLease Revisited" (2026), which repairs the 2012 paper: a live grant of another owner is never
- * replaced, whatever the ballot, and an owner is an incarnation, not a host. What we changed, and why:
- * - A `prepare` that meets somebody else's live grant promises nothing, so that waiting candidates never disturb renewals.
- * - Grants carry epochs that only grow here, fsynced when they change and before the voter says so (not on renewals).
- * - A release clears grants up to its ballot, not only the exact one: this voter may have missed the last renewal.
- * - A park is a durable vote without end; only the same host, or force, ends it. Voters that keep one say so to the others when
- *   its host asks: it may come back for it whoever the candidates are by now, also at voters that the park never reached.
+ * Based on M. Trencseni, "PaxosLease Revisited" (2026), which fixes the 2012 paper: another owner's live grant is never
+ * replaced, regardless of ballot, and an owner is a session rather than a host. Our changes:
+ * - A `prepare` that meets another owner's live grant gets no promise, so waiting candidates never disturb renewals.
+ * - Grants carry epochs that only increase. An epoch change is synced to disk before the voter responds; renewals need
+ *   no write.
+ * - A release clears all grants up to its ballot, not only the exact one, because this voter may have missed the last
+ *   renewal.
+ * - A park is a durable grant that never expires. Only the same host or a forced takeover can end it. When that host
+ *   returns, voters that store the park tell the others, so it can reclaim the lease even if it is no longer a
+ *   candidate and some voters never saw the park.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { Answers } from './acceptor-answers.ts';
@@ -28,33 +31,39 @@ import type { SeatState } from './seats.ts';
 import type { Seen } from '../status.ts';
 import type { Turn } from '../turn.ts';
 
-/** Others than the chosen successor are told busy for so long after a release: a favour, not a promise. */
+/**
+ * After a release, hosts other than the chosen successor are rejected as busy for this long. This is best effort, not a
+ * guarantee.
+ */
 export const reservationMs = 500;
-/** Another voter's word of a park that it keeps counts for so long; that voter repeats it while the host asks. */
+/**
+ * How long another voter's report of a parked lease stays valid. That voter repeats it while the parking host keeps
+ * asking.
+ */
 const parkedElsewhereMs = 10_000;
 
 export interface AcceptorOptions {
   readonly self: HostId;
-  /** May this host take this lease? False for leases that are not known. Force lets more hosts in. */
+  /** Whether the host may acquire the lease. False for unknown leases. A forced takeover makes more hosts eligible. */
   readonly isEligible: (name: LeaseName, host: HostId, isForced: boolean) => boolean;
-  /** Extra exclusion after an expiry without release. */
+  /** Returns how much longer other hosts must wait after the lease expires without being released. */
   readonly lockDelayMs: (name: LeaseName) => number;
-  /** Known from the environment's wish; others are forgotten first. */
+  /** Whether the lease is in the environment's desired state. Only leases that are not can be evicted. */
   readonly isListed: (name: LeaseName) => boolean;
-  /** Nobody wants the lease any more, and `host` is no member: see `hintParks`. */
+  /** Whether the lease is no longer configured and `host` is no longer a member. See `hintParks`. */
   readonly isForsaken: (name: LeaseName, host: HostId) => boolean;
-  /** Are we about to leave a configuration of two? */
+  /** Whether this voter intends to leave a two-voter configuration. */
   readonly isFull: () => boolean;
-  /** `M` of the configuration in force. */
+  /** Returns the maximum exclusion period of the active voter configuration. */
   readonly ttlMsMax: () => number;
   readonly env: () => string;
-  /** This voter has lost what it promised to keep: see `voter-memory.ts`. */
+  /** Whether this voter has lost durable state. See `voter-memory.ts`. */
   readonly hasForgotten: () => boolean;
-  /** The voters of the configuration in force. */
+  /** Returns the voters of the active configuration. */
   readonly voters: () => readonly HostId[];
 }
 
-/** As `volatile()` gives it: plain values only. */
+/** The acceptor state that `volatile()` returns. It contains only plain values. */
 export interface AcceptorState {
   readonly silentUntilMs: number;
   readonly floorRest: Epoch;
@@ -76,12 +85,12 @@ export class Acceptor {
 
   // ---- State ----------------------------------------------------------------------------------------------------------
 
-  /** Takes in what the disk holds; before `resume`. */
+  /** Loads the durable records from disk. Must be called before `resume`. */
   restore(records: readonly DurableRecord[]): void {
     this.#seats.restore(records);
   }
 
-  /** Continues from what this boot knew; grants and promises included. */
+  /** Restores the volatile state saved during this boot, including grants and promises. */
   resume(state: AcceptorState): void {
     this.#silentUntilMs = state.silentUntilMs;
     this.#seats.resume(state.seats, state.floorRest);
@@ -93,18 +102,20 @@ export class Acceptor {
     return { silentUntilMs: this.#silentUntilMs, floorRest, seats: this.#seats.volatile() };
   }
 
-  /** Forgets every grant and promise, and says nothing until then. */
+  /** Discards all grants and promises, and abstains until the given time. */
   silence(untilMs: number): void {
     this.#silentUntilMs = Math.max(this.#silentUntilMs, untilMs);
     this.forget();
   }
 
-  /** Grants and promises only; epochs and parks stay. */
+  /** Discards all grants and promises, but keeps epochs and parked leases. */
   forget(): void {
     this.#seats.forget();
   }
 
-  /** The parks here are from before this voter forgot; the other voters keep those that count. */
+  /**
+   * Discards parked leases recorded before this voter lost state. The other voters store those that are still valid.
+   */
   dropParks(turn: Turn): void {
     for (const seat of this.#seats.all()) {
       seat.parked = null;
@@ -112,7 +123,7 @@ export class Acceptor {
     }
   }
 
-  /** On the monotonic clock; may be in the past. */
+  /** The monotonic time until which this voter abstains. May be in the past. */
   get silentUntilMs(): number {
     return this.#silentUntilMs;
   }
@@ -126,9 +137,10 @@ export class Acceptor {
   }
 
   /**
-   * True when this voter keeps a park that new voters would have to know of. Hosts that have parked are told, since a park that
-   * its host has outlived is in the way of others. When nobody wants a lease, its park counts for nothing only once its host
-   * has left: any other host may run it still, and it may be wanted again.
+   * Returns true if this voter stores a parked lease that new voters would need to know about. Also notifies each
+   * parking host, because a park that its host has lost track of blocks others. The park of a lease that is no longer
+   * configured is ignored only once its host has left the cluster. Until then, the host may still run the workload, and
+   * the lease may be configured again.
    */
   hintParks(turn: Turn): boolean {
     let hasPark = false;
@@ -144,7 +156,7 @@ export class Acceptor {
     return this.#seats.hasGrantOfOthers(this.#options.self, monoMs);
   }
 
-  /** The owner of a lease as far as this voter knows, for people. */
+  /** Returns the lease's owner as far as this voter knows, for display. */
   peek(name: LeaseName, monoMs: number): Seen | null {
     const seat = this.#seats.get(name);
     if (!seat) return null;
@@ -154,14 +166,17 @@ export class Acceptor {
     return { owner: seat.owner, epoch: seat.maxEpoch, remainMs, state: 'active' };
   }
 
-  /** The newest that was granted here since the machine started, however it ended; null: none. */
+  /** Returns the newest grant that this voter has made since boot, even if it has ended, or null if there is none. */
   lastGrant(name: LeaseName): LastGrant | null {
     const seat = this.#seats.get(name);
     if (!seat?.maxOwner || (seat.granted === null && seat.released === null)) return null;
     return { epoch: seat.maxEpoch, host: seat.maxOwner.host };
   }
 
-  /** Another host has a live grant of ours, and no park: of the end of the grant, and of its release, we hear first. */
+  /**
+   * Whether this voter has a live, unparked grant to another host. If so, this host is among the first to learn of its
+   * expiry or release.
+   */
   refusesUs(name: LeaseName, turn: Turn): boolean {
     const seen = this.isSilent(turn) ? null : this.peek(name, turn.monoMs);
     return seen?.state === 'active' && seen.owner.host !== turn.self;
@@ -171,14 +186,20 @@ export class Acceptor {
     return this.#seats.floors();
   }
 
-  /** Takes floors of a configuration that is durable here, which is why they need no write of their own. */
+  /**
+   * Applies the epoch floors of a voter configuration. No write is needed, because the configuration is already
+   * durable.
+   */
   raiseFloors(floors: readonly LeaseFloor[], rest: Epoch): void {
     this.#seats.raiseFloors(floors, rest);
   }
 
   // ---- Messages ---------------------------------------------------------------------------------------------------------
 
-  /** The core has checked that the sender is who the ballot names, that we vote, and that it acts under our configuration. */
+  /**
+   * Handles a Paxos prepare request. The core has verified that the sender owns the ballot, that this host is a voter,
+   * and that both use the same configuration.
+   */
   onPrepare(from: HostId, message: Prepare, turn: Turn): void {
     const ballot = message.ballot;
     this.#watchers.passOnPark(from, this.#seats.get(message.name), turn);
@@ -231,13 +252,13 @@ export class Acceptor {
     }
     const { ballot, epoch, purpose } = message;
     seat.promised = ballot;
-    // Promises to others that have not left yet must not be said after this.
+    // Drop promises that are still held back for a disk write, because they must not be sent after this grant.
     if (seat.held.length > 0)
       seat.held = seat.held.filter((each) => each.message.kind !== 'promise');
     if (message.exclusionMs > 0) {
       if (seat.owner === null || !isSameOwner(seat.owner, ballot))
         seat.owner = { host: from, session: ballot.session };
-      // Never sooner than before: the owner may not hear of a shorter renewal, and goes on by the longer one.
+      // Never shorten a grant. The owner may miss the response to a shorter renewal and keep relying on the longer one.
       const isSameTenure = seat.granted !== null && isSameOwner(seat.granted, ballot);
       const untilMs = turn.monoMs + message.exclusionMs;
       seat.granted = ballot;
@@ -290,7 +311,10 @@ export class Acceptor {
     }
   }
 
-  /** Another voter keeps a park, and its host asks for it. A late copy lets that host in for a while, and no more. */
+  /**
+   * Temporarily admits a host whose parked lease another voter stores. A delayed copy of this message only admits that
+   * host for a while.
+   */
   onParkElsewhere(from: HostId, { name, owner }: Learn, turn: Turn): void {
     const seat = this.#options.voters().includes(from) ? this.#seats.getOrMake(name, turn) : null;
     if (!seat) return;
@@ -298,19 +322,22 @@ export class Acceptor {
     seat.parkedElsewhereUntilMs = turn.monoMs + parkedElsewhereMs;
   }
 
-  /** A durable write is done: what waited for it may leave. False: it was not one of the acceptor's. */
+  /** Sends the responses that were waiting for a completed write. Returns false if the write was not the acceptor's. */
   onPersisted(token: number, turn: Turn): boolean {
     return this.#answers.onPersisted(token, this.isSilent(turn), turn);
   }
 
-  /** Tells watchers of grants that have lapsed. */
+  /** Notifies watchers of grants that have expired. */
   tick(turn: Turn): void {
     this.#watchers.tick(this.#seats.all(), this.isSilent(turn), turn);
   }
 
   // ---- Rules ------------------------------------------------------------------------------------------------------------
 
-  /** The host that parked a lease may come back for it, candidate or not: otherwise only force could end the park. */
+  /**
+   * The host that parked a lease may reclaim it even if it is no longer a candidate. Otherwise only force could end the
+   * park.
+   */
   #isEligible({ name, isForced }: Prepare | Accept, host: HostId, turn: Turn): boolean {
     if (this.#options.isEligible(name, host, isForced)) return true;
     const seat = this.#seats.get(name);
@@ -319,7 +346,10 @@ export class Acceptor {
     return seat.parked?.owner.host === host || isElsewhere;
   }
 
-  /** Null: grant. The order is that of the specification; each rule alone suffices to refuse. */
+  /**
+   * Returns the reason to reject an accept request, or null to grant it. The checks follow the order of the
+   * specification, and any one suffices to reject.
+   */
   #refusal(
     from: HostId,
     message: Accept,
@@ -330,7 +360,7 @@ export class Acceptor {
     const { ballot, epoch, purpose } = message;
     if (!(message.exclusionMs <= this.#options.ttlMsMax())) return 'ttl';
     const isOfOwner = seat.maxOwner !== null && isSameOwner(seat.maxOwner, ballot);
-    // An owner keeps its lease, whatever the candidates are now: moving it is for handovers.
+    // An owner keeps its lease even if it is no longer a candidate. Moving the lease requires a handover.
     const isContinued = purpose !== 'acquire' && (isOfOwner || seat.parked?.owner.host === from);
     if (!isContinued && !isEligible) return 'denied';
     if (this.#blockedMs(seat, ballot, turn.monoMs) > 0) return 'busy';
@@ -354,7 +384,10 @@ export class Acceptor {
     return 'epoch';
   }
 
-  /** How long somebody else's grant still excludes this owner; 0 when nothing does. THE safety rule. */
+  /**
+   * Returns how much longer another owner's grant excludes this requester, or 0 if none does. This is the central
+   * safety rule.
+   */
   #blockedMs(seat: Seat, asker: Ballot, monoMs: number): number {
     const granted = seat.granted;
     if (granted === null || isSameOwner(granted, asker)) return 0;
@@ -370,9 +403,9 @@ export class Acceptor {
 }
 
 /**
- * A renewal ends the park, since the lease has a deadline again; so does a host that has nothing left of it, and force. An
- * `unpark` or an `acquire` of the host that parked may come to nothing, and its workload then runs on without a deadline: until
- * one is through the park stands, at every voter.
+ * Whether the request ends a park. A renewal does, because the lease has a deadline again, and so do a forced takeover
+ * and a host disowning its park. An `unpark` or `acquire` by the parking host does not: it may fail while the workload
+ * keeps running without a deadline, so every voter keeps the park until one has succeeded.
  */
 function endsPark(message: Accept): boolean {
   return message.purpose === 'renew' || message.exclusionMs === 0 || message.isForced;

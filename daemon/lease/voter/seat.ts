@@ -1,9 +1,9 @@
-/** The memory of one voter about one lease: what it promised and granted, and what must not go back. */
+/** A voter's state for one lease: its promise, its grant, and the durable values that must never regress. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Message } from '../wire/messages.ts';
 import type { Ballot, Epoch, LeaseName, Owner } from '../model.ts';
 
-/** A time that has passed on every clock, and survives JSON. */
+/** A time that is in the past on every clock. Unlike -Infinity, it can be serialized as JSON. */
 export const longAgoMs = -1e15;
 
 export interface Held {
@@ -14,34 +14,41 @@ export interface Held {
 export interface Seat {
   readonly name: LeaseName;
   promised: Ballot | null;
-  /** The ballot of the grant, which is live while the clock is before `untilMs`. */
+  /** The ballot of the current grant, which is live until `untilMs`. */
   granted: Ballot | null;
   owner: Owner | null;
   untilMs: number;
   maxEpoch: Epoch;
   maxOwner: Owner | null;
   isReleased: boolean;
-  /** Hosts still to be fenced, as the owner of `maxEpoch` said last; null: that epoch is known by hearsay. */
+  /**
+   * The hosts still to be fenced, as last reported by the owner of `maxEpoch`, or null if this voter learned that epoch
+   * indirectly.
+   */
   unfenced: readonly HostId[] | null;
-  /** Grants of this session up to this ballot were given back: late copies of their `accept` do not revive them. */
+  /**
+   * The ballot up to which a session released its grants. Delayed copies of those `accept` messages do not revive them.
+   */
   released: Ballot | null;
   parked: { readonly owner: Owner; readonly epoch: Epoch } | null;
-  /** The host that has parked the lease by the word of another voter, which keeps that park; for a while. */
+  /**
+   * The host that parked the lease according to another voter, which stores that park. Valid only for a limited time.
+   */
   parkedElsewhere: HostId | null;
   parkedElsewhereUntilMs: number;
   reservedFor: HostId | null;
   reservedUntilMs: number;
   watchers: Map<HostId, number> | null;
   isExpiryTold: boolean;
-  /** The host that parked, and the other voters, are told of the park again from this time on. */
+  /** The earliest times at which the parking host and the other voters are next notified of the park. */
   parkHintAtMs: number;
   parkPassedOnAtMs: number;
-  /** The state that was last handed to the disk. */
+  /** The values that were last submitted for writing to disk. */
   savedEpoch: Epoch;
   savedOwner: Owner | null;
   savedUnfenced: string;
   savedParked: Epoch;
-  /** Durable writes under way; while there are any, answers about this lease wait for them. */
+  /** The number of disk writes in progress. Responses about this lease are held back until they complete. */
   pending: number;
   held: Held[];
 }
@@ -76,7 +83,7 @@ export function newSeat(name: LeaseName, floorRest: Epoch): Seat {
   };
 }
 
-/** Host and session: a restart that forgot is somebody else. */
+/** Compares both host and session, because a guard that restarted without its state is a different owner. */
 export function isSameOwner(a: Owner, b: Owner): boolean {
   return a.session === b.session && a.host === b.host;
 }
