@@ -59,7 +59,7 @@ export class News {
   heard(host: HostId, epoch: Epoch, turn: Turn): void {
     if (epoch <= this.#newest) return;
     this.#newest = epoch;
-    this.history.add('acquired', epoch, host, 'as it was heard of', turn.authorityMs);
+    this.history.add('acquired', epoch, host, 'reported by another host', turn.authorityMs);
   }
 
   /** Notifies every host in the environment, because routes depend on the holder. */
@@ -71,7 +71,7 @@ export class News {
   lost(turn: Turn): void {
     const { name, epoch } = this.#host;
     this.history.add('expired', epoch, turn.self, ownReasons.late, turn.authorityMs);
-    turn.event('lease.lost', 'warn', name, `epoch ${epoch} ran out`);
+    turn.event('lease.lost', 'warn', name, `the lease expired (epoch ${epoch})`);
   }
 
   released(kind: GivingKind, why: string, turn: Turn): void {
@@ -103,7 +103,7 @@ export class News {
 
   /** Raises an alarm that another host took this host's parked lease by force. `epoch` is the new holder's epoch. */
   taken(owner: Owner, epoch: Epoch, turn: Turn): void {
-    const text = `${owner.host} took it by force, epoch ${epoch}`;
+    const text = `${owner.host} took the lease by force (epoch ${epoch})`;
     turn.event('lease.taken', 'alarm', this.#host.name, text);
   }
 }

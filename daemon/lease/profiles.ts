@@ -98,16 +98,22 @@ export function silenceMs(ttlMsMax: number): number {
 for (const profile of Object.values(profiles)) {
   invariant(
     profile.authorityMs <= authorityWithin(profile.exclusionMs),
-    'authority fits exclusion',
+    'the authority ends within the exclusion period',
   );
-  invariant(profile.freezeBeforeMs > profile.killBeforeMs, 'freeze before kill');
-  invariant(profile.killBeforeMs > profile.verifiedBeforeMs, 'kill before the check');
+  invariant(
+    profile.freezeBeforeMs > profile.killBeforeMs,
+    'the workload is frozen before it is killed',
+  );
+  invariant(
+    profile.killBeforeMs > profile.verifiedBeforeMs,
+    'the workload is killed before the gate is verified empty',
+  );
   invariant(
     profile.lastChanceMs >= profile.freezeBeforeMs + 2 * profile.resendMs,
     'a late grant is renewed before the freeze',
   );
   invariant(
     profile.renewMs * 2 + profile.resendMs < profile.authorityMs - profile.freezeBeforeMs,
-    'two rounds may be lost before the freeze',
+    'two renewal rounds can be lost before the freeze',
   );
 }

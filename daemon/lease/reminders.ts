@@ -180,7 +180,8 @@ export class Reminders {
     this.#daemonAlarmMs = Infinity;
     for (const lease of this.#ports.leases()) {
       if (!lease.isHolding || !lease.hasGate) continue;
-      const text = 'the daemon of the holder does not run; the lease is renewed on';
+      const text =
+        'the daemon on the lease holder is not running; the guard process continues to renew the lease';
       turn.event('lease.daemon-down', 'alarm', lease.name, text);
     }
   }

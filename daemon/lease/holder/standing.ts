@@ -44,16 +44,16 @@ export class Standing {
   whyNot(): string {
     const { desired, gate } = this.#host;
     const shared = this.#shared;
-    if (!desired) return 'it is not wanted here';
+    if (!desired) return 'the lease is not configured on this host';
     if (shared.desired?.isWitness) return 'this host is a witness';
     if (!desired.candidates.includes(shared.self)) return 'this host is no candidate';
-    if (!desired.mayAcquire) return desired.why === '' ? 'this host may not' : desired.why;
+    if (!desired.mayAcquire) return desired.why === '' ? 'this host is not eligible' : desired.why;
     if (this.isFrozen) return 'frozen';
-    if (this.#isUseless(desired)) return 'its daemon does not run';
+    if (this.#isUseless(desired)) return 'its daemon is not running';
     if (this.#untilMs > 0) return this.#why;
     if (this.#isTooLong && gate.hasGate)
-      return `its profile ${desired.profile} needs voters that grant ${profiles[desired.profile].exclusionMs} ms`;
-    if (gate.state === 'failed') return 'its gate could not be emptied';
+      return `the ${desired.profile} profile needs voters that allow a lease duration of ${profiles[desired.profile].exclusionMs} ms`;
+    if (gate.state === 'failed') return "the processes in the lease's cgroup could not be killed";
     return '';
   }
 
@@ -106,7 +106,8 @@ export class Standing {
 
   /** Starts a backoff after this host gave up the lease, so that it does not reacquire it immediately. */
   onReleased(kind: GivingKind, why: string, turn: Turn): void {
-    if (kind === 'handover') this.#holdOff(holdOffMs.handover, 'handed over', turn);
+    if (kind === 'handover')
+      this.#holdOff(holdOffMs.handover, 'this host recently handed the lease over', turn);
     // A lease acquired by command needs no backoff, because it is only reacquired on request.
     if (kind === 'release' && !this.#host.isByCommand)
       this.#holdOff(holdOffMs.release, 'released', turn);
