@@ -1,10 +1,12 @@
-/** The wish of the environment, as the daemon told it last: its leases and hosts, and who may take what. */
+/**
+ * The environment's latest desired state from the daemon: its leases and hosts, and which host may acquire which lease.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import type { GuardDesired, LeaseDesired } from './guard-api.ts';
 import { leaseLimits } from './model.ts';
 import type { LeaseName } from './model.ts';
 
-/** Taken by command: any host of the environment may. */
+/** The name prefixes of leases that are acquired by command. Any host in the environment may hold them. */
 const dynamicPrefixes = ['lock/', 'job/', 'invite/', 'rollout/'] as const;
 
 export class Wishes {
@@ -16,7 +18,7 @@ export class Wishes {
     this.#self = self;
   }
 
-  /** The whole wish, in place of the one before. */
+  /** Replaces the entire desired state. */
   take(desired: GuardDesired): void {
     this.#peers.clear();
     for (const peer of desired.peers) this.#peers.add(peer.host);
@@ -30,7 +32,7 @@ export class Wishes {
     return this.#listed;
   }
 
-  /** This host included. */
+  /** All hosts in the environment, including this one. */
   get peers(): ReadonlySet<HostId> {
     return this.#peers;
   }
@@ -39,9 +41,13 @@ export class Wishes {
     return this.#listed.has(name);
   }
 
-  /** Nobody wants it any more, and this host has left: whatever it kept of it is for nobody to come back for. */
+  /**
+   * Whether the lease is no longer configured and the host has left the cluster, so that it will never reclaim the
+   * lease.
+   */
   isForsaken(name: LeaseName, host: HostId): boolean {
-    // A guard that has heard no wish yet knows of no host and no lease.
+    // A guard that has not received a desired state yet knows no hosts or leases, so it must not conclude that they are
+    // gone.
     return this.#peers.size > 0 && !this.#peers.has(host) && !this.#listed.has(name);
   }
 
@@ -49,7 +55,7 @@ export class Wishes {
     return this.#listed.get(name)?.lockDelayMs ?? 0;
   }
 
-  /** False for leases that are not known. Force lets more hosts in. */
+  /** Whether the host may acquire the lease. False for unknown leases. A forced takeover makes more hosts eligible. */
   isEligible(name: LeaseName, host: HostId, isForced: boolean): boolean {
     const lease = this.#listed.get(name);
     if (lease)

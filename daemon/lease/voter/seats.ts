@@ -1,6 +1,7 @@
 /**
- * The memory of a voter about all leases, bounded: grants and promises as long as the guard lives, the highest epochs and parks
- * for ever. A lease that is forgotten leaves an epoch behind, below which none of the forgotten starts.
+ * A voter's bounded state for all leases. Grants and promises last as long as the guard, while the highest epochs and
+ * parked leases are permanent. Evicting a lease raises a shared epoch floor, below which no evicted lease can start
+ * again.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { DurableRecord } from '../core-api.ts';
@@ -10,7 +11,7 @@ import { longAgoMs, newSeat } from './seat.ts';
 import type { Seat } from './seat.ts';
 import type { Turn } from '../turn.ts';
 
-/** As `volatile()` gives it: plain values only. */
+/** One lease's state as returned by `volatile()`. It contains only plain values. */
 export type SeatState = readonly [
   name: LeaseName,
   promised: Ballot | null,
@@ -20,14 +21,14 @@ export type SeatState = readonly [
   maxOwner: Owner | null,
   isReleased: boolean,
   released: Ballot | null,
-  /** Absent in what older guards kept. */
+  /** Missing in state saved by older guards. */
   unfenced?: readonly HostId[] | null,
 ];
 
 export interface SeatPorts {
-  /** Extra exclusion after an expiry without release. */
+  /** Returns how much longer other hosts must wait after the lease expires without being released. */
   lockDelayMs(name: LeaseName): number;
-  /** Known from the environment's wish; others are forgotten first. */
+  /** Whether the lease is in the environment's desired state. Only leases that are not can be evicted. */
   isListed(name: LeaseName): boolean;
 }
 
@@ -40,7 +41,8 @@ export class Seats {
     this.#ports = ports;
   }
 
-  // ---- One -----------------------------------------------------------------------------------------------------------
+  // ---- Lookup
+  // --------------------------------------------------------------------------------------------------------
 
   get(name: LeaseName): Seat | null {
     return this.#byName.get(name) ?? null;
@@ -50,7 +52,7 @@ export class Seats {
     return this.#byName.values();
   }
 
-  /** Made when missing; null: there are too many. */
+  /** Returns the lease's state, creating it if necessary. Returns null if the lease limit is reached. */
   getOrMake(name: LeaseName, turn: Turn): Seat | null {
     const seat = this.#byName.get(name);
     if (seat) return seat;
@@ -59,9 +61,9 @@ export class Seats {
   }
 
   /**
-   * Makes room: forgets a lease that nobody wants any more, raising the epoch below which none of the forgotten starts. Its
-   * promise goes too, which is no loss: exclusion rests on grants, not on promises. The one of the lowest epoch: those of
-   * jobs are high, and the others should not have to start above them.
+   * Evicts a lease that is no longer configured and raises the shared epoch floor to its epoch. Losing its promise is
+   * safe, because mutual exclusion depends on grants. The lease with the lowest epoch goes first, so that the high
+   * epochs of jobs do not raise the floor for all others.
    */
   #forgetOne(turn: Turn): boolean {
     let lowest: Seat | null = null;
@@ -79,7 +81,7 @@ export class Seats {
       this.#floorRest = maxEpoch;
       records.unshift({ kind: 'floor-rest', epoch: maxEpoch });
     }
-    // Both go in one write: without the one, the other would let its epochs come again.
+    // Write both records atomically. Dropping the lease without raising the floor would allow its epochs to be reused.
     turn.persist(records);
     return true;
   }
@@ -95,7 +97,7 @@ export class Seats {
 
   // ---- State ----------------------------------------------------------------------------------------------------------
 
-  /** Takes in what the disk holds; before `resume`. */
+  /** Loads the durable records from disk. Must be called before `resume`. */
   restore(records: readonly DurableRecord[]): void {
     for (const record of records) {
       if (record.kind === 'epoch') {
@@ -121,7 +123,8 @@ export class Seats {
         this.raiseFloors(record.chosen.config.floors, record.chosen.config.floorRest);
       }
     }
-    // A configuration may name one that was dropped since, with an epoch that it had long before.
+    // A voter configuration may list a lease that has since been evicted, with an outdated epoch. Raise it to the
+    // shared floor.
     for (const seat of this.#byName.values()) {
       if (seat.savedOwner !== null || seat.maxEpoch >= this.#floorRest) continue;
       seat.maxEpoch = this.#floorRest;
@@ -130,7 +133,7 @@ export class Seats {
     }
   }
 
-  /** Continues from what this boot knew; grants and promises included. */
+  /** Restores the volatile state saved during this boot, including grants and promises. */
   resume(states: readonly SeatState[], floorRest: Epoch): void {
     this.#floorRest = Math.max(this.#floorRest, floorRest);
     for (const saved of states) {
@@ -167,12 +170,12 @@ export class Seats {
     return seats;
   }
 
-  /** Below which no lease starts that was forgotten. */
+  /** The epoch floor for all leases that were evicted. */
   get floorRest(): Epoch {
     return this.#floorRest;
   }
 
-  /** Grants and promises only; epochs and parks stay. */
+  /** Discards all grants and promises, but keeps epochs and parked leases. */
   forget(): void {
     for (const seat of this.#byName.values()) {
       seat.promised = null;
@@ -203,7 +206,10 @@ export class Seats {
     return { floors, rest: this.#floorRest };
   }
 
-  /** Takes floors of a configuration that is durable here, which is why they need no write of their own. */
+  /**
+   * Applies the epoch floors of a voter configuration. No write is needed, because the configuration is already
+   * durable.
+   */
   raiseFloors(floors: readonly LeaseFloor[], rest: Epoch): void {
     for (const floor of floors) {
       const seat = this.#make(floor.name);
@@ -215,7 +221,7 @@ export class Seats {
     }
     this.#floorRest = Math.max(this.#floorRest, rest);
     for (const seat of this.#byName.values()) {
-      // Nobody owns an epoch that stands for leases which were forgotten.
+      // The shared floor for evicted leases has no owner.
       if (seat.maxEpoch < rest && !floors.some((floor) => floor.name === seat.name)) {
         seat.maxEpoch = rest;
         seat.maxOwner = null;

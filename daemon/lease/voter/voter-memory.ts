@@ -1,11 +1,12 @@
 /**
- * A voter whose log lost something from its middle: it had promised to keep that, so it must not vote as if it knew. It is silent, as
- * acceptor and in the chain of voters, until its promises count no more:
- * - when a link beyond all that it may have known shows it removed or added: whoever is added learns the floors of a majority;
- * - when voters were forced, by people: epochs jump above all that was ever granted.
+ * Tracks whether a voter's log has lost records from the middle. Such a voter cannot honor its promises, so it abstains
+ * from both lease and configuration votes until they no longer matter, which is when:
+ * - a configuration newer than any it may have known removes or adds it, because an added voter learns a majority's
+ *   epoch floors; or
+ * - an operator forces new voters, because epochs then jump above everything that was ever granted.
  *
- * It says so to people (`hasForgotten`). A force that names it a survivor does ask it, or an environment whose only voter forgot
- * could never go on.
+ * The condition is reported to users as `hasForgotten`. The voter still takes part in a forced reconfiguration that
+ * lists it as a survivor. Otherwise an environment could never recover after its only voter lost state.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { DurableRecord, LinkMark } from '../core-api.ts';
@@ -14,7 +15,7 @@ import { chainLimits, compareRefs } from '../chain/voter-config.ts';
 
 export class VoterMemory {
   #isLost = false;
-  /** Null: not even this is known. */
+  /** The newest configuration that the voter had acted on, or null if even that is unknown. */
   #beyond: LinkMark | null = null;
 
   constructor(durable: readonly DurableRecord[], env: string) {
@@ -29,18 +30,21 @@ export class VoterMemory {
     return this.#isLost;
   }
 
-  /** The longest exclusion that it may have granted and forgotten; 0: none. */
+  /** The longest exclusion period that this voter may have granted and lost track of, or 0 if it lost nothing. */
   get ttlMsMax(): number {
     if (!this.#isLost) return 0;
     return this.#beyond?.ttlMsMax ?? chainLimits.ttlMsMax;
   }
 
-  /** The newest generation of voters that this voter may have known. */
+  /** The newest generation of voter configurations that this voter may have known before it lost state. */
   get generation(): number {
     return this.#isLost ? (this.#beyond?.generation ?? 0) : 0;
   }
 
-  /** True: what it promised before this link counts no more. `tookPart`: as a survivor of the force that made the link. */
+  /**
+   * Whether this configuration makes the voter's lost promises irrelevant. `tookPart` means that it was a survivor in
+   * the forced reconfiguration that created it.
+   */
   endsBy(chosen: ChosenConfig, self: HostId, tookPart: boolean): boolean {
     if (!this.#isLost) return false;
     const beyond = this.#beyond;

@@ -1,21 +1,22 @@
 /**
- * How a guard proves whose it is. Its own key proves itself in the handshake of a connection; this certificate, signed by
- * the host's key, says for which member that key speaks. The host's key itself never leaves the daemon.
+ * The certificate that binds a guard's key to a cluster member. The connection handshake authenticates the guard's key,
+ * and the certificate, signed with the host key, states which member it acts for. The host key itself never leaves the
+ * daemon.
  */
 import { hex, unhex } from '../../../crdt/ids.ts';
 import type { ClusterId, HostId, NodeId } from '../../../crdt/ids.ts';
 import type { Crypto, KeyPair } from '../../ports.ts';
 
-/** The certificate as it stands in `certificate.json` and in the first frame of a connection. */
+/** A guard's certificate, as stored in `certificate.json` and sent in the first frame of a connection. */
 export interface LeaseCertificate {
   readonly v: 1;
   readonly clusterId: ClusterId;
   readonly host: HostId;
-  /** The signer: the host's public key. */
+  /** The public key of the host that signed the certificate. */
   readonly node: NodeId;
-  /** Ed25519 public key of the guard, 64 hex digits. */
+  /** The guard's Ed25519 public key, as 64 hex digits. */
   readonly leaseKey: string;
-  /** Signature of `certifiedBytes`, 128 hex digits. */
+  /** The signature over `certifiedBytes`, as 128 hex digits. */
   readonly sig: string;
 }
 
@@ -34,7 +35,10 @@ export function certifyLeaseKey(
   return { ...unsigned, sig: hex(hostKeys.sign(certifiedBytes(unsigned))) };
 }
 
-/** Null when it is malformed or not signed by the key that it names. Whether that is a member is for the caller to ask. */
+/**
+ * Parses a certificate, or returns null if it is malformed or its signature is invalid. The caller must check that the
+ * signer is a cluster member.
+ */
 export function readLeaseCertificate(
   value: unknown,
   crypto: Pick<Crypto, 'verify'>,

@@ -1,6 +1,7 @@
 /**
- * Bytes of frames, written and read: numbers of 7 bits a byte (low ones first, the shortest form only), texts with their length.
- * What is read is never trusted: `ByteReader` throws `Malformed` for whatever does not fit, and nothing else.
+ * Low-level encoding for frames between guards: varints (7 bits per byte, least significant first, shortest form only)
+ * and length-prefixed strings. Input is untrusted. `ByteReader` throws `Malformed` for any invalid input, and no other
+ * error.
  */
 import { hex } from '../../../crdt/ids.ts';
 import { invariant } from '../../errors.ts';
@@ -10,7 +11,7 @@ import { leaseLimits } from '../model.ts';
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** Grows as needed; used again for the next frame. */
+/** A byte buffer that grows as needed and is reused for each frame. */
 export class ByteWriter {
   #bytes = new Uint8Array(512);
   #length = 0;
@@ -23,7 +24,7 @@ export class ByteWriter {
     this.#length = 0;
   }
 
-  /** Whole, from 0 to `counterMax`. */
+  /** Writes an integer between 0 and `counterMax` as a varint. */
   number(value: number): void {
     const isFit = Number.isInteger(value) && value >= 0 && value <= leaseLimits.counterMax;
     invariant(isFit, 'a number fits the wire');
@@ -48,13 +49,13 @@ export class ByteWriter {
     this.raw(bytes);
   }
 
-  /** Everything that the other one holds, after its length. */
+  /** Writes the contents of another writer, prefixed with their length. */
   part(other: ByteWriter): void {
     this.number(other.length);
     this.raw(other.#bytes.subarray(0, other.length));
   }
 
-  /** A copy, from `from` to `to`. */
+  /** Returns a copy of the bytes between `from` and `to`. */
   slice(from: number, to: number): Uint8Array {
     return this.#bytes.slice(from, to);
   }
@@ -68,10 +69,13 @@ export class ByteWriter {
   }
 }
 
-/** A word of a later release: the message that says it is passed over, like one of an unknown kind. */
+/**
+ * Thrown for an enum value from a newer release. The message that contains it is skipped, like a message of an unknown
+ * kind.
+ */
 export class UnknownWord extends Malformed {}
 
-/** Reads one part of a frame, never beyond its end. */
+/** Reads values from a frame, and never past the end of the current part. */
 export class ByteReader {
   readonly #bytes: Uint8Array;
   #at = 0;
@@ -101,14 +105,14 @@ export class ByteReader {
     return value;
   }
 
-  /** A word, by its place among those that are known, or flags of which each is known. Throws `UnknownWord` for others. */
+  /** Reads an enum index or a set of flags. Throws `UnknownWord` if the value is higher than this release knows. */
   word(max: number): number {
     const value = this.number(leaseLimits.counterMax);
     if (value > max) throw new UnknownWord('a word that is not known here');
     return value;
   }
 
-  /** So many bytes as lower-case hex digits. */
+  /** Reads `count` bytes and returns them as lowercase hex digits. */
   hex(count: number): string {
     return hex(this.raw(count));
   }
@@ -124,7 +128,10 @@ export class ByteReader {
     return this.#bytes.subarray(from, this.#at);
   }
 
-  /** A part that begins with its length: nothing is read beyond its end, and reading goes on there whatever was read of it. */
+  /**
+   * Reads a length-prefixed part. The callback cannot read past its end, and any bytes that it leaves unread are
+   * skipped.
+   */
   part<T>(read: () => T): T {
     const length = this.number(this.#bytes.length);
     const outer = this.#end;

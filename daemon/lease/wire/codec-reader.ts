@@ -1,4 +1,6 @@
-/** Parts of frames that a peer sent, checked field by field into messages: see `codec.ts`. Throws `Malformed` and nothing else. */
+/**
+ * Decodes a peer's frame into messages, validating every field. See `codec.ts` for the format. Throws only `Malformed`.
+ */
 import type { HostId } from '../../../crdt/ids.ts';
 import { UnknownWord } from './codec-bytes.ts';
 import type { ByteReader } from './codec-bytes.ts';
@@ -30,7 +32,10 @@ import { chainLimits } from '../chain/voter-config.ts';
 
 const { counterMax, nameCharsMax, frameBytesMax, unfencedMax } = leaseLimits;
 
-/** One direction of one connection: remembers what it has been told. What was defined is checked once, then only named. */
+/**
+ * Decodes one direction of a connection and keeps its table of definitions. Each definition is validated once and then
+ * referenced by index.
+ */
 export class MessageReader {
   readonly #envs: string[] = [];
   readonly #links: ConfigRef[] = [];
@@ -45,8 +50,8 @@ export class MessageReader {
   }
 
   /**
-   * Null: a definition, or a message of a kind, or with a word or flag, that is not known here. No answer costs a guard of a
-   * later release a moment; an answer to half of what it said could cost more.
+   * Reads one part of a frame. Returns null for a definition, or for a message with an unknown kind, enum value or
+   * flag. Ignoring such a message only delays a newer guard, whereas acting on part of it could do more harm.
    */
   part(from: ByteReader): Message | null {
     const kind = from.number(kindMax);
@@ -131,7 +136,7 @@ export class MessageReader {
     };
   }
 
-  /** Messages without a ballot of a lease. */
+  /** Decodes the messages that carry no lease ballot. */
   #hint(kind: number, from: ByteReader): Message | null {
     switch (kind) {
       case kinds.learn: {
@@ -284,7 +289,7 @@ function add<T>(places: T[], max: number, value: T): void {
   places.push(value);
 }
 
-/** A definition that the other end has sent before, by its place. */
+/** Reads an index and returns the definition that the peer sent for it earlier. */
 function placeOf<T>(places: readonly T[], from: ByteReader): T {
   if (places.length === 0) throw new Malformed('a place of nothing');
   return places[from.number(places.length - 1)]!;

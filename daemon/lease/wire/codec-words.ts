@@ -1,25 +1,28 @@
-/** Numbers and limits of what travels between guards. Append only: nothing here is ever reused. */
+/** Constants and limits of the wire protocol between guards. Only append to these lists, and never reuse a number. */
 import type { Message } from './messages.ts';
 
 export const codecLimits = Object.freeze({
   /**
-   * Limits on the memory of one direction of a connection. Before it would be more, the writer lets the reader forget all of
-   * it.
+   * Limits on the definition tables for one direction of a connection. The writer resets all tables before any would
+   * overflow.
    */
   envsMax: 64,
   linksMax: 256,
   ownersMax: 1024,
   namesMax: 8192,
-  /** Names of all `watch` of one frame. */
+  /** Maximum total number of lease names in the `watch` messages of one frame. */
   watchedMax: 48 << 10,
   watchNamesMax: 1024,
-  /** Commas and brackets of all JSON of one frame: a small text must not become a large heap. */
+  /**
+   * Maximum number of commas and opening brackets in a frame's JSON, so that a small input cannot allocate a lot of
+   * memory.
+   */
   marksMax: 48 << 10,
   reasonCharsMax: 200,
 });
 
-// The place in these lists is what travels: append only, and say a new word only to guards that know it. Others pass over the
-// whole message.
+// Enum values are sent as indexes into these lists, so only append. Send a new value only to guards that know it,
+// because others skip the whole message.
 export const purposes = ['acquire', 'renew', 'park', 'unpark'] as const;
 export const refusals = ['ballot', 'busy', 'epoch', 'parked', 'denied', 'ttl', 'limit'] as const;
 export const learnStates = ['active', 'parked', 'released'] as const;
@@ -55,8 +58,8 @@ export const kinds = {
   stopping: 17,
 } as const satisfies Record<Message['kind'], number>;
 
-/** Parts of a frame that are no messages: what is said once on a connection, and named by its place from then on. */
+/** The kinds of frame parts that define a value. A value is sent once per connection and then referenced by index. */
 export const definitions = { forget: 64, env: 65, link: 66, owner: 67, name: 68 } as const;
 
-/** No kind is ever above this. */
+/** The highest number that a kind of frame part can ever have. */
 export const kindMax = 127;

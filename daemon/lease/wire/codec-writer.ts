@@ -1,4 +1,7 @@
-/** Messages as the parts that travel, with what they name for the first time before them: see `codec.ts`. */
+/**
+ * Encodes messages as frame parts, each preceded by definitions of any values that it uses for the first time. See
+ * `codec.ts`.
+ */
 import { unhex } from '../../../crdt/ids.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import { invariant } from '../../errors.ts';
@@ -18,9 +21,9 @@ import type { Ballot, LeaseName, Owner } from '../model.ts';
 
 type Of<K extends Message['kind']> = Extract<Message, { kind: K }>;
 
-/** One direction of one connection: remembers what the other end has been told. */
+/** Encodes one direction of a connection and tracks which definitions the peer has already received. */
 export class MessageWriter {
-  /** The frame so far. */
+  /** The frame that is being built. */
   readonly frame = new ByteWriter();
   readonly #part = new ByteWriter();
   readonly #definition = new ByteWriter();
@@ -28,7 +31,7 @@ export class MessageWriter {
   readonly #links = new Map<string, number>();
   readonly #owners = new Map<string, number>();
   readonly #names = new Map<string, number>();
-  /** Most messages of a frame are by the same owner under the same link. */
+  /** Caches the last voter configuration and owner, since most messages in a frame share them. */
   #lastLink = { env: '', generation: -1, n: -1, place: 0 };
   #lastOwner = { host: '', session: '', place: 0 };
 
@@ -114,7 +117,7 @@ export class MessageWriter {
     if (unfenced !== null) this.#hosts(unfenced);
   }
 
-  /** Stands at the end of a part. */
+  /** Writes a list of hosts. It must be the last field of a part. */
   #hosts(hosts: readonly HostId[]): void {
     this.#part.number(hosts.length);
     for (const host of hosts) this.#part.raw(bytesOf(host, 16));
@@ -142,7 +145,7 @@ export class MessageWriter {
     }
   }
 
-  /** Rare and large: voter configurations are JSON. */
+  /** Encodes reconfiguration messages. Voter configurations are rare and large, so they are sent as JSON. */
   #chain(
     message: Of<
       | 'config'
@@ -191,7 +194,8 @@ export class MessageWriter {
     this.#part.number(ballot.counter);
   }
 
-  // ---- What is named by its place ---------------------------------------------------------------------------------------
+  // ---- Values referenced by index
+  // ---------------------------------------------------------------------------------------
 
   #env(env: string): number {
     return this.#envs.get(env) ?? this.#define(this.#envs, env, 'env', (to) => to.text(env));
@@ -211,7 +215,7 @@ export class MessageWriter {
     return this.#define(this.#links, key, 'link', (to) => {
       to.number(at);
       to.number(generation);
-      // -1 stands for no link at all.
+      // Add 1 because n is -1 when no voter configuration is known.
       to.number(n + 1);
     });
   }
@@ -237,7 +241,7 @@ export class MessageWriter {
     this.#part.number(place);
   }
 
-  /** Stands in the frame before the message that is being written. */
+  /** Adds a definition to the frame, ahead of the message that is being written, and returns its index. */
   #define(
     places: Map<string, number>,
     key: string,
@@ -252,7 +256,7 @@ export class MessageWriter {
     return place;
   }
 
-  /** After this there is room for all that one message may define. */
+  /** Resets the definition tables if they lack capacity for everything that one message could define. */
   #makeRoom(): void {
     const { envsMax, linksMax, ownersMax, namesMax, watchNamesMax } = codecLimits;
     const hasRoom =
@@ -269,7 +273,7 @@ export class MessageWriter {
   }
 }
 
-/** The first is the lowest. */
+/** Packs flags into a number, with the first flag as the lowest bit. */
 function bits(...flags: readonly boolean[]): number {
   return flags.reduce((sum, flag, place) => (flag ? sum + 2 ** place : sum), 0);
 }
@@ -280,7 +284,7 @@ function bytesOf(text: string, count: number): Uint8Array {
   return bytes;
 }
 
-/** Whole milliseconds, never less than meant. */
+/** Rounds a duration up to whole milliseconds and clamps it to the valid range. */
 function span(ms: number): number {
   return Math.min(durationMsMax, Math.max(0, Math.ceil(ms)));
 }

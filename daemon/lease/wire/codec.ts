@@ -1,17 +1,19 @@
 /**
- * Frames between guards. A frame is a row of parts, each a kind, its length, and fields in fixed order; numbers are 7 bits a byte.
+ * The frame format between guards. A frame is a sequence of parts, each with a kind, a length and fields in a fixed
+ * order. Numbers are varints with 7 bits per byte.
  *
- * What does not change from one renewal to the next (environments, links of the chain of voters, owners, names of leases) is
- * said once on a connection, in a part of its own before the message that needs it first, and named by its place from then on.
- * So a renewal is 12 to 16 bytes, and its answer 9 to 11, in frames of any size. Both ends remember the same because a connection loses,
- * repeats and reorders nothing; a new connection begins with nothing said, and a frame that cannot be read ends it.
+ * Values that repeat across renewals (environments, voter configurations, owners and lease names) are defined once per
+ * connection, in a part before the first message that needs them, and then referenced by index. A renewal therefore
+ * takes 12 to 16 bytes and its response 9 to 11, regardless of frame size. Both sides keep identical tables because a
+ * connection never loses, duplicates or reorders data. A new connection starts with empty tables, and an invalid frame
+ * closes it.
  *
- * Interoperation: each end names the versions that it speaks with its certificate, and the highest of both is spoken
- * (`wireVersions`). Within a version fields are appended and kinds added; who does not know them passes over them, and over a message with a
- * word or a flag that it does not know. Numbers of
- * kinds and words are never reused. Golden bytes: `test/fixtures/golden/lease-wire-v2.json`.
+ * Compatibility: each side sends its supported versions with its certificate, and the highest common one is used
+ * (`wireVersions`). Within a version, fields may be appended and kinds added. A receiver skips those that it does not
+ * know, as well as any message with an unknown enum value or flag. Numbers for kinds and enum values are never reused.
+ * Reference encodings are in `test/fixtures/golden/lease-wire-v2.json`.
  *
- * What a peer sent is checked field by field before anybody sees it. All that it makes us remember is bounded.
+ * Every field from a peer is validated before use, and all state kept for a peer is bounded.
  */
 import { invariant } from '../../errors.ts';
 import { ByteReader } from './codec-bytes.ts';
@@ -22,17 +24,20 @@ import { Malformed } from './fields.ts';
 import type { Message } from './messages.ts';
 import { leaseLimits } from '../model.ts';
 
-/** Versions of frames: oldest and newest that are spoken here. 1 (JSON lists) was never released. */
+/** The oldest and newest supported wire versions. Version 1 (JSON lists) was never released. */
 export const wireVersions: readonly [number, number] = Object.freeze([2, 2]);
 
-/** The version for two guards; null: there is none. `theirs`: as it came; who names none speaks 1. */
+/**
+ * Returns the highest wire version that both guards support, or null if there is none. `theirs` is the peer's
+ * unvalidated range.
+ */
 export function commonVersion(theirs: unknown, ours = wireVersions): number | null {
   const [oldest, newest] = rangeOf(theirs);
   const version = Math.min(newest, ours[1]);
   return version >= Math.max(oldest, ours[0]) ? version : null;
 }
 
-/** Nothing and nonsense mean version 1. */
+/** Parses a peer's version range. A missing or invalid range means version 1. */
 export function rangeOf(theirs: unknown): readonly [number, number] {
   const [oldest, newest] = Array.isArray(theirs) ? (theirs as unknown[]) : [];
   const isRange =
@@ -40,14 +45,17 @@ export function rangeOf(theirs: unknown): readonly [number, number] {
   return isRange ? [Number(oldest), Number(newest)] : [1, 1];
 }
 
-/** After so much a frame ends with the message that it has; the largest message still fits. */
+/** The size at which a new frame is started. It leaves enough space below the hard limit for the largest message. */
 const frameBytesSoft = 32 << 10;
 
-/** The sending end of one connection. Frames leave in the order in which they were encoded. */
+/** The sending side of a connection. Frames must be sent in the order in which they were encoded. */
 export class FrameEncoder {
   readonly #writer = new MessageWriter();
 
-  /** Makes as many frames as the limits ask for, in order; a long `watch` becomes several. Each must be sent. */
+  /**
+   * Encodes messages into as many frames as the limits require, splitting long `watch` messages. Every frame must be
+   * sent, in order.
+   */
   encode(messages: readonly Message[]): Uint8Array[] {
     const { frame } = this.#writer;
     const frames: Uint8Array[] = [];
@@ -63,7 +71,7 @@ export class FrameEncoder {
     for (const message of messages.flatMap(parts)) {
       const before = frame.length;
       this.#writer.message(message);
-      // A message that is too much for one frame begins the next, with what it defines.
+      // A message that overflows the frame starts the next one, together with its definitions.
       if (frame.length - start > frameBytesSoft) end(before);
       if (++count === leaseLimits.messagesPerFrameMax) end(frame.length);
     }
@@ -82,14 +90,14 @@ function parts(message: Message): Message[] {
   }));
 }
 
-/** The receiving end of one connection. Frames are decoded in the order in which they were sent. */
+/** The receiving side of a connection. Frames must be decoded in the order in which they were sent. */
 export class FrameDecoder {
   readonly #reader = new MessageReader();
   #fault: string | null = null;
 
   /**
-   * Never throws, whatever the bytes are. Messages of kinds that are not known here are left out. After a rejection every
-   * further frame is rejected: what it names may be something else at the other end.
+   * Decodes a frame, skipping messages of unknown kinds. Never throws on invalid input. After one frame is rejected,
+   * all later ones are too, because the definition tables may no longer match the sender's.
    */
   decode(bytes: Uint8Array): readonly Message[] | { readonly rejected: string } {
     if (this.#fault === null && bytes.length > leaseLimits.frameBytesMax)

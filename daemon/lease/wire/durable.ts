@@ -1,16 +1,17 @@
 /**
- * Bytes of a guard's state: the log that survives a reboot, and the slots that survive the process.
+ * The storage format of a guard's state: the log that survives a reboot, and the slots that survive a process restart.
  *
- * ```
- * log   = frame*                one frame per batch: its records are kept or lost together
- * frame = marker:4 length:u32 sum:8 payload        numbers little-endian, sum of length and payload
- * batch = version:1 JSON list of records
- * slot  = frame of JSON {seq, bootId, state}
- * ```
- * A crash may cut the last frame short; nobody was told that it is durable, and it is left out. A frame that is wrong with
- * intact ones behind it was damaged later: what stands before it is kept, what follows is not, since the last record of a
- * kind and key wins and a gap would let an older one win. The shell then adds a record 'forgotten': what a voter forgot, it may
- * grant again, so that it is silent until it was removed and let in anew (`voter-memory.ts`).
+ * - A log is a sequence of frames, one per batch. A batch's records are kept or lost together.
+ * - A frame is `marker:4 length:u32 sum:8 payload`. Numbers are little-endian, and the checksum covers the length and
+ *   payload.
+ * - A batch is `version:1` followed by a JSON list of records.
+ * - A slot is one frame with the JSON object `{seq, bootId, state}`.
+ *
+ * A crash may truncate the last frame. It was never reported durable, so it is dropped. An invalid frame followed by
+ * intact ones indicates later corruption. The frames before it are kept and those after it are dropped, because the
+ * last record for each kind and key wins and a gap could let an older one win. The guard then adds a 'forgotten'
+ * record. A voter could grant again what it has lost, so it abstains until it is removed and added again
+ * (`voter-memory.ts`).
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import type { DurableRecord } from '../core-api.ts';
@@ -42,13 +43,13 @@ const sumBytes = 8;
 
 export interface DurableLogRead {
   readonly records: readonly DurableRecord[];
-  /** `newer`: a later version has written it; nothing behind that was read. */
+  /** The damage found in the log, if any. `newer` means that reading stopped at a frame written by a newer version. */
   readonly damage: 'torn-tail' | 'corrupt' | 'newer' | null;
-  /** Where the next frame belongs: what stands behind is to be cut off. */
+  /** The length of the valid part of the log. Anything after it must be truncated before appending. */
   readonly goodBytes: number;
 }
 
-/** The bytes of one batch, to be appended as one write. At most `recordsPerBatchMax` records. */
+/** Encodes a batch of at most `recordsPerBatchMax` records, to be appended in a single write. */
 export function encodeBatch(
   records: readonly DurableRecord[],
   version = durableVersion,
@@ -60,7 +61,7 @@ export function encodeBatch(
   return frame(payload);
 }
 
-/** Never throws. */
+/** Decodes a guard's log up to the first damaged frame. Never throws. */
 export function decodeLog(bytes: Uint8Array): DurableLogRead {
   const records: DurableRecord[] = [];
   let at = 0;
@@ -76,7 +77,10 @@ export function decodeLog(bytes: Uint8Array): DurableLogRead {
   return { records, damage: null, goodBytes: at };
 }
 
-/** The last of each kind and key, in an order that may be applied; what says nothing any more is left out. */
+/**
+ * Keeps only the last record for each kind and key, in a valid replay order, and drops records that no longer have any
+ * effect.
+ */
 export function compactRecords(records: readonly DurableRecord[]): DurableRecord[] {
   const last = new Map<string, DurableRecord>();
   for (const record of records) {
@@ -113,7 +117,7 @@ function frame(payload: Uint8Array): Uint8Array {
   return out;
 }
 
-/** Payload of the whole, intact frame at `at`; null when there is none. */
+/** Returns the payload of the frame at offset `at`, or null if there is no complete, intact frame. */
 function frameAt(bytes: Uint8Array, at: number): Uint8Array | null {
   if (at + headBytes > bytes.length || !marker.every((byte, i) => bytes[at + i] === byte)) {
     return null;
@@ -137,13 +141,16 @@ function sumOf(bytes: Uint8Array, start: number, length: number): Uint8Array {
   return sum.digest().subarray(0, sumBytes);
 }
 
-/** An append that was cut short has nothing intact behind it, and either too few bytes or ones that were never written. */
+/**
+ * Distinguishes a torn write from corruption. A torn write has no intact frame after it, and is either too short or
+ * ends in unwritten bytes.
+ */
 function damageAt(bytes: Uint8Array, at: number): 'torn-tail' | 'corrupt' {
   for (let next = at + 1; next + headBytes <= bytes.length; next++) {
     if (bytes[next] === marker[0] && frameAt(bytes, next) !== null) return 'corrupt';
   }
   const rest = bytes.subarray(at);
-  // Behind the last byte that was written there are zeros only.
+  // Everything after the last written byte is zero.
   const written = rest.findLastIndex((byte) => byte !== 0) + 1;
   const isMarked = marker.every((byte, i) => i >= written || rest[i] === byte);
   if (!isMarked) return 'corrupt';
@@ -151,14 +158,14 @@ function damageAt(bytes: Uint8Array, at: number): 'torn-tail' | 'corrupt' {
   return isWhole && !endsInZeros(rest) ? 'corrupt' : 'torn-tail';
 }
 
-/** A file may have grown before the bytes that it grew by were written. */
+/** Detects unwritten bytes at the end. In a crash, a file can grow before its new contents reach the disk. */
 function endsInZeros(bytes: Uint8Array): boolean {
   return bytes.at(-1) === 0;
 }
 
 // ---- Records ------------------------------------------------------------------------------------------------------------------
 
-/** Null: not a batch of ours. Kinds of a newer version are passed over. */
+/** Parses a batch, or returns null if it is invalid. Skips record kinds from newer versions. */
 function readBatch(json: Uint8Array): DurableRecord[] | null {
   try {
     const read = list(parse(json), durableLimits.recordsPerBatchMax, readRecord);
@@ -192,7 +199,7 @@ function readRecord(value: unknown): DurableRecord | null {
     case 'chosen':
       return { kind: 'chosen', chosen: chosenConfig(all['chosen']) };
     case 'chain':
-      // Read by the chain, which knows what to do when it cannot.
+      // The voter chain validates this state itself and handles the case where it is unreadable.
       return { kind: 'chain', state: fields(all['state']) };
     case 'intent':
       return { kind: 'intent', n: generation(all['n']), isOn: readBoolean(all['isOn']) };
@@ -211,7 +218,7 @@ function readRecord(value: unknown): DurableRecord | null {
   }
 }
 
-/** Null when it is not JSON. */
+/** Parses JSON, or returns null if it is invalid. */
 function parse(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(new TextDecoder().decode(bytes));

@@ -1,8 +1,8 @@
 /**
- * Reading values that came from a peer or a disk, field by field, without a schema library: the guard must stay small.
+ * Field-by-field validation of values from a peer or from disk. It avoids a schema library to keep the guard small.
  *
- * A reader returns the value or throws `Malformed`, which `decodeFrame` and `durable.ts` turn into a rejection; nothing else
- * of them throws. Fields that a newer version adds are not looked at.
+ * Each function returns the value or throws `Malformed`, which the frame decoder and `durable.ts` turn into a
+ * rejection. They throw nothing else. Fields added by newer versions are ignored.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { partsMax } from '../chain/chain-voter.ts';
@@ -14,7 +14,7 @@ import { chainLimits, noLink } from '../chain/voter-config.ts';
 
 export class Malformed extends Error {}
 
-/** A day: longer than anything that travels. */
+/** The maximum duration in a message is one day, far more than any valid value. */
 export const durationMsMax = 86_400_000;
 
 const hostPattern = /^[0-9a-f]{32}$/;
@@ -59,14 +59,14 @@ export function readBoolean(value: unknown): boolean {
   return value;
 }
 
-/** At most `max` characters of any kind. */
+/** Validates a string of at most `max` characters. */
 export function text(value: unknown, max: number): string {
   if (typeof value !== 'string' || value.length > max) throw new Malformed('not a short text');
   return value;
 }
 
 function matching(value: unknown, pattern: RegExp, what: string): string {
-  // Length first: a pattern is never run over what is too long.
+  // Check the length first, so that the pattern never runs on oversized input.
   if (
     typeof value !== 'string' ||
     value.length > leaseLimits.nameCharsMax ||
@@ -151,7 +151,10 @@ export function linkMark(value: unknown): LinkMark {
   };
 }
 
-/** Null: cannot be read, so that what was promised is not known. */
+/**
+ * Parses the voter chain's stored state. Returns null if it is unreadable, which means that the voter's promises are
+ * unknown.
+ */
 export function readChainState(value: unknown): ChainState | null {
   try {
     const all = fields(value);

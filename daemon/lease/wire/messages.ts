@@ -1,6 +1,7 @@
 /**
- * The messages between guards. The channel proves the sender's host; `core.ts` hands a message to a part only when the sender
- * is the host for which it speaks. See `daemon/docs/leases.md` for the protocol and what we changed from the papers.
+ * The messages between guards. The transport authenticates the sending host, and `core.ts` dispatches a message only if
+ * the sender is the host that it claims to act for. See `daemon/docs/leases.md` for the protocol and how it differs
+ * from the papers.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type {
@@ -13,7 +14,7 @@ import type {
   VoterConfig,
 } from '../model.ts';
 
-/** The voters under which the sender acts. */
+/** Identifies the voter configuration that the sender is using. */
 export interface ConfigRef {
   readonly env: string;
   readonly generation: number;
@@ -27,26 +28,26 @@ interface LeaseHeader extends ConfigRef {
 
 export interface Prepare extends LeaseHeader {
   readonly kind: 'prepare';
-  /** An operator declared the host dead that had parked it: a park is passed over, a live lease never. */
+  /** True if an operator declared the parking host dead. This overrides a parked lease, but never a live grant. */
   readonly isForced: boolean;
 }
 
 export interface PromiseReply extends LeaseHeader {
   readonly kind: 'promise';
-  /** False: somebody else's lease is live here; nothing was promised. */
+  /** False if the voter promised nothing because another owner's lease is live. */
   readonly isOpen: boolean;
-  /** The lease that is live, whoever's it is. */
+  /** The voter's live grant, regardless of its owner, or null if there is none. */
   readonly live: { readonly owner: Owner; readonly epoch: Epoch; readonly remainMs: number } | null;
   readonly maxEpoch: Epoch;
   readonly maxEpochOwner: Owner | null;
-  /** The owner of `maxEpoch` gave it up itself, or there was none: nobody has to be fenced. */
+  /** True if the owner of `maxEpoch` released the lease or there was no owner, so that no host needs to be fenced. */
   readonly isReleased: boolean;
   readonly promisedCounter: number;
-  /** Parked: no other owner until unparked or forced. */
+  /** The owner that parked the lease, if any. No other owner can acquire it until it is unparked or forced. */
   readonly parkedBy: Owner | null;
   /**
-   * Hosts still to be fenced, as the owner of `maxEpoch` said last, see `Accept`; null: this voter knows of that epoch by
-   * hearsay.
+   * The hosts still to be fenced, as last reported by the owner of `maxEpoch` (see `Accept`), or null if this voter
+   * learned that epoch indirectly.
    */
   readonly unfenced: readonly HostId[] | null;
 }
@@ -55,13 +56,16 @@ export interface Accept extends LeaseHeader {
   readonly kind: 'accept';
   readonly purpose: 'acquire' | 'renew' | 'park' | 'unpark';
   readonly epoch: Epoch;
-  /** `D_A`; more than the configuration's `ttlMsMax` is refused. 0 only with `unpark`: ends a park, grants nothing. */
+  /**
+   * The requested exclusion period `D_A`, at most the configuration's `ttlMsMax`. 0 is allowed only with `unpark`, and
+   * ends a park without granting the lease.
+   */
   readonly exclusionMs: number;
-  /** As in `Prepare`. */
+  /** True for a forced takeover, as in `Prepare`. */
   readonly isForced: boolean;
   /**
-   * With `fence: command`: hosts of earlier owners that nobody has fenced yet; nothing runs under the lease while there are
-   * any. The next owner inherits them. At most `leaseLimits.unfencedMax`.
+   * With `fence: command`, the hosts of previous owners that have not been fenced yet (at most
+   * `leaseLimits.unfencedMax`). The workload cannot run until the list is empty, and the next owner inherits it.
    */
   readonly unfenced: readonly HostId[];
 }
@@ -69,7 +73,10 @@ export interface Accept extends LeaseHeader {
 export interface Accepted extends LeaseHeader {
   readonly kind: 'accepted';
   readonly purpose: Accept['purpose'];
-  /** This acceptor is about to leave a configuration of two: renewals need the full majority from now on. */
+  /**
+   * True if this acceptor intends to leave a two-voter configuration, so that renewals need a full majority from now
+   * on.
+   */
   readonly isFull: boolean;
 }
 
@@ -81,25 +88,30 @@ export interface Reject extends LeaseHeader {
   readonly remainMs: number;
 }
 
-/** The sender's configuration is older than ours, or we ask for it: here is ours. */
+/** Carries the sender's voter configuration, to a peer that has an older one or asked for it. */
 export interface ConfigNews {
   readonly kind: 'config';
   readonly chosen: ChosenConfig;
 }
 
-/** We are behind: send what you have. */
+/** Requests a peer's voter configuration, because the sender's may be outdated. */
 export interface ConfigAsk extends ConfigRef {
   readonly kind: 'config-ask';
 }
 
-/** Sent only after the holder's gate was verified empty. */
+/** Releases a lease. Sent only after the holder's gate was verified empty. */
 export interface Release extends LeaseHeader {
   readonly kind: 'release';
-  /** For `reservationMs` voters answer all other hosts that they are busy, so that this one comes first. Safety does not depend on it. */
+  /**
+   * The host that the voters reserve the lease for during `reservationMs`, by rejecting all others as busy. Safety does
+   * not depend on this.
+   */
   readonly successor: HostId | null;
 }
 
-/** A hint for candidates, operators and balancers; never a reason to start. */
+/**
+ * A hint about who holds a lease, for candidates, operators and load balancers. It never allows a workload to start.
+ */
 export interface Learn {
   readonly kind: 'learn';
   readonly env: string;
@@ -110,7 +122,9 @@ export interface Learn {
   readonly state: 'active' | 'parked' | 'released';
 }
 
-/** A candidate wants to hear of expiry from this voter. Repeated; forgotten after `watchMs`. */
+/**
+ * Asks a voter to notify the sender when these leases expire. Must be repeated, because a watch lasts only `watchMs`.
+ */
 export interface Watch {
   readonly kind: 'watch';
   readonly env: string;
@@ -124,7 +138,10 @@ export interface Expired {
   readonly epoch: Epoch;
 }
 
-/** The sender is a voter that somebody stops in order: who would be without a majority parks what it holds while it can. */
+/**
+ * Announces that a voter is shutting down cleanly, so that holders that would lose their quorum can still park their
+ * leases.
+ */
 export interface Stopping {
   readonly kind: 'stopping';
   readonly env: string;
@@ -133,9 +150,10 @@ export interface Stopping {
 // ---- Handover: holder and candidate ------------------------------------------------------------------------------
 
 /**
- * ask (anyone -> holder), prepare (holder -> target), ready (target), [holder stops its workload], stopped (holder), settled
- * (target: storage caught up), [release], go (holder -> target), done (target: active). `here` (target): still at it. `abort`
- * from either side at any time before the release: the holder continues under its unbroken lease.
+ * A step in a lease handover. The sequence is `ask` (any host to the holder), `prepare` (holder to target), `ready`
+ * (target), `stopped` (holder, after stopping its workload), `settled` (target, once storage has caught up), `go`
+ * (holder, after releasing) and `done` (target, once active). The target sends `here` as a heartbeat. Either side can
+ * `abort` before the release, and the holder then keeps its lease without interruption.
  */
 export interface Handover {
   readonly kind: 'handover';
@@ -151,20 +169,23 @@ export interface Handover {
     | 'done'
     | 'abort'
     | 'here';
-  /** The name of one handover: 12 random hex digits by the asker. */
+  /** Identifies the handover. The initiator generates it as 12 random hex digits. */
   readonly id: string;
   readonly epoch: Epoch;
   readonly to: HostId;
   readonly reason: string;
 }
 
-// ---- Chain of voters: ordinary durable single-decree Paxos for slot n + 1 among the voters of n ------------------
+// ---- Reconfiguration: durable single-decree Paxos in which the voters of configuration n choose n + 1 ------------
 
 interface ChainHeader extends ConfigRef {
   readonly ballot: Ballot;
 }
 
-/** Asks voters of a configuration of two to enter intent first. */
+/**
+ * The Paxos prepare request for the next voter configuration. With two voters, it also makes each record its intent to
+ * reconfigure.
+ */
 export interface ChainPrepare extends ChainHeader {
   readonly kind: 'chain-prepare';
 }
@@ -172,11 +193,11 @@ export interface ChainPrepare extends ChainHeader {
 export interface ChainPromise extends ChainHeader {
   readonly kind: 'chain-promise';
   readonly isOpen: boolean;
-  /** Milliseconds until the voter may vote: it has been in this configuration for too short a time, or intent is too young. */
+  /** Milliseconds until the voter may vote, if it joined this configuration or recorded its intent too recently. */
   readonly waitMs: number;
   readonly promised: Ballot | null;
   readonly accepted: { readonly ballot: Ballot; readonly config: VoterConfig } | null;
-  /** Floors for the next link. */
+  /** The voter's epoch floors, for inclusion in the next configuration. */
   readonly floors: readonly LeaseFloor[];
   readonly floorRest: Epoch;
 }
@@ -214,8 +235,8 @@ export type Message =
   | ChainAccepted;
 
 /**
- * Messages that show that the sender's vote speaks; a holder's own news count too. None of them is answered: a hint that is
- * lost is not missed, since a host that waits for one asks its voters again.
+ * The message kinds that show that the sender is not abstaining, including a holder's hints. None of them gets a
+ * response. A lost hint is harmless, because a waiting host queries its voters again.
  */
 export const answerKinds: ReadonlySet<Message['kind']> = new Set([
   'promise',
