@@ -27,7 +27,7 @@ export class ByteWriter {
   /** Writes an integer between 0 and `counterMax` as a varint. */
   number(value: number): void {
     const isFit = Number.isInteger(value) && value >= 0 && value <= leaseLimits.counterMax;
-    invariant(isFit, 'a number fits the wire');
+    invariant(isFit, 'the number is within the range of the wire format');
     this.#reserve(8);
     let rest = value;
     while (rest >= 128) {
@@ -97,18 +97,19 @@ export class ByteReader {
       for (let scale = 128; ; scale *= 128) {
         const byte = this.#byte();
         value += (byte & 127) * scale;
-        if (byte === 0 || scale > leaseLimits.counterMax) throw new Malformed('not a number');
+        if (byte === 0 || scale > leaseLimits.counterMax)
+          throw new Malformed('invalid number encoding');
         if (byte < 128) break;
       }
     }
-    if (value > max) throw new Malformed('not a number in range');
+    if (value > max) throw new Malformed('number out of range');
     return value;
   }
 
   /** Reads an enum index or a set of flags. Throws `UnknownWord` if the value is higher than this release knows. */
   word(max: number): number {
     const value = this.number(leaseLimits.counterMax);
-    if (value > max) throw new UnknownWord('a word that is not known here');
+    if (value > max) throw new UnknownWord('unknown enum value or flag');
     return value;
   }
 
@@ -123,7 +124,7 @@ export class ByteReader {
 
   raw(count: number): Uint8Array {
     const from = this.#at;
-    if (count > this.#end - from) throw new Malformed('cut short');
+    if (count > this.#end - from) throw new Malformed('unexpected end of frame');
     this.#at += count;
     return this.#bytes.subarray(from, this.#at);
   }
@@ -135,7 +136,7 @@ export class ByteReader {
   part<T>(read: () => T): T {
     const length = this.number(this.#bytes.length);
     const outer = this.#end;
-    if (length > outer - this.#at) throw new Malformed('cut short');
+    if (length > outer - this.#at) throw new Malformed('unexpected end of frame');
     this.#end = this.#at + length;
     try {
       return read();
@@ -146,7 +147,7 @@ export class ByteReader {
   }
 
   #byte(): number {
-    if (this.#at >= this.#end) throw new Malformed('cut short');
+    if (this.#at >= this.#end) throw new Malformed('unexpected end of frame');
     return this.#bytes[this.#at++] as number;
   }
 }

@@ -169,7 +169,7 @@ export class MessageReader {
   #watched(from: ByteReader): LeaseName[] {
     const count = from.number(codecLimits.watchNamesMax);
     this.#watchesLeft -= count;
-    if (this.#watchesLeft < 0) throw new Malformed('too many names');
+    if (this.#watchesLeft < 0) throw new Malformed('too many watched leases in one frame');
     return Array.from({ length: count }, () => placeOf(this.#names, from));
   }
 
@@ -274,24 +274,24 @@ export class MessageReader {
   #json(from: ByteReader): unknown {
     const json = from.text(frameBytesMax);
     for (const char of json) if (char === ',' || char === '[' || char === '{') this.#marksLeft--;
-    if (this.#marksLeft < 0) throw new Malformed('too many values');
+    if (this.#marksLeft < 0) throw new Malformed('too many JSON values in one frame');
     try {
       return JSON.parse(json) as unknown;
     } catch (error) {
-      if (error instanceof SyntaxError) throw new Malformed('not JSON');
+      if (error instanceof SyntaxError) throw new Malformed('invalid JSON');
       throw error;
     }
   }
 }
 
 function add<T>(places: T[], max: number, value: T): void {
-  if (places.length >= max) throw new Malformed('too much to remember');
+  if (places.length >= max) throw new Malformed('too many definitions on one connection');
   places.push(value);
 }
 
 /** Reads an index and returns the definition that the peer sent for it earlier. */
 function placeOf<T>(places: readonly T[], from: ByteReader): T {
-  if (places.length === 0) throw new Malformed('a place of nothing');
+  if (places.length === 0) throw new Malformed('reference to a missing definition');
   return places[from.number(places.length - 1)]!;
 }
 

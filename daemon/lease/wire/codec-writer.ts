@@ -280,7 +280,7 @@ function bits(...flags: readonly boolean[]): number {
 
 function bytesOf(text: string, count: number): Uint8Array {
   const bytes = unhex(text);
-  invariant(bytes?.length === count, 'an identifier has its length');
+  invariant(bytes?.length === count, 'the identifier has the expected length');
   return bytes;
 }
 

@@ -62,7 +62,7 @@ export class FrameEncoder {
     let start = 0;
     let count = 0;
     const end = (at: number): void => {
-      invariant(at - start <= leaseLimits.frameBytesMax, 'a message fits a frame');
+      invariant(at - start <= leaseLimits.frameBytesMax, 'the message fits in a frame');
       if (at > start) frames.push(frame.slice(start, at));
       start = at;
       count = 0;
@@ -119,7 +119,7 @@ export class FrameDecoder {
       const message = this.#reader.part(from);
       if (message === null) continue;
       if (messages.length >= leaseLimits.messagesPerFrameMax)
-        throw new Malformed('too many messages');
+        throw new Malformed('too many messages in one frame');
       messages.push(message);
     }
     return messages;

@@ -27,19 +27,19 @@ type Fields = Readonly<Record<string, unknown>>;
 
 export function fields(value: unknown): Fields {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    throw new Malformed('not an object');
+    throw new Malformed('expected an object');
   }
   return value as Fields;
 }
 
 export function listOf(value: unknown): readonly unknown[] {
-  if (!Array.isArray(value)) throw new Malformed('not a list');
+  if (!Array.isArray(value)) throw new Malformed('expected a list');
   return value as unknown[];
 }
 
 export function list<T>(value: unknown, max: number, read: (item: unknown) => T): T[] {
   const items = listOf(value);
-  if (items.length > max) throw new Malformed('list too long');
+  if (items.length > max) throw new Malformed('list is too long');
   return items.map((item) => read(item));
 }
 
@@ -49,19 +49,20 @@ export function nullOr<T>(value: unknown, read: (value: unknown) => T): T | null
 
 export function integer(value: unknown, min: number, max: number): number {
   if (typeof value !== 'number' || !Number.isInteger(value) || value < min || value > max) {
-    throw new Malformed('not a number in range');
+    throw new Malformed('expected an integer in the allowed range');
   }
   return value;
 }
 
 export function readBoolean(value: unknown): boolean {
-  if (typeof value !== 'boolean') throw new Malformed('not a boolean');
+  if (typeof value !== 'boolean') throw new Malformed('expected a boolean');
   return value;
 }
 
 /** Validates a string of at most `max` characters. */
 export function text(value: unknown, max: number): string {
-  if (typeof value !== 'string' || value.length > max) throw new Malformed('not a short text');
+  if (typeof value !== 'string' || value.length > max)
+    throw new Malformed('expected a string within the length limit');
   return value;
 }
 
@@ -72,7 +73,7 @@ function matching(value: unknown, pattern: RegExp, what: string): string {
     value.length > leaseLimits.nameCharsMax ||
     !pattern.test(value)
   ) {
-    throw new Malformed(`not a ${what}`);
+    throw new Malformed(`invalid ${what}`);
   }
   return value;
 }
