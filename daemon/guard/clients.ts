@@ -1,10 +1,11 @@
 /**
- * Daemons and tools that are connected to the guard's socket: commands in, replies, notices and status out.
+ * Serves the daemons and tools connected to the guard's socket. It receives commands, and sends replies, notices and
+ * status updates.
  *
- * Status goes to everybody after a change, at most every `statusMs` and never for more than a twentieth of the time, and
- * every second while anything is held.
+ * All clients get a status update after each change, at most every `statusMs` and using at most 5% of the guard's time,
+ * and once a second while any lease is held.
  *
- * A lease that was taken by command belongs to the connection that asked, and ends with it.
+ * A lease acquired by command belongs to the connection that requested it, and is released when that connection closes.
  */
 import type {
   FromGuard,
@@ -22,27 +23,30 @@ import { commandFaultOf } from './desired-fault.ts';
 import { GuardSocket, type Connection } from './socket.ts';
 
 const statusMs = 50;
-/** Pauses between two statuses are at least so many times what making one takes. */
+/** Limits status updates to about 5% of the guard's time. */
 const statusShare = 20;
-/** Commands that wait for an answer; further ones are refused. */
+/** Maximum number of pending commands. Further ones are rejected. */
 const commandsMax = 1_024;
-/** Connections that have or want a lease; the rest of them all is left to the daemon and to those who only look. */
+/**
+ * Maximum number of tool connections that hold or request a lease. The remaining connections are reserved for the
+ * daemon and for status queries.
+ */
 const toolsMax = 48;
 
 export interface ClientEvents {
   onDesired(desired: GuardDesired): void;
   onCommand(id: number, command: GuardCommand): void;
   onTestGate(answer: (reply: GuardReply) => void): void;
-  /** A daemon came or the last one went. */
+  /** Called when a daemon connects or the last one disconnects. */
   onDaemon(isConnected: boolean): void;
-  /** The client that took these leases is gone. */
+  /** Called when the client that acquired these leases disconnects. */
   onAbandoned(names: readonly LeaseName[]): void;
   status(): GuardStatus;
   hello(): Extract<FromGuard, { kind: 'hello' }>;
 }
 
 interface Waiting {
-  /** Null: the guard itself asked. */
+  /** The client's connection, or null if the guard issued the command itself. */
   readonly connection: Connection | null;
   readonly id: number;
   readonly command: GuardCommand;
@@ -79,7 +83,7 @@ export class Clients {
     this.#socket.close();
   }
 
-  /** Of the command that was handed out under `id`. Null: nobody waits for it. */
+  /** Returns the pending command with this id, or null if there is none. */
   commandOf(id: number): GuardCommand | null {
     return this.#waiting.get(id)?.command ?? null;
   }
@@ -94,21 +98,21 @@ export class Clients {
     connection?.send({ kind: 'reply', id: waiting.id, reply });
   }
 
-  /** The id of a command of the guard's own. */
+  /** Registers a command issued by the guard itself and returns its id. */
   ask(command: GuardCommand, onReply?: (reply: GuardReply) => void): number {
     this.#lastId += 1;
     this.#waiting.set(this.#lastId, { connection: null, id: this.#lastId, command, onReply });
     return this.#lastId;
   }
 
-  /** Another command than `id` waits for this lease. */
+  /** Whether a command other than `id` is waiting to acquire this lease. */
   isAskedFor(name: LeaseName, id: number): boolean {
     for (const [other, { command }] of this.#waiting)
       if (other !== id && command.kind === 'acquire' && command.lease.name === name) return true;
     return false;
   }
 
-  /** The client that took this lease has lost it: when that client goes, the lease stays as it is. */
+  /** Detaches a lease from the client that lost it, so that the client's disconnect no longer releases it. */
   disown(name: LeaseName): void {
     for (const connection of this.#socket.connections()) connection.acquired.delete(name);
   }
@@ -118,7 +122,7 @@ export class Clients {
     for (const connection of this.#greeted()) connection.sendText(text);
   }
 
-  /** Something changed: everybody hears of it soon. */
+  /** Schedules a status update for all clients. */
   statusChanged(): void {
     if (this.#push !== null || this.#greeted().length === 0) return;
     const delayMs = Math.max(statusMs, this.#statusCostMs * statusShare);
@@ -128,7 +132,7 @@ export class Clients {
   pushStatus(): void {
     if (this.#push !== null) clearTimeout(this.#push);
     this.#push = null;
-    // A client that has yet to read the last status is left out. It misses nothing, since each status says everything.
+    // Skip clients that have not read the previous status. They miss nothing, because every status is complete.
     const greeted = this.#greeted().filter(({ isBehind }) => !isBehind);
     if (greeted.length === 0) return;
     const startMs = performance.now();
@@ -196,7 +200,7 @@ export class Clients {
       connection.end();
       return;
     }
-    // A tool that lost its lease and then gives it back must not give back what another has taken since.
+    // A tool that lost its lease must not release it after another client has acquired it.
     if (command.kind === 'release' && !this.#mayRelease(connection, command.name)) {
       const details = { name: command.name, host: '', reason: 'it is not of this connection' };
       connection.send({
@@ -211,7 +215,10 @@ export class Clients {
     this.#events.onCommand(this.#lastId, command);
   }
 
-  /** Without it: a daemon that comes back must find a place, however many wait for a lease. */
+  /**
+   * Whether this connection would exceed the limit for tools. The limit ensures that a restarting daemon can always
+   * connect.
+   */
   #areToolsMany(one: Connection): boolean {
     const tools = new Set<Connection | null>();
     for (const connection of this.#socket.connections())
@@ -221,7 +228,7 @@ export class Clients {
     return tools.size >= toolsMax && !tools.has(one);
   }
 
-  /** The daemon speaks for people and may release anything. */
+  /** The daemon acts for operators and may release any lease. A tool may release only its own. */
   #mayRelease(connection: Connection, name: LeaseName): boolean {
     if (connection.isDaemon || connection.acquired.has(name)) return true;
     return this.#askedBy(connection).includes(name);

@@ -1,20 +1,20 @@
 /**
- * The guard's clocks, read once per event.
+ * The guard's clocks, which are read once per event.
  *
- * CLOCK_MONOTONIC comes from `process.hrtime`, CLOCK_BOOTTIME from /proc/uptime (10 ms steps, an open descriptor, so that
- * no path is looked up on the way). Holders count on the larger of both: a suspend of the host uses up their authority.
- * The wall clock is only watched.
+ * CLOCK_MONOTONIC comes from `process.hrtime`. CLOCK_BOOTTIME comes from /proc/uptime, in 10 ms steps, through a
+ * descriptor that stays open to avoid path lookups. Lease holders use the larger of the two, so time spent suspended
+ * counts against their leases. The wall clock is only monitored for jumps.
  */
 import { openSync, readFileSync, readSync } from 'node:fs';
 import { bootIdFile } from '../../crdt/facts/boot-id.ts';
 import type { Instant } from '../lease/model.ts';
 
-/** How far two clocks may move apart between two looks before that means something. */
+/** If two clocks drift apart by more than this between checks, it counts as a clock jump. */
 export const jumpMs = 500;
 
 const uptimeFile = '/proc/uptime';
 
-/** The kernel's clocks; tests put their own numbers here. */
+/** The kernel's clocks. Tests substitute their own. */
 export interface RawClocks {
   monoMs(): number;
   bootMs(): number;
@@ -37,7 +37,7 @@ export class Clocks {
     this.#wallAheadMs = raw.wallMs() - monoMs;
   }
 
-  /** Never goes back, on either clock. */
+  /** Reads both clocks. Neither ever goes backward. */
   now(): Instant {
     const monoMs = Math.max(this.#lastMonoMs, this.#raw.monoMs());
     const authorityMs = Math.max(this.#lastAuthorityMs, monoMs, this.#raw.bootMs());
@@ -50,32 +50,34 @@ export class Clocks {
     return this.#raw.monoMs();
   }
 
-  /** BOOTTIME minus MONOTONIC, which grows with every suspend of this boot. */
+  /** CLOCK_BOOTTIME minus CLOCK_MONOTONIC, which grows with every suspend since boot. */
   get bootAheadMs(): number {
     return this.#bootAheadMs;
   }
 
   /**
-   * Compares the clocks with the last look. `suspend`: the boot clock gained on the monotonic one, so the host slept.
-   * `wall`: the wall clock was set, or the host was paused from outside and then told the time.
+   * Detects a clock jump since the last call. `suspend` means that the boot clock advanced more than the monotonic
+   * clock, so the host was suspended. `wall` means that the wall clock was set, possibly after a hypervisor paused the
+   * host.
    */
   jump(): ClockJump | null {
     const { boot, wall } = this.#gaps();
     this.#bootAheadMs += boot;
-    // Slow drift between two looks is followed, since only a step counts.
+    // Absorb slow drift, because only sudden steps count as jumps.
     this.#wallAheadMs += wall;
     if (Math.abs(boot) > jumpMs) return 'suspend';
     return Math.abs(wall) > jumpMs ? 'wall' : null;
   }
 
-  /** Whether `jump` would say so; changes nothing. */
+  /** Whether `jump` would report a clock jump now. Does not change any state. */
   hasJumped(): boolean {
     const { boot, wall } = this.#gaps();
     return Math.abs(boot) > jumpMs || Math.abs(wall) > jumpMs;
   }
 
   #gaps(): { boot: number; wall: number } {
-    // The monotonic clock is read on both sides of the others, so that being preempted between the reads is not a jump.
+    // Read the monotonic clock before and after the others, so that preemption between the reads is not mistaken for a
+    // jump.
     const beforeMs = this.#raw.monoMs();
     const bootMs = this.#raw.bootMs();
     const wallMs = this.#raw.wallMs();
@@ -87,7 +89,7 @@ export class Clocks {
   }
 }
 
-/** How far `clockMs` left the place where it would be if it had moved with the monotonic clock. */
+/** Returns how far `clockMs` deviates from the value that it would have if it had advanced with the monotonic clock. */
 function gap(clockMs: number, beforeMs: number, afterMs: number, aheadMs: number): number {
   const early = clockMs - beforeMs - aheadMs;
   const late = clockMs - afterMs - aheadMs;
@@ -95,7 +97,7 @@ function gap(clockMs: number, beforeMs: number, afterMs: number, aheadMs: number
   return early < 0 ? early : 0;
 }
 
-/** 'Boot id' of this boot of the host; a testbed binds another file over it or names one. */
+/** Reads the kernel's boot id. Tests can bind-mount another file over it or set TRELLIS_BOOT_ID_PATH. */
 export function readBootId(env: Readonly<Record<string, string | undefined>>): string {
   return readFileSync(env['TRELLIS_BOOT_ID_PATH'] ?? bootIdFile, 'utf8').trim();
 }

@@ -1,6 +1,6 @@
 /**
- * Commands of clients: which of them the core gets, and what becomes of a lease that was taken by one. Such a lease belongs to
- * its taker: no daemon knows of it, so this process makes its gate, empties it, and gives the lease back when the taker is gone.
+ * Filters client commands for the lease core and manages leases acquired by command. The daemon does not know about
+ * such leases, so the guard creates and empties their gates itself, and releases them when the client disconnects.
  */
 import type { GuardCommand, GuardNotice, GuardReply, LeaseStatus } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
@@ -19,11 +19,11 @@ export interface CommandParts {
   readonly run: CoreRun;
   readonly stoppedWork: StoppedWork;
   readonly leases: () => readonly LeaseStatus[];
-  /** Ends this process. */
+  /** Shuts down the guard process. */
   readonly end: () => void;
 }
 
-/** Answers to a release after which nothing is held any more. */
+/** The error codes of a `release` command that mean that the lease is no longer held anyway. */
 const releasedCodes: ReadonlySet<string> = new Set([
   'LEASE_NOT_HELD',
   'LEASE_UNKNOWN',
@@ -37,7 +37,7 @@ export class Commands {
     this.#parts = parts;
   }
 
-  /** Of a client; `id` is that of its answer. */
+  /** Handles a client's command. `id` identifies the reply. */
   on(id: number, command: GuardCommand): void {
     const { clients, run, stoppedWork } = this.#parts;
     if (!run.isRunning) {
@@ -52,7 +52,7 @@ export class Commands {
     run.enqueue({ kind: 'command', id, command });
   }
 
-  /** A command of this process. Resolves with the answer of the core. */
+  /** Sends a command from the guard itself to the lease core, and resolves with the reply. */
   ask(command: GuardCommand): Promise<GuardReply> {
     return new Promise((resolve) => {
       const id = this.#parts.clients.ask(command, resolve);
@@ -60,13 +60,13 @@ export class Commands {
     });
   }
 
-  /** Gives back what was taken by clients that are gone. */
+  /** Releases the leases of clients that have disconnected. */
   abandon(names: readonly LeaseName[]): void {
     for (const name of names)
       this.#tell({ kind: 'release', name, reason: 'whoever took it is gone' });
   }
 
-  /** An answer of the core. */
+  /** Forwards a reply from the lease core to the client. */
   reply(id: number, reply: GuardReply): void {
     const { clients, table, end } = this.#parts;
     const command = clients.commandOf(id);
@@ -85,7 +85,7 @@ export class Commands {
     if (command?.kind === 'exit' && reply.isOk) end();
   }
 
-  /** To all clients. */
+  /** Forwards a notice from the lease core to all clients. */
   notice(notice: GuardNotice): void {
     const { clients, log, table } = this.#parts;
     if (notice.kind === 'event') {
@@ -94,7 +94,7 @@ export class Commands {
     }
     clients.notice(notice);
     if (notice.kind !== 'stop' || !table.isAcquired(notice.name)) return;
-    // No daemon runs what a tool put there: the gate is emptied at once.
+    // No daemon manages a tool's processes, so empty the gate immediately instead of waiting for a graceful stop.
     const { name, id } = notice;
     this.#tell({ kind: 'stopped', name, id, isStopped: true, why: '' });
   }
@@ -123,7 +123,10 @@ export class Commands {
     return true;
   }
 
-  /** Taken here, or about to be: what is known of it, its gate above all, must stay as it is. */
+  /**
+   * Whether a client on this host holds or is acquiring the lease. If so, its entry, and especially its gate, must not
+   * be replaced.
+   */
   #isTaken(id: number, name: LeaseName): boolean {
     const { clients, leases, table } = this.#parts;
     if (table.isWanted(name)) return false;

@@ -1,6 +1,6 @@
 /**
- * The core of this process: started with the first wish, from what the guard before it has left, and asked and told things
- * from then on. Its memory is kept so that the next guard can go on.
+ * Runs the lease core in the guard process. It starts the core from the previous guard's state once the first desired
+ * state arrives, passes events to it, and saves its state so that the next guard can resume.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { CoreEffect, CoreEvent, CoreStart } from '../lease/core-api.ts';
@@ -21,7 +21,7 @@ export interface CoreRunParts {
   readonly clocks: Clocks;
   readonly makeCore: (start: CoreStart) => Core;
   readonly stateDir: string;
-  /** No guard has run since the kernel has booted. */
+  /** True if no guard has run since the kernel booted. */
   readonly isFreshBoot: boolean;
   readonly table: LeaseTable;
   readonly durable: DurableLog;
@@ -29,16 +29,16 @@ export interface CoreRunParts {
   readonly fencing: Fencing;
   readonly effects: Effects;
   readonly afterTurn: (events: readonly CoreEvent[], effects: readonly CoreEffect[]) => void;
-  /** The first turn is about to come. */
+  /** Called just before the core handles its first event. */
   readonly onStarted: () => void;
-  /** As clients see them. */
+  /** Returns the status of all leases as reported to clients. */
   readonly leases: () => GuardStatus['leases'];
 }
 
 export class CoreRun {
   readonly #parts: CoreRunParts;
   readonly #history: HistoryFile;
-  /** As the daemon said it last. Null: nothing yet. */
+  /** The latest desired state from the daemon, or null if none has been received. */
   desired: GuardDesired | null = null;
   #core: Core | null = null;
   #loop: TurnLoop | null = null;
@@ -50,7 +50,7 @@ export class CoreRun {
     this.#history = new HistoryFile(parts.stateDir, parts.log);
   }
 
-  /** Null until it has started. */
+  /** The lease core, or null until it has started. */
   get core(): Core | null {
     return this.#core;
   }
@@ -59,7 +59,7 @@ export class CoreRun {
     return this.#loop !== null;
   }
 
-  /** Another wish, or other means to follow it. */
+  /** Applies a new desired state, or reapplies the current one after this host's fencing capabilities have changed. */
   follow(desired = this.desired): void {
     this.desired = desired;
     if (desired === null) return;
@@ -67,7 +67,7 @@ export class CoreRun {
       this.#loop.enqueue({ kind: 'desired', desired: this.#parts.fencing.mask(desired) });
     } else if (!this.#isStarting) {
       this.#isStarting = true;
-      // A failure here is a fault of ours: the process ends and is started again.
+      // A rejection here is a bug. It crashes the process, which is then restarted.
       void this.#start(desired);
     }
   }
@@ -95,7 +95,7 @@ export class CoreRun {
     };
   }
 
-  /** Stores what the next guard needs to go on; throws when it cannot. */
+  /** Saves the state that the next guard needs to resume. Throws on failure. */
   keep(): void {
     if (this.#core !== null && this.desired !== null)
       this.#parts.continuity.keep(this.#core, this.desired);
@@ -107,12 +107,12 @@ export class CoreRun {
     void this.#history.keep(this.desired, this.#historyOf(this.#core), monoMs);
   }
 
-  /** No further turn comes. */
+  /** Stops processing events. */
   stop(): void {
     this.#loop?.stop();
   }
 
-  /** Before this process ends; a disk that takes nothing does not keep it from that. */
+  /** Flushes the lease history before the process exits. A hung disk does not prevent the exit. */
   async lastWrites(): Promise<void> {
     if (this.#core === null || this.desired === null) return;
     const { monoMs } = this.#parts.clocks.now();
@@ -131,7 +131,7 @@ export class CoreRun {
       env: desired.env,
       durable: durable.records(),
       volatile: kept?.core ?? null,
-      // The voter's silence after a boot counts from here: the time since the kernel started earns no credit.
+      // Measure the voter's abstention after a reboot from now. Time since the kernel started does not count toward it.
       bootMonoMs: now.monoMs,
       isFreshBoot: kept === null && this.#parts.isFreshBoot,
       remembered: this.#history.read(desired, now, Date.now()),
@@ -159,7 +159,10 @@ export class CoreRun {
     this.#parts.onStarted();
   }
 
-  /** Of what the environment wants: a lease that was taken by command ends with its taker. */
+  /**
+   * Selects the histories to save. Only configured leases are included, because a lease acquired by command ends with
+   * its client.
+   */
   #historyOf(core: Core): HistorySource {
     const { leases, table } = this.#parts;
     return {

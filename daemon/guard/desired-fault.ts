@@ -1,6 +1,6 @@
 /**
- * Checks every field of a wish or a command that comes from a client or from disk. Only root writes there, but a daemon may have a
- * bug, and a wish that ends the guard would end it again at every start.
+ * Validates every field of a desired state or command from a client or from disk. Only root can write these, but the
+ * daemon may have a bug, and a saved desired state that crashes the guard would do so at every start.
  */
 import {
   chosenConfig,
@@ -21,14 +21,14 @@ import { leaseLimits } from '../lease/model.ts';
 import { profiles } from '../lease/profiles.ts';
 import { isGateName } from './lease-table.ts';
 
-/** Of anything that people wrote. */
+/** Maximum length of any user-supplied string. */
 const textCharsMax = 64 << 10;
 const addressesMax = 1_024;
 const peersMax = 4_096;
-/** Longer than anybody waits. */
+/** An upper bound for durations, longer than any realistic wait. */
 const durationMsMax = 1e12;
 
-/** Null: a wish that a guard may act upon. */
+/** Validates a desired state. Returns the problem, or null if it is valid. */
 export function faultOf(desired: unknown): string | null {
   return faultIn(() => {
     const all = fields(desired);
@@ -47,7 +47,7 @@ export function faultOf(desired: unknown): string | null {
   });
 }
 
-/** Null: a command that has what its kind needs. */
+/** Validates a command. Returns the problem, or null if it is valid. */
 export function commandFaultOf(command: unknown): string | null {
   return faultIn(() => {
     const all = fields(command);
@@ -69,7 +69,10 @@ function checkReason(all: Fields): void {
   at('reason', () => text(all['reason'], textCharsMax));
 }
 
-/** `flag`: what it says; with an id of the notice, and why. */
+/**
+ * Creates a validator for a response to a notice, which has a lease name, the notice's id, a reason and the boolean
+ * field `flag`.
+ */
 const checkAnswer =
   (flag: string) =>
   (all: Fields): void => {
@@ -137,7 +140,7 @@ function checkLease(value: unknown): void {
     at('why', () => text(lease['why'], textCharsMax));
     at('wish', () => text(lease['wish'] ?? '', textCharsMax));
     at('profile', () => profileOf(lease['profile']));
-    // A word of a later release is one that means nothing here.
+    // Accept unknown values, which may come from a newer release. They have no effect here.
     for (const word of ['onLoss', 'fence', 'onDaemonDown']) at(word, () => text(lease[word], 64));
     at('candidates', () => hostList(lease['candidates']));
     at('forceable', () => hostList(lease['forceable'] ?? []));
@@ -148,7 +151,7 @@ function checkLease(value: unknown): void {
   });
 }
 
-/** Hosts of an environment: as many as it has. */
+/** Validates a list of hosts, which may be as long as the list of peers. */
 const hostList = (value: unknown) => list(value, peersMax, hostId);
 const texts = (value: unknown) =>
   list(value, leaseLimits.leasesMax, (item) => text(item, textCharsMax));
@@ -169,7 +172,7 @@ function profileOf(value: unknown): void {
     throw new Malformed(`not one of ${Object.keys(profiles).join(', ')}`);
 }
 
-/** Says where it is. */
+/** Runs a validator and prefixes any error message with the field name. */
 function at<T>(place: string, read: () => T): T {
   try {
     return read();
@@ -189,7 +192,7 @@ function faultIn(check: () => void): string | null {
   }
 }
 
-/** Of a question: what is answered under it. */
+/** Whether the value is a valid request id for the guard's socket protocol. */
 export function isLineId(value: unknown): boolean {
   return faultIn(() => integer(value, 0, Number.MAX_SAFE_INTEGER)) === null;
 }

@@ -1,6 +1,6 @@
 /**
- * Carries out what the core decides, in its order. Before the first send or act of a gate the core's state is on tmpfs, so
- * that a guard that is killed at any point finds again at least what anybody else has seen of it.
+ * Executes the lease core's effects in order. The core's state is saved to tmpfs before the first message or gate
+ * operation, so a guard that is killed at any point recovers at least everything that others have observed.
  */
 import { basename } from 'node:path';
 import type { CoreEffect, CoreEvent, GateResult } from '../lease/core-api.ts';
@@ -28,35 +28,38 @@ type LeaseFile = Extract<CoreEffect, { kind: 'lease-file' }>;
 export interface EffectParts {
   readonly log: Log;
   readonly table: LeaseTable;
-  /** Null: this host cannot freeze, and every act fails. */
+  /** Null if this host cannot freeze cgroups, in which case every gate operation fails. */
   readonly gates: Gates | null;
   readonly dirs: LeaseDirs;
   readonly durable: DurableLog;
   readonly deadman: Deadman;
-  /** Null: a panic is not allowed here. */
+  /** The path of the SysRq trigger, or null if fencing by panic is not allowed on this host. */
   readonly sysrqPath: string | null;
   readonly traffic: () => TrafficGate | null;
-  /** Stores the core's state; throws when it cannot. */
+  /** Saves the lease core's state. Throws on failure. */
   readonly keep: () => void;
   readonly send: (to: HostId, messages: readonly Message[]) => void;
-  /** For the next turn. `then` is carried out after the effects of the event. */
+  /** Queues an event for the next tick. The `then` effects run after the event's own effects. */
   readonly enqueue: (event: CoreEvent, then?: readonly CoreEffect[]) => void;
   readonly reply: (id: number, reply: GuardReply) => void;
   readonly notice: (notice: GuardNotice) => void;
-  /** The lease is not held here, and its gate was left empty: nothing may be inside. */
+  /** Whether the lease is not held here and its gate was left empty, so that it must contain no processes. */
   readonly isVacant: (name: string) => boolean;
   readonly nameOf: (host: HostId | null) => string;
 }
 
-/** As the workload was told it last. */
+/** A lease's deadline as last written to the workload's lease file. */
 interface Authority {
-  /** The end of authority, on the authority clock. */
+  /** The time at which the lease expires, on the authority clock. */
   readonly untilMs: number | null;
-  /** The profile under which the lease was granted; absent: the wanted one. */
+  /** The timing profile that the lease was granted with. Defaults to the configured profile. */
   readonly profile?: ProfileName | undefined;
 }
 
-/** Effects that others or the kernel act upon. After `kill -9` the core must remember them, so that its state is stored first. */
+/**
+ * The effects that peers or the kernel act on. The core must remember them after `kill -9`, so its state is saved
+ * first.
+ */
 const keptBefore: ReadonlySet<CoreEffect['kind']> = new Set([
   'send',
   'persist',
@@ -64,27 +67,35 @@ const keptBefore: ReadonlySet<CoreEffect['kind']> = new Set([
   'lease-file',
 ]);
 
-/** Closed gates looked at in one turn, a second: 5 ms. */
+/** Maximum number of closed gates checked for tampering each second. A full batch takes about 5 ms. */
 const shutLooksMax = 256;
-/** Closed gates into which somebody may have come, looked at in one turn: such a look takes three times as long. */
+/**
+ * Maximum number of closed gates checked for stray processes each second. This check takes three times as long as the
+ * one for tampering.
+ */
 const vacantLooksMax = 64;
 
 export class Effects {
   readonly #parts: EffectParts;
-  /** Leases whose gate was thawed and not seen frozen or empty since: they need the 20 ms tick. */
+  /** The leases whose gate was thawed and has not been seen frozen or empty since. They need the 20 ms tick. */
   readonly open = new Set<string>();
-  /** Open gates that the deadman has to close if this guard does not: not being closed already, and not without end. */
+  /**
+   * The open gates that the deadman process must close if this guard fails to. Excludes gates that are already closing
+   * or have no deadline.
+   */
   readonly #armed = new Set<string>();
-  /** Leases whose gate is open, with no act under way. */
+  /** The leases whose gate is open and has no operation in progress. */
   readonly #settled = new Set<string>();
   readonly #authority = new Map<string, Authority>();
-  /** How many acts are under way at each gate: they alone decide how it stands meanwhile. */
+  /** The number of operations in progress on each gate. Periodic checks leave a gate alone while it has any. */
   readonly #acting = new Map<string, number>();
-  /** Newest token of each gate: older answers are void for us too. */
+  /** The newest operation token for each gate. Results of older operations are discarded. */
   readonly #tokens = new Map<string, number>();
   readonly #shutLooks = new Rotation(shutLooksMax);
   readonly #vacantLooks = new Rotation(vacantLooksMax);
-  /** Leases in whose vacant gate somebody was at the last look, and at how many before it. */
+  /**
+   * For each lease whose supposedly empty gate contains processes, the number of consecutive checks that found them.
+   */
   readonly #intruded = new Map<string, number>();
   keepFailures = 0;
 
@@ -109,7 +120,10 @@ export class Effects {
     this.#parts.traffic()?.flush();
   }
 
-  /** False: nothing may leave this host in this turn. Fencing and everything else goes on. */
+  /**
+   * Saves the core's state if the effects require it. Returns false on failure, in which case no messages may be sent,
+   * but fencing and other effects continue.
+   */
   #keep(effects: readonly CoreEffect[]): boolean {
     if (!effects.some(({ kind }) => keptBefore.has(kind))) return true;
     try {
@@ -150,7 +164,7 @@ export class Effects {
     }
   }
 
-  /** Before any gate is opened: from then on it is closed in time whatever becomes of this process. */
+  /** Arms the deadman process before any gate is opened, so that the gate closes in time even if the guard dies. */
   #noteDeadlines(effects: readonly CoreEffect[]): void {
     let isChanged = false;
     for (const effect of effects) {
@@ -167,7 +181,10 @@ export class Effects {
     if (isChanged) this.#arm();
   }
 
-  /** First the kernel, then the deadman's list: killed between the two, nobody would close it. */
+  /**
+   * Freezes the gate before removing it from the deadman's list. In the opposite order, a guard killed in between would
+   * leave it open.
+   */
   #shut(name: string): void {
     const { gates, table } = this.#parts;
     const gate = table.get(name)?.gate ?? null;
@@ -176,8 +193,8 @@ export class Effects {
   }
 
   /**
-   * Gates that were open already when this process started. All of them are armed at once, since the deadman of the guard before ends
-   * with the first word of this one.
+   * Takes over the gates that were already open when this guard started. They are armed in a single write, because that
+   * write also ends the previous guard's deadman process.
    */
   resumeOpen(leases: readonly ({ readonly name: string } & Authority)[]): void {
     for (const { name, untilMs, profile } of leases) {
@@ -189,14 +206,17 @@ export class Effects {
     if (leases.length > 0) this.#arm();
   }
 
-  /** Until when something may run under a lease, on the authority clock; Infinity: its gate is verified closed, or there is no end. */
+  /**
+   * Returns the time until which the lease's workload may run, on the authority clock, or Infinity if the gate is
+   * verified closed or has no deadline.
+   */
   openUntilMs(name: string): number {
     return this.open.has(name) ? this.#untilMsOf(name) : Infinity;
   }
 
   /**
-   * Opens again what was closed, or taken away, behind our back while the lease has time left: the deadman of the guard before
-   * this one may have been in the middle of it. `nowMs`: of the authority clock, whenever it is asked.
+   * Reopens gates that were closed or removed externally while their lease is still valid, for example by the previous
+   * guard's deadman process. `nowMs` returns the current time on the authority clock.
    */
   async repair(nowMs: () => number): Promise<void> {
     const { gates, table, log } = this.#parts;
@@ -208,14 +228,15 @@ export class Effects {
       if (isOver() || gates.stands(lease.gate) === 'open') continue;
       log.warn('guard.gate-was-closed', { name });
       await gates.thaw(lease.gate);
-      // This process may have stood still just before.
+      // Check the deadline again, because this process may have stalled just before the thaw.
       if (isOver() && this.#settled.has(name)) await gates.freeze(lease.gate);
     }
   }
 
   /**
-   * Closes gates again that somebody else has opened: a start by hand would run. Makes gates again that somebody else has taken away:
-   * an engine would make them open. Ends processes that came into a closed gate. Looks at a portion of all gates in each call.
+   * Checks one batch of closed gates. It refreezes gates that were thawed externally, where a manually started
+   * container would run. It recreates removed gates, which the container engine would create unfrozen. It also kills
+   * processes that entered a closed gate.
    */
   keepShut(): void {
     const { gates, table } = this.#parts;
@@ -246,8 +267,9 @@ export class Effects {
   }
 
   /**
-   * Ends processes that were started by hand behind a closed gate: a frozen container blocks every call to the engine that concerns
-   * it. At the second look only: a start by the daemon may come a moment after the gate has closed, and the daemon takes it back.
+   * Kills processes that were started manually in a closed gate, because a frozen container blocks every engine call
+   * that involves it. It waits for a second check, since the daemon's own start may land just after the gate closes,
+   * and the daemon cleans that up itself.
    */
   #keepVacant(gates: Gates, name: string, gate: string): void {
     const { isVacant, notice } = this.#parts;
@@ -258,7 +280,7 @@ export class Effects {
     if (!isIntruded || looks === 0) return;
     const text =
       'something was started while the lease is not held here; it never ran, and is killed';
-    // Once for each: what cannot be killed is not told of again and again.
+    // Report each occurrence once, so that an unkillable process does not cause repeated events.
     if (looks === 1)
       notice({ kind: 'event', event: 'lease.intruder', severity: 'warn', name, text });
     void gates.expel(gate);
@@ -278,7 +300,7 @@ export class Effects {
     try {
       deadman.arm(entries);
     } catch (error) {
-      // The times in the file are earlier ones, which errs to the safe side.
+      // The file still contains earlier deadlines, which errs on the safe side.
       log.error('guard.deadman', { error: reasonOf(error) });
     }
   }
@@ -287,7 +309,10 @@ export class Effects {
     return this.#authority.get(name)?.untilMs ?? 0;
   }
 
-  /** The margins under which the lease was granted: a shorter authority has no room for those of a longer profile. */
+  /**
+   * Returns the safety margins of the profile that the lease was granted with. Those of a longer profile would not fit
+   * in a shorter lease.
+   */
   #marginsOf(name: string, lease: LeaseEntry): Profile {
     return profiles[this.#authority.get(name)?.profile ?? lease.profile];
   }
@@ -303,7 +328,7 @@ export class Effects {
     this.#parts.enqueue({ kind: 'gate', name, token, result });
   }
 
-  /** Keeps `repair` and `keepShut` away from the gate meanwhile. */
+  /** Runs a gate operation while keeping `repair` and `keepShut` away from the gate. */
   async #actAlone(name: string, act: Gate['act']): Promise<GateResult> {
     const gate = this.#parts.table.get(name)?.gate ?? '';
     this.#acting.set(gate, (this.#acting.get(gate) ?? 0) + 1);
@@ -319,7 +344,7 @@ export class Effects {
   async #act(name: string, act: Gate['act']): Promise<GateResult> {
     const { gates, table } = this.#parts;
     const gate = table.get(name)?.gate ?? null;
-    // A lease without a gate has no work that could be closed in.
+    // A lease without a gate has no workload, so the operation succeeds trivially.
     if (gate === null) return withoutGate[act];
     if (gates === null) return 'failed';
     switch (act) {
@@ -340,7 +365,7 @@ export class Effects {
       dirs.ensure(gate);
       dirs.write(gate, epoch, authorityUntilMs);
     } catch (error) {
-      // A workload that looks finds an earlier deadline, which errs to the safe side.
+      // The workload still sees an earlier deadline in the file, which errs on the safe side.
       log.error('guard.lease-file-failed', { name, error: reasonOf(error) });
     }
   }
@@ -359,7 +384,7 @@ export class Effects {
   }
 }
 
-/** Deals out a list in portions, so that every item gets its turn. */
+/** Returns a list's items in round-robin batches, so that every item is eventually visited. */
 class Rotation {
   readonly #max: number;
   #from = 0;

@@ -1,6 +1,7 @@
 /**
- * All by which this host can end work in time: gates, the shell that closes them in the guard's place, the packet filter, the
- * hardware timer. A lease that could not be fenced here is not acquired here, whatever the daemon believes.
+ * Combines this host's ways to stop a workload in time: cgroup gates, the deadman process that closes them if the guard
+ * fails, the packet filter, and the hardware watchdog. A lease that cannot be fenced here is never acquired here, even
+ * if the daemon allows it.
  */
 import { join } from 'node:path';
 import { hex } from '../../crdt/ids.ts';
@@ -27,15 +28,15 @@ export interface FencingParts {
   readonly clocks: Clocks;
   readonly random: Random;
   readonly bootId: string;
-  /** Null with the reason: this host cannot freeze. */
+  /** The cgroup gates, or a string that explains why this host cannot freeze cgroups. */
   readonly gates: Gates | string;
   readonly table: LeaseTable;
-  /** See `WatchdogOptions`. */
+  /** Returns the time until which a lease's workload may run. See `WatchdogOptions`. */
   readonly openUntilMs: (name: LeaseName) => number;
 }
 
 export class Fencing {
-  /** Null: this host cannot freeze. */
+  /** The cgroup gates, or null if this host cannot freeze cgroups. */
   readonly gates: Gates | null;
   readonly dirs: LeaseDirs;
   readonly deadman: Deadman;
@@ -71,12 +72,12 @@ export class Fencing {
     this.#proof = new GateProof({ gates, runDir, bootId, log });
   }
 
-  /** Why exclusive work cannot be fenced here; null: it can. */
+  /** The reason why exclusive workloads cannot be fenced on this host, or null if they can. */
   get fault(): string | null {
     return this.#proof.fault;
   }
 
-  /** Null: no lease needs the hardware timer. */
+  /** Returns the state of the hardware watchdog, or null if no lease needs it. */
   timer(): GuardTimer | null {
     return this.#watchdog?.status() ?? null;
   }
@@ -89,7 +90,10 @@ export class Fencing {
     };
   }
 
-  /** Gates and lease directories are there before the daemon makes containers. `core`: null until it has started. */
+  /**
+   * Creates gates and lease directories before the daemon creates containers. `core` is null until the lease core has
+   * started.
+   */
   prepare(desired: GuardDesired, core: Core | null): void {
     const { table } = this.#parts;
     for (const { gate } of table.all()) if (gate !== null) this.prepareGate(gate);
@@ -106,17 +110,17 @@ export class Fencing {
     }
   }
 
-  /** The wish as this host can follow it. */
+  /** Returns the desired state with acquisition disabled for leases that this host cannot fence. */
   mask(desired: GuardDesired): GuardDesired {
     return this.#resorts.mask(this.#proof.mask(desired));
   }
 
-  /** Before anything is opened: tries the gate, unless a guard of this boot did. */
+  /** Runs the gate self-test unless it has already passed since boot. Must finish before any gate is opened. */
   ensureTried(desired: GuardDesired): Promise<void> {
     return this.#proof.ensure(desired);
   }
 
-  /** Tries the gate now, for somebody who asks. */
+  /** Runs the gate self-test now, at a client's request. */
   async test(desired: GuardDesired | null): Promise<GuardReply> {
     await this.#proof.run(desired);
     const reason = this.#proof.fault;
@@ -126,19 +130,19 @@ export class Fencing {
       : { isOk: false, code: 'GATE_FAULT', details: { host, reason } };
   }
 
-  /** To be called now and then: tries again what has failed. True: `mask` answers differently from now on. */
+  /** Retries failed self-tests, and should be called periodically. Returns true if the result of `mask` has changed. */
   async again(desired: GuardDesired | null): Promise<boolean> {
     const isTimerNews = this.#watchdog?.again() === true;
     const { monoMs } = this.#parts.clocks.now();
     return (await this.#proof.again(desired, monoMs)) || isTimerNews;
   }
 
-  /** Cheap; to be called often. */
+  /** Feeds the hardware watchdog. This is cheap and should be called often. */
   pet(): void {
     this.#watchdog?.pet(this.#parts.clocks.now().authorityMs);
   }
 
-  /** A word for people before this guard ends; null: nothing will happen to the host. */
+  /** Returns a warning if the watchdog will reset the host after this guard exits, or null otherwise. */
   warningAtEnd(): GuardNotice | null {
     const remainsMs = this.#watchdog?.remainsMs ?? null;
     if (remainsMs === null) return null;
@@ -146,7 +150,7 @@ export class Fencing {
     return { kind: 'event', event: 'guard.reset-ahead', severity: 'warn', name: null, text };
   }
 
-  /** Everything that was open is closed by now, or may go on without a guard. */
+  /** Shuts down fencing. Every gate must already be closed, or be allowed to stay open without a guard. */
   close(): void {
     this.deadman.close();
     this.#watchdog?.close();

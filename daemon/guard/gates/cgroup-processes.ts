@@ -1,21 +1,25 @@
-/** The processes in a cgroup, as the kernel lists them, and SIGKILL to each. */
+/** Lists the processes in a cgroup and kills them with SIGKILL. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isAbsent } from '../../store/durable.ts';
 import { cgroupsOf } from './freezer.ts';
 
 /**
- * In one cgroup, without those below. 0 stands for a process of a foreign pid namespace: it cannot be killed from here.
+ * Lists the processes in one cgroup, excluding its descendants. 0 represents a process in another PID namespace, which
+ * cannot be killed from here.
  *
- * Some kernels leave a process that is on its way out of `cgroup.procs` while its threads still stand in `tasks`, a file that
- * only cgroup v1 has.
+ * Some kernels omit an exiting process from `cgroup.procs` while its threads are still listed in `tasks`, which exists
+ * only in cgroup v1.
  */
 export function processesIn(dir: string): number[] {
   const text = textOf(join(dir, 'cgroup.procs')) || textOf(join(dir, 'tasks'));
   return text.split('\n').filter(Boolean).map(Number);
 }
 
-/** Everything in `dir` and below it. Throws what the kernel says, unless a process or a cgroup is gone. */
+/**
+ * Kills all processes in the cgroup and its descendants. Throws kernel errors, except when a process or cgroup no
+ * longer exists.
+ */
 export function killBelow(dir: string): void {
   for (const cgroup of cgroupsOf(dir)) {
     for (const pid of processesIn(cgroup))
@@ -23,7 +27,7 @@ export function killBelow(dir: string): void {
   }
 }
 
-/** An engine takes cgroups away while they are looked at, and processes end by themselves. */
+/** Ignores errors caused by a process exiting or by the container engine removing a cgroup concurrently. */
 export function ignoreGone(act: () => void): void {
   try {
     act();
@@ -41,12 +45,15 @@ function textOf(path: string): string {
   }
 }
 
-/** ENODEV: the directory went away between opening and reading. ESRCH: the process did. */
+/**
+ * Whether the error means that the target no longer exists. ENODEV is a cgroup removed between open and read, and ESRCH
+ * is an exited process.
+ */
 function isGone(error: unknown): boolean {
   return isAbsent(error) || ['ENODEV', 'ESRCH'].includes(codeOf(error));
 }
 
-/** cgroup v2 lists the processes of a threaded cgroup in the one above it only. */
+/** Whether the error comes from a threaded cgroup, whose processes cgroup v2 lists only in the parent. */
 function isThreaded(error: unknown): boolean {
   return codeOf(error) === 'ENOTSUP';
 }

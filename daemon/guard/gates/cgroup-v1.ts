@@ -1,7 +1,7 @@
 /**
- * The freezer of cgroup v1. A frozen process does not die of SIGKILL before the thaw, but it has the signal and returns to
- * its own code never again; frozen, it can neither fork nor go away, so what the kernel lists is all there is and no number
- * in it can meanwhile belong to somebody else.
+ * The cgroup v1 freezer. A frozen process does not die from SIGKILL until it is thawed, but the signal is pending and
+ * it never runs its own code again. Frozen processes cannot fork or exit, so the kernel's list is complete and no PID
+ * in it can be reused in the meantime.
  */
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,7 +20,10 @@ export class CgroupV1 implements Freezer {
     writeFileSync(stateFile(dir), 'THAWED');
   }
 
-  /** Also what an engine froze below (`docker pause`): a paused process would not die. */
+  /**
+   * Thaws the gate and its descendants, including containers frozen by `docker pause`, because a frozen process cannot
+   * die.
+   */
   letDie(dir: string): void {
     for (const cgroup of cgroupsOf(dir)) {
       ignoreGone(() => {
@@ -29,7 +32,7 @@ export class CgroupV1 implements Freezer {
     }
   }
 
-  /** The kernel says FROZEN when everything below stands, FREEZING before. */
+  /** The kernel reports FREEZING until all processes in the subtree have stopped, and then FROZEN. */
   isFrozen(dir: string): boolean {
     return readFileSync(stateFile(dir), 'latin1').trim() === 'FROZEN';
   }
@@ -43,8 +46,8 @@ export class CgroupV1 implements Freezer {
   }
 
   /**
-   * Moves the killed processes to a cgroup beside the gate, which is not frozen, so that they die there. One that cannot be
-   * moved has its SIGKILL and waits for the next thaw.
+   * Kills the processes and moves them to an unfrozen sibling cgroup, where they can die. One that cannot be moved dies
+   * at the next thaw.
    */
   expel(dir: string): void {
     const place = dyingPlace(dir);

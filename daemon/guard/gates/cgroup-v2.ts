@@ -1,4 +1,7 @@
-/** cgroup v2: frozen processes die of SIGKILL at once, and `cgroup.events` speaks for everything below. */
+/**
+ * The cgroup v2 freezer. SIGKILL takes effect on frozen processes immediately, and `cgroup.events` covers the whole
+ * subtree.
+ */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { killBelow } from './cgroup-processes.ts';
@@ -24,8 +27,8 @@ export class CgroupV2 implements Freezer {
   }
 
   /**
-   * Twice: `cgroup.kill`, which reaches also those that fork meanwhile, is there since Linux 5.14 only, and may pass over a
-   * process whose first thread has ended. One by one comes first, while frozen processes keep their numbers.
+   * Kills in two ways. `cgroup.kill` also catches concurrent forks, but requires Linux 5.14 and may skip a process
+   * whose main thread has exited. The individual kills come first, while the frozen processes still own their PIDs.
    */
   kill(dir: string): void {
     killBelow(dir);
@@ -34,7 +37,7 @@ export class CgroupV2 implements Freezer {
   }
 
   letDie(): void {
-    // Killed processes go although they are frozen.
+    // In cgroup v2, killed processes exit even while frozen.
   }
 
   expel(dir: string): void {

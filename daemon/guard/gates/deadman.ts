@@ -1,11 +1,12 @@
 /**
- * Closes gates when the guard cannot: a shell of 1 MB in a session of its own that reads, from a file on tmpfs, until when
- * which gate may stay open, and freezes it at that time unless the file says otherwise by then. The guard moves the times on
- * with every renewal and takes a gate out of the file when it closes it itself, so that the shell acts only when the guard was
- * killed and is not back in time, or hangs. It sleeps until the earliest time, half a second at most.
+ * The deadman process closes gates when the guard cannot. It is a 1 MB shell in its own session that reads each gate's
+ * deadline from a file on tmpfs and freezes the gate when it passes. The guard extends the deadline with every renewal
+ * and removes gates that it closes itself, so the shell acts only if the guard hangs, or was killed and not restarted
+ * in time. It sleeps until the earliest deadline, for at most half a second.
  *
- * Each guard has one of its own, told apart by a generation in the first line; the one of a guard before ends when it reads
- * another. Nothing here thaws or kills: a guard that comes back decides about what it finds frozen.
+ * Each guard starts its own deadman, identified by a generation id in the file's first line. The previous one exits
+ * when it reads a different id. The deadman never thaws or kills; the restarted guard decides what to do with frozen
+ * gates.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -15,18 +16,19 @@ import { overwriteSync } from '../../store/durable.ts';
 import type { CgroupTree } from './gates.ts';
 
 export interface DeadmanEntry {
-  /** Directory of its cgroup, in the root that the deadman was made for. */
+  /** The name of the gate's cgroup directory, relative to the deadman's cgroup root. */
   readonly gate: string;
-  /** On CLOCK_BOOTTIME, milliseconds. */
+  /** The time at which to freeze the gate, in milliseconds on CLOCK_BOOTTIME. */
   readonly deadlineMs: number;
 }
 
 /**
- * A gate past its time is closed again every 50 ms for three seconds, then every 500: a guard that stood still just before it
- * opened it may open it late and be killed.
+ * The deadman's shell script. It refreezes an expired gate every 50 ms for three seconds and then every 500 ms, because
+ * a guard that stalled just before opening the gate may open it late and then be killed.
  *
- * Times are hundredths of a second, as /proc/uptime has them; built-ins only, besides the sleep. It is started before the file
- * is its generation's, and waits for that two seconds: until then the one before is on duty.
+ * Times are in hundredths of a second, as in /proc/uptime. The script uses only shell built-ins, apart from sleep. It
+ * starts before the file has its generation id and waits up to two seconds for it, during which the previous deadman
+ * remains responsible.
  */
 const script = `
 file=$1 mine=$2 name=$3 value=$4 idle=0 seen=0 early=0
@@ -71,11 +73,11 @@ export class Deadman {
   starts = 0;
 
   constructor(options: {
-    /** A file on tmpfs of this guard alone. */
+    /** The path of the deadline file, on tmpfs and private to this guard. */
     readonly path: string;
-    /** One word, new for every process. */
+    /** An id without whitespace that is unique to this guard process. */
     readonly generation: string;
-    /** Null: nothing can be closed here, and nothing is opened. */
+    /** Null if this host cannot freeze cgroups, in which case no gate is ever opened. */
     readonly tree: CgroupTree | null;
     readonly log: Log;
   }) {
@@ -85,23 +87,27 @@ export class Deadman {
     this.#log = options.log;
   }
 
-  /** Replaces all entries. Throws what the file system says: then nothing may be opened. */
+  /** Replaces all deadlines. Throws file system errors, in which case no gate may be opened. */
   arm(entries: readonly DeadmanEntry[]): void {
     const lines = entries.map(({ gate, deadlineMs }) => `${Math.floor(deadlineMs / 10)} ${gate}\n`);
     const text = lines.join('');
     if (text === this.#text && this.starts > 0) return;
     const whole = `${this.#generation}\n${text}`;
     const hasRoom = this.#draft(whole);
-    // First: with the file the shell of the guard before ends, and this guard may be killed between the two.
+    // Start the new shell first, because replacing the file ends the previous one and this guard could be killed in
+    // between.
     if (entries.length > 0) this.#start();
-    // Without room for a draft the file is written in place. A shell that reads a half-written one closes a gate for a second at worst: the next
-    // write is whole.
+    // If there is no space for a temporary file, overwrite in place. At worst, the shell reads a partial file and
+    // closes a gate for a second, until the next write.
     if (hasRoom) renameSync(this.#draftPath, this.#path);
     else overwriteSync(this.#path, whole);
     this.#text = text;
   }
 
-  /** False: the file system is full, which must not close gates that are held. */
+  /**
+   * Writes the temporary file. Returns false if the file system is full, which must not cause the gates of held leases
+   * to close.
+   */
   #draft(whole: string): boolean {
     try {
       writeFileSync(this.#draftPath, whole);
@@ -117,7 +123,10 @@ export class Deadman {
     return `${this.#path}.tmp`;
   }
 
-  /** The guard ends in order and has closed what it had open: the shell ends by itself. */
+  /**
+   * Clears all deadlines during a clean shutdown, after the guard has closed its gates. The shell then exits on its
+   * own.
+   */
   close(): void {
     this.arm([]);
     this.#isClosed = true;
@@ -135,12 +144,13 @@ export class Deadman {
     child.on('error', (error) => this.#log.error('guard.deadman', { error: error.message }));
     child.on('exit', () => {
       this.#isRunning = false;
-      // The shell ends by itself when nothing is armed for a while. While something is armed, somebody has killed it.
+      // The shell exits on its own only when it has no deadlines. If there are any, it was killed and must be
+      // restarted.
       if (this.#text !== '' && this.#isOurs()) setTimeout(() => this.#start(), restartMs).unref();
     });
   }
 
-  /** False once another guard has armed a deadman of its own. */
+  /** Whether the deadline file still belongs to this guard, rather than to a newer one. */
   #isOurs(): boolean {
     try {
       return readFileSync(this.#path, 'utf8').startsWith(`${this.#generation}\n`);

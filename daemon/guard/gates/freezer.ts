@@ -1,33 +1,41 @@
-/** The kernel's interface to gates: one cgroup directory is frozen, thawed and emptied. */
+/** The kernel interface for gates, which freezes, thaws and empties a cgroup directory. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** cgroups below one gate; a container makes one or two. */
+/** Maximum number of cgroups visited under one gate. A container creates one or two. */
 const cgroupsMax = 1_024;
 
-/** One kernel interface. Everything is synchronous, works on one cgroup directory and throws what the kernel says. */
+/**
+ * The freezer operations of one cgroup version. All methods are synchronous, act on one cgroup directory and throw
+ * kernel errors.
+ */
 export interface Freezer {
-  /** The file and the text with which `freeze` closes a gate: the deadman writes them when the guard cannot. */
+  /**
+   * The file and value that `freeze` writes to close a gate. The deadman process writes the same when the guard cannot.
+   */
   readonly closing: { readonly name: string; readonly value: string };
-  /** Only asks for it: `isFrozen` says when everything stands. Repeating is harmless. */
+  /** Requests a freeze without waiting for it; poll `isFrozen` for completion. Idempotent. */
   freeze(dir: string): void;
   thaw(dir: string): void;
-  /** Everything below `dir` stands still. */
+  /** Whether all processes under `dir` are frozen. */
   isFrozen(dir: string): boolean;
-  /** Nothing below `dir` stands still because of `dir` itself. */
+  /** Whether `dir` itself is thawed. Its descendants may still be frozen individually. */
   isThawed(dir: string): boolean;
-  /** SIGKILL to everything inside. v1: takes effect when it is thawed. */
+  /** Sends SIGKILL to all processes in the cgroup. In cgroup v1, it takes effect only after a thaw. */
   kill(dir: string): void;
-  /** Thaws as far as killed processes need it to go away. */
+  /** Thaws the cgroup if that is needed for killed processes to exit. */
   letDie(dir: string): void;
-  /** Kills everything inside and lets it die without a thaw. For processes that never ran here: v1 takes them out of the gate to die. */
+  /**
+   * Kills all processes without thawing the gate. Intended for processes that never ran in it. In cgroup v1, they are
+   * moved out of the gate to die.
+   */
   expel(dir: string): void;
-  /** Removes the cgroup that `expel` made; false: something in it has yet to die. */
+  /** Removes the helper cgroup that `expel` created. Returns false if it still contains processes. */
   tidyExpelled(dir: string): boolean;
   isPopulated(dir: string): boolean;
 }
 
-/** cgroups below `dir` and itself, parents first. */
+/** Lists the cgroup `dir` and all of its descendants, parents first. */
 export function cgroupsOf(dir: string, list = directoriesIn): string[] {
   const found = [dir];
   for (let index = 0; index < found.length && found.length < cgroupsMax; index += 1) {
@@ -35,7 +43,7 @@ export function cgroupsOf(dir: string, list = directoriesIn): string[] {
     try {
       found.push(...list(parent));
     } catch (error) {
-      // An engine takes the cgroup of a container away as soon as that has died; the others must still be reached.
+      // The container engine removes a container's cgroup as soon as it exits. Continue with the remaining cgroups.
       if (index === 0 || (error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     }
   }

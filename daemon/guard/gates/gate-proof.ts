@@ -1,7 +1,7 @@
 /**
- * Whether gates work on this host: tried for real once in each boot, again after a while when they did not, as the host may
- * only have been too busy, and again when somebody asks. A guard that is started
- * again within the boot takes the earlier result, because it must be back before authority ends.
+ * Tracks whether cgroup gates work on this host. The self-test runs once per boot, on request, and again after a
+ * failure, since the host may just have been overloaded. A restarted guard reuses a successful result from the same
+ * boot, because it must be running before its leases expire.
  */
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,7 +16,7 @@ interface KeptResult {
   readonly result: GateTest;
 }
 
-/** After a try that failed; doubled with each. */
+/** The delay before a failed self-test is retried. It doubles with each failure. */
 const againFirstMs = 15_000;
 const againMaxMs = 600_000;
 
@@ -28,7 +28,7 @@ export class GateProof {
   #result: GateTest | null = null;
   #running: Promise<void> | null = null;
   #failures = 0;
-  /** When the last failure was noticed, on the monotonic clock; null: not since the last try. */
+  /** The monotonic time at which the last failure was noticed, or null if none has been since the last test. */
   #failedMs: number | null = null;
 
   constructor(options: {
@@ -43,7 +43,7 @@ export class GateProof {
     this.#log = options.log;
   }
 
-  /** Why exclusive work cannot be fenced here; null: it can. */
+  /** The reason why exclusive workloads cannot be fenced on this host, or null if they can. */
   get fault(): string | null {
     if (typeof this.#gates === 'string') return this.#gates;
     return this.#result === null ? 'the gate was not tried yet' : this.#result.fault;
@@ -54,19 +54,22 @@ export class GateProof {
     return { gateFreezeMs: freezeMs ?? 0, gateThawMs: thawMs ?? 0, gateKillMs: killMs ?? 0 };
   }
 
-  /** Tries it unless a guard of this boot did. */
+  /** Runs the self-test unless it has already passed since boot. */
   async ensure(desired: GuardDesired): Promise<void> {
     this.#result ??= this.#read();
     if (this.#result === null) await this.run(desired);
   }
 
-  /** Calls at the same time share one try. */
+  /** Runs the self-test. Concurrent calls share one run. */
   run(desired: GuardDesired | null): Promise<void> {
     this.#running ??= this.#try(desired).finally(() => (this.#running = null));
     return this.#running;
   }
 
-  /** To be called now and then: tries again what failed, once it is time. True: the result is another one. */
+  /**
+   * Retries a failed self-test once its backoff has passed, and should be called periodically. Returns true if the
+   * result changed.
+   */
   async again(desired: GuardDesired | null, monoMs: number): Promise<boolean> {
     const before = this.#result?.fault ?? null;
     if (before === null || this.#running !== null) return false;
@@ -77,7 +80,7 @@ export class GateProof {
     return this.fault !== before;
   }
 
-  /** Leases that this host could not fence are not to be acquired here, whatever the daemon believes. */
+  /** Disables acquisition of leases that this host cannot fence, even if the daemon allows it. */
   mask(desired: GuardDesired): GuardDesired {
     const { fault } = this;
     if (fault === null) return desired;
@@ -108,7 +111,7 @@ export class GateProof {
       const kept = JSON.parse(readFileSync(this.#path(), 'utf8')) as KeptResult;
       return kept.bootId === this.#bootId && kept.result.fault === null ? kept.result : null;
     } catch {
-      // Absent or torn: it is tried.
+      // The file is missing or incomplete, so the self-test runs again.
       return null;
     }
   }

@@ -1,7 +1,7 @@
 /**
- * Tries the gate for real, in a scratch gate of its own: a busy tree of processes is frozen and must stand still, a process
- * that comes into the frozen gate must not run, thawed it must, and killed all must be gone. A host that fails this may not
- * hold anything exclusive.
+ * Tests the cgroup gate with real processes in a scratch gate. Busy processes must stop when frozen, a process added to
+ * the frozen gate must not run until it is thawed, and killing must remove them all. A host that fails this test may
+ * not run exclusive workloads.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -13,19 +13,22 @@ import { cgroupsOf } from './freezer.ts';
 import type { Gates } from './gates.ts';
 
 export interface GateTest {
-  /** The first thing that does not work, for people; null: everything does. */
+  /** A description of the first step that failed, or null if the test passed. */
   readonly fault: string | null;
   readonly freezeMs: number | null;
   readonly thawMs: number | null;
   readonly killMs: number | null;
 }
 
-/** For each thing that must happen; a busy host is slow, not broken. */
+/** The timeout for each step of the test. It is generous, so that a busy host is not mistaken for a broken one. */
 const stepLimitMs = 5_000;
-/** Frozen processes are watched for this long. */
+/** How long frozen processes are observed to confirm that they do not run. */
 const stillMs = 60;
 
-/** `gate` must be a name that nobody else uses; it is removed. `runDir`: for marks of the processes. Never rejects. */
+/**
+ * Runs the self-test. `gate` must be an unused name and is removed afterward. The test processes write marker files
+ * under `runDir`. Never rejects.
+ */
 export async function testGate(gates: Gates, gate: string, runDir: string): Promise<GateTest> {
   const times = { freezeMs: null, thawMs: null, killMs: null } as {
     freezeMs: number | null;
@@ -89,7 +92,10 @@ async function runTest(
   return null;
 }
 
-/** Null: the kernel can freeze, or there is no cgroup to see it by. */
+/**
+ * Returns an error message if the kernel lacks the cgroup freezer. Returns null if it has one, or if there is no cgroup
+ * to check.
+ */
 function lackOf({ tree }: Gates, place: string): string | null {
   const { name } = tree.freezer.closing;
   if (!existsSync(place) || existsSync(join(place, name))) return null;
@@ -97,7 +103,7 @@ function lackOf({ tree }: Gates, place: string): string | null {
   return `this kernel has no ${name}${since}`;
 }
 
-/** The shell takes itself into the cgroup and only then does what it is for. */
+/** Starts a shell that moves itself into the cgroup and then runs the script. */
 function spawnInto(procs: string, script: string): ChildProcess {
   const child = spawn('/bin/sh', ['-c', `echo $$ > "$0"; ${script}`, procs], { stdio: 'ignore' });
   child.on('error', () => undefined);
@@ -118,7 +124,7 @@ async function until(check: () => boolean): Promise<boolean> {
   return false;
 }
 
-/** Milliseconds it took; null when it failed. */
+/** Returns how many milliseconds the action took, or null if it failed. */
 async function timed(act: () => Promise<boolean>): Promise<number | null> {
   const startMs = performance.now();
   return (await act()) ? Math.round((performance.now() - startMs) * 10) / 10 : null;
@@ -128,17 +134,17 @@ function pidsIn(place: string): number[] {
   return cgroupsOf(place).flatMap((dir) => processesIn(dir).filter((pid) => pid > 0));
 }
 
-/** Of all processes inside together, in the kernel's finest unit that it offers. */
+/** Returns the total CPU time of all processes in the cgroup, in the finest unit that the kernel offers. */
 function cpuTime(place: string): number {
   return pidsIn(place).reduce((sum, pid) => sum + cpuTimeOf(pid), 0);
 }
 
 function cpuTimeOf(pid: number): number {
   try {
-    // Nanoseconds on a processor.
+    // The first field is the CPU time in nanoseconds.
     return Number(readFileSync(`/proc/${pid}/schedstat`, 'latin1').split(' ')[0]);
   } catch {
-    // Kernels without it have clock ticks: fields 14 and 15 of stat.
+    // On kernels without schedstat, use the clock ticks in fields 14 and 15 of stat.
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
     return Number(fields[11]) + Number(fields[12]);
@@ -149,7 +155,8 @@ function tidy(act: () => void): void {
   try {
     act();
   } catch {
-    // The result of the test stands; an empty cgroup that stays does no harm and is found at the next start.
+    // A failed cleanup does not affect the test result. A leftover empty cgroup is harmless and is found at the next
+    // start.
     return;
   }
 }

@@ -1,9 +1,10 @@
 /**
- * Gates: one cgroup for each exclusive lease with a workload. Everything of the workload lives inside (the engine puts its
- * containers below it), and the gate is frozen unless the lease is valid. A process that is put into a frozen gate does not
- * run, so that a start that comes late does no harm, and no call to an engine is needed to fence.
+ * Manages gates. A gate is a cgroup that contains all of an exclusive lease's workload (the container engine creates
+ * its containers under it) and is frozen unless the lease is valid. A process added to a frozen gate does not run, so a
+ * late container start is harmless and fencing never needs to call the engine.
  *
- * `Gates` gives every act a turn of its own per gate: a newer act makes an older one, which may still be killing, give up.
+ * Only one operation per gate is current. A newer one makes an older one, which may still be killing processes, give
+ * up.
  */
 import { execFile } from 'node:child_process';
 import {
@@ -24,27 +25,32 @@ import { CgroupV1 } from './cgroup-v1.ts';
 import { CgroupV2 } from './cgroup-v2.ts';
 import { cgroupsOf, type Freezer } from './freezer.ts';
 
-/** `clear` gives up after this: then the core fences by harder means. */
+/** The timeout for `clear`, after which the lease core falls back to stronger fencing. */
 export const clearLimitMs = 2_000;
-/** Longest time for a freeze or thaw to be complete. */
+/** The timeout for a freeze or thaw to complete. */
 const settleLimitMs = 2_000;
-/** Between two looks while something is settling. */
+/** The polling interval while waiting for a cgroup to change state. */
 const pollMs = 2;
-/** Killed processes of v1 get this long in the thawed gate before it is frozen and looked at again. */
+/** How long killed processes get to exit in a thawed cgroup v1 gate before it is frozen and checked again. */
 const dyingMs = 50;
 
 export type CgroupDriver = 'cgroupfs' | 'systemd';
 
-/** Where gates live and how to speak to the kernel there. */
+/** The cgroup hierarchy that contains the gates, and the freezer implementation for it. */
 export interface CgroupTree {
   readonly version: 'v1' | 'v2';
   readonly root: string;
   readonly freezer: Freezer;
-  /** Roots of the other v1 hierarchies, where engines leave empty directories of the same name. */
+  /**
+   * The roots of the other cgroup v1 hierarchies, where container engines leave empty directories named after a gate.
+   */
   readonly others: readonly string[];
 }
 
-/** Null with the reason when this host cannot freeze. `root`: a cgroup directory of tests, null: the machine's. */
+/**
+ * Finds the cgroup hierarchy to use, or returns the reason why this host cannot freeze. Tests can pass their own cgroup
+ * directory as `root`.
+ */
 export function findCgroupTree(root: string | null, mount = '/sys/fs/cgroup'): CgroupTree | string {
   const place = root ?? (existsSync(join(mount, 'freezer')) ? join(mount, 'freezer') : mount);
   if (!existsSync(join(place, 'cgroup.procs'))) return `${place} is no cgroup directory`;
@@ -63,18 +69,23 @@ export function findCgroupTree(root: string | null, mount = '/sys/fs/cgroup'): C
   return { version: 'v1', root: place, freezer: new CgroupV1(), others };
 }
 
-/** Also asked when a gate worked earlier in this boot: that may have been outside of the container in which this runs. */
+/**
+ * Checked even if the self-test passed earlier in this boot, because that may have been outside the current container.
+ */
 function isWritable(dir: string): boolean {
   try {
     accessSync(dir, constants.W_OK);
     return true;
   } catch {
-    // A missing right and a read-only mount come to the same: nothing can be frozen here.
+    // Whether the cause is a missing permission or a read-only mount, nothing can be frozen here.
     return false;
   }
 }
 
-/** 'trellis-x-a.slice' would be three levels deep for systemd: dashes are escaped. */
+/**
+ * Returns the systemd slice name for a gate. Dashes are escaped, because systemd would nest 'trellis-x-a.slice' three
+ * levels deep.
+ */
 export function sliceName(gate: string): string {
   return `${gate.replaceAll('-', '\\x2d')}.slice`;
 }
@@ -91,7 +102,10 @@ export class Gates {
     this.#driver = options.driver;
   }
 
-  /** As the engine says; gates that exist under the other driver's name are left to `list`. */
+  /**
+   * Sets the cgroup driver that the container engine reports. Gates named for the other driver can still be found with
+   * `list`.
+   */
   setDriver(driver: CgroupDriver): void {
     this.#driver = driver;
   }
@@ -100,12 +114,12 @@ export class Gates {
     return join(this.tree.root, this.#driver === 'systemd' ? sliceName(gate) : gate);
   }
 
-  /** Files that take a process into the gate. */
+  /** Returns the files to write a PID to in order to move that process into the gate. */
   procsFiles(gate: string): readonly string[] {
     return [join(this.dirOf(gate), 'cgroup.procs')];
   }
 
-  /** Makes the gate, frozen, when there is none. Throws what the kernel says. */
+  /** Creates the gate in the frozen state if it does not exist. Throws kernel errors. */
   ensure(gate: string): void {
     const dir = this.dirOf(gate);
     if (existsSync(dir)) return;
@@ -114,7 +128,7 @@ export class Gates {
     if (this.#driver === 'systemd') this.#keepSlice(gate);
   }
 
-  /** Asks the kernel to close it, now. `freeze` or `clear` follows, and verifies. */
+  /** Requests a freeze immediately, without waiting. A later `freeze` or `clear` verifies it. */
   shut(gate: string): void {
     try {
       this.tree.freezer.freeze(this.dirOf(gate));
@@ -130,7 +144,7 @@ export class Gates {
     return this.#guarded('freeze', gate, async () => {
       this.ensure(gate);
       const isDone = await this.#until(turn, settleLimitMs, () => {
-        // Asked again each time: a process that just came in, or that was in the kernel, is caught by the next one.
+        // Repeat the request on every poll, to catch processes that just entered the cgroup or were in a system call.
         this.tree.freezer.freeze(dir);
         return this.tree.freezer.isFrozen(dir);
       });
@@ -149,7 +163,7 @@ export class Gates {
     });
   }
 
-  /** Kills everything inside, and says 'empty' only when it looked and the gate is frozen. */
+  /** Kills all processes in the gate. Returns 'empty' only after verifying that the gate is frozen and empty. */
   async clear(gate: string): Promise<GateResult> {
     const turn = this.#newTurn(gate);
     const dir = this.dirOf(gate);
@@ -161,7 +175,7 @@ export class Gates {
       while (!isDone && performance.now() < endMs && turn()) {
         isDone = await this.#clearOnce(turn, dir);
       }
-      // A newer act decides by itself what the gate is to be.
+      // A newer operation has taken over and determines the gate's state.
       if (!turn()) return 'failed';
       freezer.freeze(dir);
       return isDone ? 'empty' : 'populated';
@@ -176,20 +190,20 @@ export class Gates {
     });
     if (!isMine()) return false;
     if (isFrozen && !freezer.isPopulated(dir)) return true;
-    // A process that does not freeze is killed all the same.
+    // Kill the processes even if they did not freeze.
     freezer.kill(dir);
-    // Every process inside has its SIGKILL, so that none comes back to its own code at this thaw.
+    // Every process has a pending SIGKILL, so none runs its own code again when thawed.
     freezer.letDie(dir);
     await this.#until(isMine, dyingMs, () => {
       if (!freezer.isPopulated(dir)) return true;
-      // Somebody may have come in from outside while the gate was open for dying.
+      // Kill again, because a process may have entered while the gate was thawed.
       freezer.kill(dir);
       return false;
     });
     return false;
   }
 
-  /** Kills what came into a closed gate, which stays closed all the while. Interferes with no other act. */
+  /** Kills processes that entered a closed gate, without ever opening it. Does not interfere with other operations. */
   async expel(gate: string): Promise<void> {
     const dir = this.dirOf(gate);
     const { freezer } = this.tree;
@@ -204,7 +218,10 @@ export class Gates {
     });
   }
 
-  /** How the gate stands for the kernel. `absent`: somebody took it away, and an engine that makes it anew makes it open. */
+  /**
+   * Returns the gate's state according to the kernel. `absent` means that it was removed, and the container engine
+   * would recreate it unfrozen.
+   */
   stands(gate: string): 'open' | 'closed' | 'absent' {
     try {
       return this.tree.freezer.isThawed(this.dirOf(gate)) ? 'open' : 'closed';
@@ -225,7 +242,10 @@ export class Gates {
     }
   }
 
-  /** Takes an empty gate away, here and where engines left directories of its name. */
+  /**
+   * Removes an empty gate, along with any directories of the same name that container engines left in other
+   * hierarchies.
+   */
   remove(gate: string): void {
     this.#newTurn(gate);
     this.tree.freezer.tidyExpelled(this.dirOf(gate));
@@ -235,7 +255,7 @@ export class Gates {
     if (this.#driver === 'systemd') this.#dropSlice(gate);
   }
 
-  /** Names of gates that exist, under either driver's way of writing them. */
+  /** Lists the names of existing gates, under the naming scheme of either cgroup driver. */
   list(isOurs: (gate: string) => boolean): string[] {
     return readdirSync(this.tree.root)
       .map((name) => name.replace(/\.slice$/, '').replaceAll('\\x2d', '-'))
@@ -249,7 +269,10 @@ export class Gates {
     return () => this.#turns.get(gate) === turn;
   }
 
-  /** True when `check` was, false at the limit or when a newer act took over. The first looks wait for nothing. */
+  /**
+   * Polls until `check` passes. Returns false on timeout or if a newer operation took over. The first few polls have no
+   * delay.
+   */
   async #until(isMine: () => boolean, limitMs: number, check: () => boolean): Promise<boolean> {
     const endMs = performance.now() + limitMs;
     for (let looks = 0; ; looks += 1) {
@@ -270,7 +293,10 @@ export class Gates {
     }
   }
 
-  /** A unit keeps the slice's cgroup alive while it is empty. Ours works without it, so it is not waited for. */
+  /**
+   * Starts a systemd unit that keeps the slice's cgroup alive while it is empty. The gate works without it, so this
+   * does not wait.
+   */
   #keepSlice(gate: string): void {
     const unit = sliceName(gate);
     const text = `[Unit]\nDescription=Trellis gate ${gate}\nDefaultDependencies=no\n\n[Slice]\n`;
@@ -305,7 +331,7 @@ function removeTree(dir: string): void {
   try {
     for (const place of cgroupsOf(dir).toReversed()) rmdirSync(place);
   } catch (error) {
-    // Absent, or busy because an engine is still in it: empty directories do no harm.
+    // The directory is missing or still used by the container engine. A leftover empty directory is harmless.
     if (!isAbsent(error) && !isBusy(error)) throw error;
   }
 }

@@ -1,4 +1,7 @@
-/** Ends a whole host where a gate is not enough: this one by a reboot, another one by a command of the operator's. */
+/**
+ * Fences a whole host when a gate is not enough: the local host by rebooting it, and a remote host with an operator's
+ * fence command.
+ */
 import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { reasonOf } from '../../errors.ts';
@@ -10,8 +13,8 @@ const fenceLimitMs = 30_000;
 const fenceOutputBytesMax = 16 << 10;
 
 /**
- * The kernel reboots this host at once, without a sync. `path` is /proc/sysrq-trigger, or a file of a test; null when the
- * operator did not allow it.
+ * Reboots this host immediately, without syncing disks. `path` is /proc/sysrq-trigger or a test file, or null if the
+ * operator has not allowed this.
  */
 export function fenceByPanic(path: string | null, log: Log): void {
   if (path === null) {
@@ -26,8 +29,8 @@ export function fenceByPanic(path: string | null, log: Log): void {
 }
 
 /**
- * Runs the winner's command against the host that held before, without a shell. Null when it ended with status 0, otherwise
- * why it did not. The victim stands in the environment.
+ * Runs the fence command against the previous holder, without a shell, passing that host in environment variables.
+ * Returns null on exit code 0, and otherwise the error message.
  */
 export function runFenceCommand(
   command: readonly string[],

@@ -1,4 +1,4 @@
-/** Leases whose last resort this host does not have are not to be acquired here, whatever the daemon believes. */
+/** Disables acquisition of leases whose fencing method is unavailable on this host, even if the daemon allows it. */
 import type { GuardDesired, LeaseDesired } from '../../lease/guard-api.ts';
 import { profiles } from '../../lease/profiles.ts';
 import type { Settings } from '../settings.ts';
@@ -13,7 +13,7 @@ export class LastResorts {
     this.#mayPanic = sysrqPath !== null;
   }
 
-  /** Null: it is there, or none is wanted. */
+  /** Returns the reason why the lease's fencing method is unavailable, or null if it is available or not needed. */
   faultOf({ fence, profile }: Pick<LeaseDesired, 'fence' | 'profile'>): string | null {
     if (fence === 'panic')
       return this.#mayPanic ? null : 'its guard may not reset it (--allow-panic)';
