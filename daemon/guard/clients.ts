@@ -177,7 +177,7 @@ export class Clients {
 
   #onUnknown(connection: Connection, kind: string, id: number | null): void {
     if (id === null) return;
-    const reason = `the guard is of an earlier release and does not know ${kind.slice(0, 40)}: restart it`;
+    const reason = `the guard process runs an older version that does not support ${kind.slice(0, 40)}: restart the guard`;
     const reply = { isOk: false, code: 'INVALID', details: { reason } } as const;
     connection.send({ kind: 'reply', id, reply });
   }
@@ -185,24 +185,27 @@ export class Clients {
   #onCommand(connection: Connection, id: number, command: GuardCommand): void {
     const fault = commandFaultOf(command);
     if (fault !== null) {
-      const details = { reason: `the guard does not understand it: ${fault}` };
+      const details = { reason: `the guard process received an invalid command: ${fault}` };
       connection.send({ kind: 'reply', id, reply: { isOk: false, code: 'INVALID', details } });
       return;
     }
     if (this.#waiting.size >= commandsMax) {
-      const details = { max: commandsMax, what: 'commands of the guard' };
+      const details = { max: commandsMax, what: 'pending guard commands' };
       connection.send({ kind: 'reply', id, reply: { isOk: false, code: 'BUSY', details } });
       return;
     }
     if (command.kind === 'acquire' && !connection.isDaemon && this.#areToolsMany(connection)) {
-      const details = { max: toolsMax, what: 'commands under a lease on this host' };
+      const details = {
+        max: toolsMax,
+        what: 'commands that hold or wait for a lease on this host',
+      };
       connection.send({ kind: 'reply', id, reply: { isOk: false, code: 'BUSY', details } });
       connection.end();
       return;
     }
     // A tool that lost its lease must not release it after another client has acquired it.
     if (command.kind === 'release' && !this.#mayRelease(connection, command.name)) {
-      const details = { name: command.name, host: '', reason: 'it is not of this connection' };
+      const details = { name: command.name, host: '', reason: 'this client did not acquire it' };
       connection.send({
         kind: 'reply',
         id,

@@ -41,7 +41,7 @@ export class Commands {
   on(id: number, command: GuardCommand): void {
     const { clients, run, stoppedWork } = this.#parts;
     if (!run.isRunning) {
-      const reason = 'it has not heard from a daemon yet';
+      const reason = 'it has not received its configuration from the daemon yet';
       const details = { host: '', reason };
       clients.reply(id, { isOk: false, code: 'GUARD_UNREACHABLE', details });
       return;
@@ -63,7 +63,7 @@ export class Commands {
   /** Releases the leases of clients that have disconnected. */
   abandon(names: readonly LeaseName[]): void {
     for (const name of names)
-      this.#tell({ kind: 'release', name, reason: 'whoever took it is gone' });
+      this.#tell({ kind: 'release', name, reason: 'the client that held it disconnected' });
   }
 
   /** Forwards a reply from the lease core to the client. */
@@ -103,7 +103,7 @@ export class Commands {
     const { clients, fencing, run, table } = this.#parts;
     const { gate, name } = command.lease;
     if (this.#isTaken(id, name)) {
-      const details = { name, reason: 'this host has it' };
+      const details = { name, reason: 'this host already holds or is acquiring it' };
       clients.reply(id, { isOk: false, code: 'LEASE_BUSY', details });
       return false;
     }
@@ -112,7 +112,7 @@ export class Commands {
       table.addAcquired(command.lease);
       return true;
     }
-    const reason = isGateName(gate) ? fencing.fault : `${String(gate)} cannot name a gate`;
+    const reason = isGateName(gate) ? fencing.fault : `${String(gate)} is not a valid gate name`;
     if (reason !== null) {
       const details = { host: run.desired?.self ?? '', reason };
       clients.reply(id, { isOk: false, code: 'GATE_FAULT', details });

@@ -32,7 +32,7 @@ const durationMsMax = 1e12;
 export function faultOf(desired: unknown): string | null {
   return faultIn(() => {
     const all = fields(desired);
-    if (all['v'] !== 1) throw new Malformed(`version ${String(all['v'])}`);
+    if (all['v'] !== 1) throw new Malformed(`unsupported version ${String(all['v'])}`);
     at('self', () => hostId(all['self']));
     at('env', () => envName(all['env']));
     at('clusterId', () => text(all['clusterId'], textCharsMax));
@@ -52,7 +52,7 @@ export function commandFaultOf(command: unknown): string | null {
   return faultIn(() => {
     const all = fields(command);
     const kind = typeof all['kind'] === 'string' ? all['kind'] : '';
-    if (!Object.hasOwn(commandFields, kind)) throw new Malformed(`no command is called ${kind}`);
+    if (!Object.hasOwn(commandFields, kind)) throw new Malformed(`unknown command ${kind}`);
     const check = commandFields[kind as GuardCommand['kind']];
     at(kind, () => check(all));
   });
@@ -135,7 +135,7 @@ function checkLease(value: unknown): void {
   at(name, () => {
     const { gate } = lease;
     if (gate !== null && !isGateName(gate))
-      throw new Malformed(`${JSON.stringify(gate)} cannot name a gate`);
+      throw new Malformed(`${JSON.stringify(gate)} is not a valid gate name`);
     at('title', () => text(lease['title'], textCharsMax));
     at('why', () => text(lease['why'], textCharsMax));
     at('wish', () => text(lease['wish'] ?? '', textCharsMax));
@@ -158,18 +158,18 @@ const texts = (value: unknown) =>
 
 function duration(value: unknown): number {
   if (typeof value !== 'number' || !(value >= 0 && value <= durationMsMax))
-    throw new Malformed('not a duration');
+    throw new Malformed('expected a duration');
   return value;
 }
 
 function hex(value: unknown, digits: number): void {
   if (typeof value !== 'string' || value.length !== digits || !/^[0-9a-f]*$/.test(value))
-    throw new Malformed(`not ${digits} hex digits`);
+    throw new Malformed(`expected ${digits} hex digits`);
 }
 
 function profileOf(value: unknown): void {
   if (typeof value !== 'string' || !Object.hasOwn(profiles, value))
-    throw new Malformed(`not one of ${Object.keys(profiles).join(', ')}`);
+    throw new Malformed(`expected one of ${Object.keys(profiles).join(', ')}`);
 }
 
 /** Runs a validator and prefixes any error message with the field name. */

@@ -258,8 +258,8 @@ export class Effects {
       if (stands === 'closed') return;
       if (stands === 'absent') gates.ensure(gate);
       else gates.shut(gate);
-      const how = stands === 'absent' ? 'taken away' : 'opened';
-      const text = `its gate was ${how} by somebody while the lease is not held here; it is closed again`;
+      const how = stands === 'absent' ? 'removed' : 'opened';
+      const text = `the lease's cgroup gate was ${how} by another process while this host does not hold the lease; it has been closed again`;
       notice({ kind: 'event', event: 'lease.gate-tampered', severity: 'warn', name, text });
     } catch (error) {
       log.error('guard.gate-not-shut', { name, gate, error: reasonOf(error) });
@@ -279,7 +279,7 @@ export class Effects {
     else this.#intruded.delete(name);
     if (!isIntruded || looks === 0) return;
     const text =
-      'something was started while the lease is not held here; it never ran, and is killed';
+      'a process was started while this host does not hold the lease; it was kept frozen and is being killed';
     // Report each occurrence once, so that an unkillable process does not cause repeated events.
     if (looks === 1)
       notice({ kind: 'event', event: 'lease.intruder', severity: 'warn', name, text });

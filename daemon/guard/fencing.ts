@@ -146,7 +146,7 @@ export class Fencing {
   warningAtEnd(): GuardNotice | null {
     const remainsMs = this.#watchdog?.remainsMs ?? null;
     if (remainsMs === null) return null;
-    const text = `the hardware timer of this host cannot be stopped: unless its guard is back within ${remainsMs / 1_000} s, it resets the host`;
+    const text = `the hardware watchdog on this host cannot be disarmed: it will reset the host unless the guard process restarts within ${remainsMs / 1_000} s`;
     return { kind: 'event', event: 'guard.reset-ahead', severity: 'warn', name: null, text };
   }
 

@@ -46,7 +46,7 @@ export class GateProof {
   /** The reason why exclusive workloads cannot be fenced on this host, or null if they can. */
   get fault(): string | null {
     if (typeof this.#gates === 'string') return this.#gates;
-    return this.#result === null ? 'the gate was not tried yet' : this.#result.fault;
+    return this.#result === null ? 'the cgroup gate has not been tested yet' : this.#result.fault;
   }
 
   times(): Record<string, number> {
@@ -84,7 +84,7 @@ export class GateProof {
   mask(desired: GuardDesired): GuardDesired {
     const { fault } = this;
     if (fault === null) return desired;
-    const why = `exclusive work cannot be fenced here: ${fault}`;
+    const why = `exclusive workloads cannot be fenced on this host: ${fault}`;
     const leases = desired.leases.map((lease) =>
       lease.gate === null ? lease : { ...lease, mayAcquire: false, why },
     );

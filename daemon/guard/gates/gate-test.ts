@@ -60,35 +60,37 @@ async function runTest(
 ): Promise<string | null> {
   const place = gates.dirOf(gate);
   if ((await gates.thaw(gate)) !== 'open')
-    return lackOf(gates, place) ?? 'a gate could not be made and opened';
+    return lackOf(gates, place) ?? 'cannot create and thaw a test cgroup';
   const procs = join(place, 'cgroup.procs');
   children.push(spawnInto(procs, 'while :; do :; done & while :; do :; done'));
   if (!(await until(() => pidsIn(place).length >= 2))) {
-    return 'processes could not be put into a gate';
+    return 'cannot move processes into a test cgroup';
   }
-  if (!(await until(isRunning(place)))) return 'processes in an open gate do not run';
+  if (!(await until(isRunning(place)))) return 'processes in a thawed cgroup do not run';
 
   times.freezeMs = await timed(async () => (await gates.freeze(gate)) === 'frozen');
-  if (times.freezeMs === null) return 'a busy gate could not be frozen';
+  if (times.freezeMs === null) return 'cannot freeze a cgroup that has busy processes';
   const before = cpuTime(place);
   await pause(stillMs);
-  if (cpuTime(place) !== before) return 'processes in a frozen gate go on running';
+  if (cpuTime(place) !== before) return 'processes in a frozen cgroup keep running';
 
   const mark = join(dir, 'late');
   children.push(spawnInto(procs, `: > '${mark}'; while :; do :; done`));
   if (!(await until(() => pidsIn(place).length >= 3))) {
-    return 'a process could not be put into a frozen gate';
+    return 'cannot move a process into a frozen cgroup';
   }
   await pause(stillMs);
-  if (existsSync(mark)) return 'a process that came into a frozen gate ran';
+  if (existsSync(mark)) return 'a process kept running after it was moved into a frozen cgroup';
 
   times.thawMs = await timed(async () => (await gates.thaw(gate)) === 'open');
-  if (times.thawMs === null) return 'a frozen gate could not be thawed';
-  if (!(await until(() => existsSync(mark)))) return 'processes do not go on after a thaw';
+  if (times.thawMs === null) return 'cannot thaw a frozen cgroup';
+  if (!(await until(() => existsSync(mark))))
+    return 'processes do not resume after their cgroup is thawed';
 
   times.killMs = await timed(async () => (await gates.clear(gate)) === 'empty');
-  if (times.killMs === null) return 'the processes of a gate could not be killed';
-  if (gates.look(gate) !== 'empty') return 'a cleared gate is not empty';
+  if (times.killMs === null) return 'cannot kill the processes in a test cgroup';
+  if (gates.look(gate) !== 'empty')
+    return 'a test cgroup still contains processes after they were killed';
   return null;
 }
 
@@ -99,8 +101,8 @@ async function runTest(
 function lackOf({ tree }: Gates, place: string): string | null {
   const { name } = tree.freezer.closing;
   if (!existsSync(place) || existsSync(join(place, name))) return null;
-  const since = tree.version === 'v2' ? ', which cgroup v2 has since Linux 5.2' : '';
-  return `this kernel has no ${name}${since}`;
+  const since = tree.version === 'v2' ? ', which cgroup v2 provides since Linux 5.2' : '';
+  return `this kernel does not support ${name}${since}`;
 }
 
 /** Starts a shell that moves itself into the cgroup and then runs the script. */

@@ -53,9 +53,9 @@ export interface CgroupTree {
  */
 export function findCgroupTree(root: string | null, mount = '/sys/fs/cgroup'): CgroupTree | string {
   const place = root ?? (existsSync(join(mount, 'freezer')) ? join(mount, 'freezer') : mount);
-  if (!existsSync(join(place, 'cgroup.procs'))) return `${place} is no cgroup directory`;
+  if (!existsSync(join(place, 'cgroup.procs'))) return `${place} is not a cgroup directory`;
   if (!isWritable(place))
-    return `${place} cannot be written; a guard needs root and the cgroups of the host, which a container has not`;
+    return `${place} is not writable; the guard process must run as root with access to the host's cgroups, which a container does not have`;
   if (existsSync(join(place, 'cgroup.controllers'))) {
     return { version: 'v2', root: place, freezer: new CgroupV2(), others: [] };
   }

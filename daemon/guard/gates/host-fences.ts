@@ -37,7 +37,7 @@ export function runFenceCommand(
   about: { readonly name: LeaseName; readonly victim: HostId | null; readonly victimName: string },
 ): Promise<string | null> {
   const [program, ...args] = command;
-  if (program === undefined) return Promise.resolve('no fence command is set');
+  if (program === undefined) return Promise.resolve('no fence command is configured');
   const env = {
     PATH: process.env['PATH'] ?? '/usr/sbin:/usr/bin:/sbin:/bin',
     TRELLIS_LEASE: about.name,

@@ -16,9 +16,12 @@ export class LastResorts {
   /** Returns the reason why the lease's fencing method is unavailable, or null if it is available or not needed. */
   faultOf({ fence, profile }: Pick<LeaseDesired, 'fence' | 'profile'>): string | null {
     if (fence === 'panic')
-      return this.#mayPanic ? null : 'its guard may not reset it (--allow-panic)';
+      return this.#mayPanic
+        ? null
+        : 'the guard process is not allowed to reset this host (--allow-panic)';
     if (fence !== 'watchdog') return null;
-    if (this.#watchdog === null) return 'its guard uses no hardware timer (--watchdog)';
+    if (this.#watchdog === null)
+      return 'the guard process has no hardware watchdog configured (--watchdog)';
     return this.#watchdog.faultFor(profiles[profile]);
   }
 
@@ -27,7 +30,11 @@ export class LastResorts {
       const fault = this.faultOf(lease);
       return fault === null
         ? lease
-        : { ...lease, mayAcquire: false, why: `fence ${lease.fence} is not there: ${fault}` };
+        : {
+            ...lease,
+            mayAcquire: false,
+            why: `fence method ${lease.fence} is unavailable: ${fault}`,
+          };
     });
     return { ...desired, leases };
   }
