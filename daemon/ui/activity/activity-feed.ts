@@ -1,22 +1,31 @@
-/** The list of all that happened, from now or from a moment on backwards. Grows at both ends, and has a limited length. */
+/**
+ * Loads the activity list, going back in time from now or from a given time. The list grows at both ends, up to a
+ * maximum length.
+ */
 import { batch, signal } from '@preact/signals';
 import { keyOf } from './happening.ts';
 import type { AskedMoment, Happening, Happenings } from './happening.ts';
 
-/** Beyond so many the list begins anew, at a moment. */
+/**
+ * The maximum number of entries in the list. To see older entries, the user opens a new list that starts at an earlier
+ * time.
+ */
 export const happeningsMax = 5_000;
 const pageRows = 300;
-/** Busy clusters fill a page in an hour, quiet ones in months. */
+/**
+ * The time span of the first request. The span then grows, because a busy cluster fills a page in an hour and a quiet
+ * one takes months.
+ */
 const spanMsFirst = 6 * 3_600_000;
 const spanMsMax = 400 * 86_400_000;
 const spanFactor = 8;
-/** Clocks of hosts differ, and events take a while to come around. */
+/** How far requests overlap, to allow for clock differences between hosts and for events that arrive late. */
 const lateMsMax = 60_000;
 
 export interface ActivityOptions {
   readonly load: (asked: AskedMoment, signal: AbortSignal) => Promise<Happenings>;
   readonly nowMs: () => number;
-  /** Begins there; null: now, and goes on with what comes. */
+  /** The time of the newest entry to show, or null to start now and keep adding new entries. */
   readonly until: string | null;
 }
 
@@ -28,14 +37,14 @@ export class ActivityFeed {
 
   readonly #options: ActivityOptions;
   #spanMs = spanMsFirst;
-  /** All since then is here; null: nothing is yet. */
+  /** All entries since this time have been loaded. Null before the first page arrives. */
   #fromMs: number | null = null;
 
   constructor(options: ActivityOptions) {
     this.#options = options;
   }
 
-  /** Also the first ones. */
+  /** Loads the first page, or the next page of older entries. */
   async older(signal: AbortSignal): Promise<void> {
     if (this.isLoading.peek() || !this.hasOlder.peek()) return;
     this.isLoading.value = true;
@@ -47,7 +56,7 @@ export class ActivityFeed {
       const page = await load(asked, signal);
       const isCut = page.leftOut > 0;
       const oldest = page.rows.at(-1)?.at;
-      // Others of that very moment may be among those that were left out.
+      // If the page was truncated, it may lack other entries that have the same timestamp as its oldest one.
       this.#fromMs =
         Date.parse(isCut && oldest !== undefined ? oldest : page.from) + (isCut ? 1 : 0);
       const isAll = !isCut && this.#spanMs >= spanMsMax;
@@ -62,7 +71,7 @@ export class ActivityFeed {
     }
   }
 
-  /** Rows that came since the newest one. */
+  /** Loads the entries that were added after the newest one in the list. */
   async newer(signal: AbortSignal): Promise<void> {
     const { load, nowMs, until } = this.#options;
     if (this.#fromMs === null || until !== null || this.isLoading.peek()) return;
@@ -73,7 +82,7 @@ export class ActivityFeed {
     const page = await load({ at: new Date(atMs).toISOString(), isBefore: true, spanMs }, signal);
     const oldest = page.rows.at(-1)?.at;
     if (page.leftOut > 0 && oldest !== undefined) {
-      // So much has happened that what was here lies behind a gap.
+      // There are more new entries than fit on one page. Discard the loaded entries so that the list has no gap.
       this.rows.value = [];
       this.#fromMs = Date.parse(oldest) + 1;
       this.hasOlder.value = true;

@@ -1,4 +1,4 @@
-/** Filters of the list of all that happened; they are in the address. */
+/** The filter controls of the activity list. Their values are stored in the URL. */
 import { store } from '../data/store.ts';
 import { Choice, choicesOf } from '../parts/choice.tsx';
 import { Filter } from '../parts/filter.tsx';

@@ -1,4 +1,4 @@
-/** One thing that happened. Of what somebody changed, from which value to which, and the way back. */
+/** One entry in the activity list. A configuration change also shows the old and new values and an Undo button. */
 import pencil from 'icon:pencil';
 import { Undo } from '../deeds/undo.tsx';
 import { changeWords } from '../parts/change-words.ts';

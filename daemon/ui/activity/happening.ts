@@ -1,14 +1,17 @@
-/** Something that happened: an event of a host, the end of a program, or what somebody changed with the values before and after. */
+/**
+ * Types for activity entries. An entry is a host event, a process exit, or a configuration change with its old and new
+ * values.
+ */
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
 import type { MomentAnswer, MomentRow } from '../../operations/overview/overview-answers.ts';
 
 export interface Happening extends MomentRow {
-  /** Of an edit, with its values; null: it is none, or nobody told them. */
+  /** The configuration change and its values. Null for other kinds of entries, or if the values are not available. */
   readonly edit: HistoryRow | null;
 }
 
 export interface Happenings extends Omit<MomentAnswer, 'rows'> {
-  /** Newest first. */
+  /** The entries, newest first. */
   readonly rows: readonly Happening[];
 }
 

@@ -1,10 +1,10 @@
-/** Happenings on all hosts, as the API tells them. */
+/** Fetches the activity of all hosts from the API. */
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
 import type { MomentAnswer } from '../../operations/overview/overview-answers.ts';
 import { call } from '../data/api.ts';
 import type { AskedMoment, Happenings } from './happening.ts';
 
-/** Edits whose values are asked for at once. */
+/** The maximum number of configuration changes whose values are fetched in one request. */
 const valuedMax = 500;
 
 export async function happeningsAt(asked: AskedMoment, signal: AbortSignal): Promise<Happenings> {

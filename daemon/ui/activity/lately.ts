@@ -1,4 +1,4 @@
-/** The latest activity of the cluster: events and edits in one list, newest first, each thing once and without routine. */
+/** Merges recent events and configuration changes into one list, newest first, without duplicates or routine events. */
 import type { EventRow } from '../../operations/overview/overview-answers.ts';
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
 import type { Happening } from './happening.ts';

@@ -1,4 +1,4 @@
-/** Happenings minute by minute. Deeds that Trellis does as a matter of course are folded away. */
+/** Shows activity grouped by minute. Routine events are collapsed. */
 import { dayOf, dayWords, secondOf } from '../log/times.ts';
 import { HappeningLine } from './happening-line.tsx';
 import { keyOf } from './happening.ts';

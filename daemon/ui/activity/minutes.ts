@@ -1,28 +1,31 @@
-/** How what happened is read: by minute, newest first, each thing once however many hosts tell of it, and routine folded away. */
+/**
+ * Groups activity by minute, newest first. An event that several hosts report is listed once, and routine events are
+ * kept separate.
+ */
 import { changeWords } from '../parts/change-words.ts';
 import { matches } from '../parts/matches.ts';
 import type { Happening } from './happening.ts';
 
 export interface Told {
   readonly row: Happening;
-  /** All that told the same in that minute. */
+  /** The hosts that reported this event during the same minute. */
   readonly hosts: readonly string[];
-  /** The same has happened again and again, and only the newest and the first time stand in the list. */
+  /** Set if the event occurred repeatedly. Only its first and most recent occurrences are listed. */
   readonly again: { readonly count: number; readonly since: string } | null;
 }
 
 export interface Minute {
-  /** ISO 8601, the minute's begin. */
+  /** The start of the minute (ISO 8601). */
   readonly at: string;
   readonly told: readonly Told[];
-  /** Deeds of Trellis itself, to make things so. */
+  /** Routine actions that Trellis took to reach the desired state. */
   readonly routine: readonly Told[];
 }
 
-/** More than this of the same is told once. */
+/** An event that occurs more often than this is collapsed into its first and last occurrence. */
 const repeatsMax = 3;
 
-/** Newest first, as they are given. */
+/** Groups entries by minute. Both the input and the result are sorted newest first. */
 export function minutesOf(all: readonly Happening[]): readonly Minute[] {
   const repeats = repeatsIn(all);
   const rows = all.filter((row) => !isBetween(row, repeats));
@@ -49,7 +52,9 @@ export function minutesOf(all: readonly Happening[]): readonly Minute[] {
 
 type Repeats = ReadonlyMap<string, readonly Happening[]>;
 
-/** A program that fails once a minute would hide all else. */
+/**
+ * Finds repeated events. Without collapsing them, a process that fails every minute would crowd out all other activity.
+ */
 function repeatsIn(rows: readonly Happening[]): Repeats {
   const groups = Map.groupBy(
     rows.filter(({ what }) => what !== 'edit'),
@@ -79,10 +84,10 @@ function isRoutine({ what, severity, kind = '' }: Happening): boolean {
 
 export interface ActivityFilter {
   readonly words: string;
-  /** '': all. */
+  /** The host to filter by, or '' for all hosts. */
   readonly host: string;
   readonly service: string;
-  /** Only what people changed. */
+  /** Whether to show only configuration changes made by operators. */
   readonly isPeople: boolean;
 }
 
@@ -111,7 +116,7 @@ function isNamed(row: Happening, name: string): boolean {
   return wordsOf(row).some((text) => text.split(/[^\w.-]+/).includes(name));
 }
 
-/** Also where one of its instances is named, or the container of one. */
+/** Whether an activity entry mentions the service, one of its instances or one of its containers. */
 function isAbout(row: Happening, service: string): boolean {
   if (row.edit?.changes?.some(({ object }) => object === `service ${service}`) === true)
     return true;

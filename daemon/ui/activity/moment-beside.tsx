@@ -1,4 +1,4 @@
-/** All that happened around a moment, on all hosts, beside what one was reading. */
+/** A side panel next to the log that shows the activity on all hosts around a given time. */
 import x from 'icon:x';
 import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
@@ -22,7 +22,7 @@ export function MomentBeside({ at, onClose }: MomentBesideProps) {
   const place = useRef<HTMLElement>(null);
   const heading = useRef<HTMLHeadingElement>(null);
   useEffect(() => heading.current?.focus({ preventScroll: true }), [at]);
-  // Below the log on small screens, and larger with its content.
+  // Scroll the panel into view. On small screens it appears below the log, and it grows when its content loads.
   useEffect(() => place.current?.scrollIntoView({ block: 'nearest' }), [at, found]);
   return (
     <aside ref={place} class="moment" aria-label={`What else happened at ${secondOf(at)}`}>
@@ -64,7 +64,7 @@ export function useMoment(at: string): {
 }
 
 interface MomentRowsProps extends ReturnType<typeof useMoment> {
-  /** Said where there are no rows. */
+  /** The message to show when there are no entries. */
   readonly none?: string | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** Hosts whose part is missing, so that silence is not taken for quiet. */
+/** Warns about hosts that did not respond, so that missing entries are not mistaken for a lack of activity. */
 import type { UnheardHost } from '../../operations/unheard-host.ts';
 import { Sign } from '../parts/sign.tsx';
 

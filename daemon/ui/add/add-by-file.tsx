@@ -1,4 +1,7 @@
-/** A Compose file, one of ours, or a `docker run` line: dropped, chosen or pasted. */
+/**
+ * The form that adds services from a Compose file, a Trellis file or a `docker run` command, which can be dropped,
+ * selected or pasted.
+ */
 import upload from 'icon:upload';
 import { useMemo } from 'preact/hooks';
 import { isComposeText } from '../../compose/compose-text.ts';

@@ -1,4 +1,4 @@
-/** The few fields that most services need; the others are folded. */
+/** The form that adds a service from an image. It shows the most common fields and collapses the rest. */
 import { useSignal } from '@preact/signals';
 import { useMemo, useRef } from 'preact/hooks';
 import { firstRole } from '../data/first-role.ts';
@@ -29,7 +29,7 @@ export function AddByForm() {
   const isAsked = useSignal(false);
   const form = formNow();
   const look = (more?: More): void => {
-    // Nobody is told of faults in what he has not yet filled in.
+    // Show validation errors only after the user has submitted the form.
     isAsked.value = true;
     if (Object.keys(ownFaults(form)).length > 0) return;
     void plan.look(JSON.stringify(form), () => bring(form), more);
@@ -118,7 +118,7 @@ function MainFields({ faults }: FieldsProps) {
 
 function MoreFields({ faults }: FieldsProps) {
   const { command, count, env, data, health, memory } = fields();
-  // The part must not fold while somebody empties a field.
+  // Once the section is open, keep it open, so that it does not collapse when the user clears a field.
   const isUsed = useRef(false);
   isUsed.current ||= [command, count, env, data, health, memory].some(({ value }) => value !== '');
   return (

@@ -1,8 +1,8 @@
-/** After a file was applied: what it has started is shown, with its output. */
+/** After a file is applied, navigates to the services that it started, or to the log if there is only one. */
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { at, go } from '../route.ts';
 
-/** `source`: of the file; '' or `command` where it has no list of its own. */
+/** `source` identifies the applied file. It is '' or `command` if the services do not belong to a project. */
 export function openWhatRuns({ changes, plan }: ApplyAnswer, source: string): void {
   const named = [
     ...changes.flatMap(({ path }) => /^services\/([^/]+)\//.exec(path)?.[1] ?? []),

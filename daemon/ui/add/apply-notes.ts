@@ -1,4 +1,4 @@
-/** Sentences on what an apply means for things that are there already, where no step of its plan tells. */
+/** Builds notes about effects of an apply on existing resources that the plan's steps do not show. */
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { apartGroups } from '../../operations/desired/apart-words.ts';
 import { unseenImageWords } from '../../operations/images/image-words.ts';

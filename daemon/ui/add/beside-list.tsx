@@ -1,4 +1,4 @@
-/** Files that travel with a Compose file. */
+/** Lists the additional files that are uploaded with a Compose file. */
 import x from 'icon:x';
 import { size } from '../data/size.ts';
 import { Icon } from '../parts/icon.tsx';

@@ -1,4 +1,7 @@
-/** Files that people add beside a Compose file, in the place of the directory that the command line would look into. */
+/**
+ * The additional files that the user uploads with a Compose file. They stand in for the project directory that the CLI
+ * would read.
+ */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { bytesToHex } from '@noble/hashes/utils.js';
 import type { PackRefusal, ProjectFiles, Rights } from '../../../crdt/compose/project-files.ts';
@@ -8,18 +11,18 @@ import { tarOf } from '../../compose/tar.ts';
 import type { TarEntry } from '../../compose/tar.ts';
 
 export interface BesideFile {
-  /** From the Compose file on: 'conf/app.ini'. */
+  /** The path relative to the Compose file, such as 'conf/app.ini'. */
   readonly path: string;
   readonly bytes: Uint8Array;
 }
 
-/** Of all that travels, as on the command line. */
+/** The limit on the total size of all uploaded files. The CLI has the same limit. */
 const packedBytesMax = 16 << 20;
 
 export class BesideFiles implements ProjectFiles {
-  /** By hash: what goes into the cluster before anything names it. */
+  /** The archives by hash. They must be uploaded to the cluster before the configuration refers to them. */
   readonly packed = new Map<string, Uint8Array>();
-  /** Directories, such as './data', that the file mounts and nobody has added. */
+  /** Directories, such as './data', that the Compose file mounts but the user has not uploaded. */
   readonly missing = new Set<string>();
   readonly #files: ReadonlyMap<string, Uint8Array>;
   readonly #known = new Map<string, { readonly hash: string } | PackRefusal>();
@@ -29,7 +32,9 @@ export class BesideFiles implements ProjectFiles {
     this.#files = new Map(files.map(({ path, bytes }) => [plain(path), bytes]));
   }
 
-  /** From now on files are named as the project has them. */
+  /**
+   * Switches to the project's salt for computing archive hashes, and discards the archives that were already packed.
+   */
   follow(project: ProjectSalt | null): void {
     this.#salting.follow(project);
     this.#known.clear();
@@ -41,7 +46,7 @@ export class BesideFiles implements ProjectFiles {
     return bytes === undefined ? null : new TextDecoder().decode(bytes);
   }
 
-  /** Nobody knows here where on a host the file lies. */
+  /** Always returns null, because the browser does not know the Compose file's location on a host. */
   inside(): null {
     return null;
   }
@@ -97,7 +102,7 @@ export class BesideFiles implements ProjectFiles {
   }
 }
 
-/** 'conf' for './conf/'. */
+/** Normalizes a relative path. For example, './conf/' becomes 'conf'. */
 function plain(path: string): string {
   return path
     .split('/')
@@ -105,7 +110,7 @@ function plain(path: string): string {
     .join('/');
 }
 
-/** Sorted as the command line sorts them. */
+/** Adds entries for the parent directories, and sorts all entries in the same order as the CLI. */
 function withDirectories(files: readonly TarEntry[]): readonly TarEntry[] {
   const directories = new Set(['']);
   for (const { path } of files)

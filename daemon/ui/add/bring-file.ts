@@ -1,4 +1,7 @@
-/** A file that somebody brings in a browser, ready for `desired/apply`. A Compose file is read here as the command line reads it. */
+/**
+ * Converts a file uploaded in the browser into parameters for `desired/apply`. Compose files are parsed the same way as
+ * in the CLI.
+ */
 import { isComposeText } from '../../compose/compose-text.ts';
 import { readProject } from '../../compose/read-project.ts';
 import type { Bringer } from '../../compose/read-project.ts';
@@ -12,15 +15,15 @@ import { upload } from './upload.ts';
 
 export interface BroughtFile {
   readonly text: string;
-  /** '' of a text that was pasted. */
+  /** The file name, or '' for pasted text. */
   readonly fileName: string;
   readonly beside: readonly BesideFile[];
-  /** Of a file of ours: whose objects these are; '' where it is nobody's yet. */
+  /** For a Trellis file, the source that owns its objects, or '' if they have no owner yet. */
   readonly source: string;
   readonly choices: Choices;
 }
 
-/** Of a Compose file, as far as somebody has said them. */
+/** The options that the user has set for a Compose file. */
 export interface Choices {
   readonly project?: string;
   readonly role?: string;
@@ -28,10 +31,13 @@ export interface Choices {
   readonly empty?: boolean;
 }
 
-/** As objects that commands have made: the first file that names them takes them over. */
+/**
+ * The source of objects that were created by CLI commands. The first file that defines such an object becomes its
+ * owner.
+ */
 const commandSource = 'command';
 
-/** A project whose Compose file was changed by hand: `was` is the file as the project stood. */
+/** Prepares an edited Compose file for applying. `was` is the project's Compose file before the edit. */
 export async function bringChanged(project: string, was: string, text: string): Promise<Brought> {
   const read = (one: string): Promise<Brought> =>
     bringFile({
@@ -84,7 +90,7 @@ export async function bringFile(given: BroughtFile): Promise<Brought> {
       await upload(hash, archive);
     }
   };
-  // Rightly so where a program keeps what it writes, and a mistake where it reads.
+  // An empty directory is fine if the service only writes to it, but a mistake if the service expects files there.
   const empty = [...files.missing].map(
     (path) => `${path} begins empty: add it with what is in it, if there is anything`,
   );

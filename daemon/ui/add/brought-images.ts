@@ -1,9 +1,12 @@
-/** Images of a Compose file that somebody brings in a browser, where nothing can be built: what its services need must be there. */
+/**
+ * Checks the images of a Compose file that was uploaded in the browser. The browser cannot build images, so they must
+ * already exist.
+ */
 import type { ProjectImages } from '../../compose/file-input.ts';
 import { ClusterError } from '../../errors.ts';
 import { call } from '../data/api.ts';
 
-/** How they are looked for, as a parameter of `desired/apply`. Throws CONFLICT for those that have to be built first. */
+/** Returns the image lookup parameter for `desired/apply`. Throws CONFLICT if an image must be built first. */
 export async function broughtImages({
   builds,
   looks,

@@ -1,6 +1,6 @@
 /**
- * `docker run …`, as documentation of images has it, turned into a Compose file that says the same. Several commands become several
- * services of one project. Whatever has no place in the file is named, never left out in silence.
+ * Converts `docker run` commands, such as those in an image's documentation, into an equivalent Compose file. Each
+ * command becomes one service of the same project. Anything that cannot be converted is reported in a note.
  */
 import { hasValue, runFlags, runLetters, runSynonyms } from './run-flags.ts';
 import { commandsIn } from './shell-words.ts';
@@ -10,14 +10,17 @@ import type { Plain } from './yaml-text.ts';
 
 export interface Converted {
   readonly text: string;
-  /** One sentence each, without its end. */
+  /** Warnings for the user. Each is one sentence without a final period. */
   readonly notes: readonly string[];
 }
 
 const charsMax = 64 << 10;
 const programs = ['docker', 'podman', 'nerdctl'];
 
-/** A page of documentation may have a comment above its line, and a file a line like that in its first comment. */
+/**
+ * Whether the text is a `docker run` command. The command may follow comment lines, but a YAML file that only mentions
+ * it in a comment does not count.
+ */
 export function isDockerRun(text: string): boolean {
   if (/^(?:apiVersion|services)["']?\s*:/m.test(text)) return false;
   return /^(?:\s*#.*\n)*\s*(?:[$#>]\s+)?(?:sudo\s+)?(?:docker|podman|nerdctl)\s+(?:container\s+)?(?:run|create|network|volume|pull)\s/.test(
@@ -62,14 +65,14 @@ function shown(command: Command): string {
   return text.length <= shownCharsMax ? text : `${text.slice(0, shownCharsMax)}…`;
 }
 
-/** Words after `run`; null: another command. */
+/** Returns the arguments that follow `run`, or null for any other command. */
 function runWords([program = '', ...words]: Command): Command | null {
   if (!programs.includes(program)) return null;
   const [command = '', ...rest] = words[0] === 'container' ? words.slice(1) : words;
   return command === 'run' || command === 'create' ? rest : null;
 }
 
-/** The file declares networks and volumes, and images come by themselves. */
+/** Whether a command only creates a network or volume or pulls an image. Compose does these things automatically. */
 function isPreparation([program = '', group = '', deed = '']: Command): boolean {
   return (
     programs.includes(program) &&
@@ -80,7 +83,7 @@ function isPreparation([program = '', group = '', deed = '']: Command): boolean 
 type Fields = Record<string, Plain>;
 
 export interface Run {
-  /** '' where nobody has said one. */
+  /** The container name, or '' if the command has no `--name`. */
   name: string;
   image: string;
   readonly fields: Fields;
@@ -105,7 +108,7 @@ function readRun(words: Command, notes: string[]): Run {
     for (const { name, value } of flagsOf(word)) {
       const known = Object.hasOwn(runFlags, name) ? runFlags[name] : undefined;
       const next = words[at + 1];
-      // Of an unknown one it can only be guessed whether the next word belongs to it.
+      // For an unknown flag, assume that the next argument is its value unless it starts with a dash.
       const takes =
         known === undefined ? next !== undefined && !next.startsWith('-') : hasValue(known);
       const given = value ?? (takes ? words[++at] : undefined) ?? '';
@@ -123,7 +126,10 @@ function readRun(words: Command, notes: string[]): Run {
   return run;
 }
 
-/** `-dit` is three; `-p80:80`, `-p=80:80` and `--publish=80:80` have their value with them. */
+/**
+ * Splits one argument into flags. `-dit` is three flags, and `-p80:80`, `-p=80:80` and `--publish=80:80` include their
+ * value.
+ */
 function flagsOf(word: string): readonly { name: string; value?: string }[] {
   const [, long, value] = /^--([^=]+)(?:=(.*))?$/s.exec(word) ?? [];
   if (long !== undefined) {
@@ -190,7 +196,7 @@ function readNetwork(run: Run, value: string, notes: string[]): void {
     run.fields['network_mode'] = value;
     return;
   }
-  // `name=shop,alias=db`
+  // Parse the long syntax, such as `name=shop,alias=db`.
   const { name = value, alias, ...others } = pairsOf(value);
   run.networks.push(name);
   if (alias !== undefined) run.aliases.push(alias);
@@ -208,7 +214,7 @@ function isVolumeName(source: string): boolean {
   return /^[A-Za-z0-9][\w.-]*$/.test(source);
 }
 
-/** `type=bind,source=./conf,target=/etc/app,readonly` */
+/** Parses a `--mount` value, such as `type=bind,source=./conf,target=/etc/app,readonly`. */
 function addMount(run: Run, value: string): void {
   const given = pairsOf(value);
   const type = given['type'] ?? 'volume';
@@ -260,18 +266,21 @@ function fileOf(runs: readonly Run[]): Record<string, Plain> {
   };
 }
 
-/** On the cluster its name is 'PROJECT-SERVICE', and nobody wants a `grafana-grafana`. */
+/**
+ * Names the only service of a project. Its full name is 'PROJECT-SERVICE', so 'app' is used to avoid names like
+ * `grafana-grafana`.
+ */
 function soleName({ image }: Run, project: string): string {
   const program = plainName(programOf(image));
   return program === project || program === '' ? 'app' : program;
 }
 
-/** 'postgres' of 'registry.test:5000/library/postgres:16@sha256:…' */
+/** Returns the short name of an image, such as 'postgres' for 'registry.test:5000/library/postgres:16@sha256:…'. */
 export function programOf(image: string): string {
   return image.split('@')[0]?.split('/').at(-1)?.replace(/:.*$/, '') ?? '';
 }
 
-/** As names of projects may be. */
+/** Converts a name into a valid project name. */
 export function plainName(name: string): string {
   return name
     .toLowerCase()

@@ -1,4 +1,4 @@
-/** Files and directories that somebody drops or chooses, and which of them is the one that is applied. */
+/** Reads the files and directories that the user drops or selects, and determines which file to apply. */
 import type { BesideFile } from './beside.ts';
 
 const filesMax = 2_000;
@@ -6,7 +6,7 @@ const bytesMax = 32 << 20;
 
 const composeNames = ['compose.yaml', 'compose.yml', 'docker-compose.yaml', 'docker-compose.yml'];
 
-/** The file that the others lie beside; null: these are only such others. */
+/** Returns the path of the file to apply, or null if there are only additional files. */
 function mainOf(paths: readonly string[]): string | null {
   const byDepth = paths.toSorted((a, b) => depthOf(a) - depthOf(b));
   const compose = composeNames.flatMap(
@@ -22,13 +22,16 @@ function depthOf(path: string): number {
 }
 
 export interface Placed {
-  /** Null: what stands there already stays. */
+  /** The file to apply, or null to keep the text that is already in the editor. */
   readonly main: BesideFile | null;
-  /** Paths from its directory on; what lies elsewhere is left out. */
+  /** The additional files, with paths relative to the main file. Files outside its directory are omitted. */
   readonly beside: readonly BesideFile[];
 }
 
-/** A file that is dropped on a Compose file belongs beside it, unless it is one itself. */
+/**
+ * Separates the main file from additional files. If a Compose file is already loaded, only another Compose file
+ * replaces it.
+ */
 export function placed(files: readonly BesideFile[], hasCompose: boolean): Placed {
   const name =
     mainOf(files.map(({ path }) => path)) ?? (files.length === 1 ? files[0]?.path : null);
@@ -44,7 +47,7 @@ export function placed(files: readonly BesideFile[], hasCompose: boolean): Place
   return { main: { ...main, path: main.path.slice(directory.length) }, beside };
 }
 
-/** Throws RangeError when there is more than may travel. */
+/** Reads the contents of the files. Throws RangeError if they exceed the upload limits. */
 export async function readFiles(
   files: readonly (readonly [path: string, file: File])[],
 ): Promise<readonly BesideFile[]> {
@@ -58,7 +61,7 @@ export async function readFiles(
   );
 }
 
-/** Directories with all that is in them. Has to be called while the files are being dropped. */
+/** Lists the dropped files, including the contents of directories. Must be called during the drop event. */
 export async function filesIn({
   items,
 }: DataTransfer): Promise<readonly (readonly [string, File])[]> {
@@ -79,7 +82,7 @@ function isFile(entry: FileSystemEntry): entry is FileSystemFileEntry {
   return entry.isFile;
 }
 
-/** A browser gives them in parts, and an empty one at the end. */
+/** Lists a directory. The browser returns the entries in batches and ends with an empty batch. */
 async function listed(directory: FileSystemDirectoryEntry): Promise<readonly FileSystemEntry[]> {
   const reader = directory.createReader();
   const all: FileSystemEntry[] = [];

@@ -1,4 +1,7 @@
-/** A wanted state as text, changed by hand. Only the part that somebody changes is written; the rest stays as others leave it. */
+/**
+ * An editor for the desired state as text. Only the fields that the user changes are written, so concurrent changes to
+ * other fields are preserved.
+ */
 import type { ComponentChildren } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { discard, draft } from '../data/drafts.ts';
@@ -11,17 +14,17 @@ import { PlanPart } from './plan-part.tsx';
 import { missingIn, restored, withoutSecrets } from './secrets.ts';
 
 interface EditedTextProps {
-  /** Of the service or the project. */
+  /** The name of the service or project. */
   readonly name: string;
   readonly label: string;
-  /** As errors call the text. */
+  /** The file name that error messages use for this text. */
   readonly fileName: string;
   readonly was: string;
   readonly bring: (text: string) => Promise<Brought>;
-  /** Address of the view that comes when it is done. */
+  /** The URL to open after the change is applied. */
   readonly next: string;
   readonly onPasted?: (pasted: string, before: string) => string | null;
-  /** Stands above the text. */
+  /** Content to show above the editor. */
   readonly children: ComponentChildren;
 }
 

@@ -1,4 +1,4 @@
-/** One field of a form, with what is wrong with it below. */
+/** A form field with a hint or a validation error below it. */
 import type { Signal } from '@preact/signals';
 import { useId } from 'preact/hooks';
 
@@ -8,13 +8,13 @@ interface FieldProps {
   readonly fault?: string | undefined;
   readonly hint?: string;
   readonly placeholder?: string;
-  /** Offered, and anything else may be typed. */
+  /** Suggested values. The user can also enter any other value. */
   readonly choices?: readonly string[];
-  /** Several lines. */
+  /** If set, the field is a text area with this many rows. */
   readonly rows?: number;
   readonly isCode?: boolean;
   readonly isPassword?: boolean;
-  /** For whoever looks where something was pasted. */
+  /** Identifies the field to the form's paste handler. */
   readonly name?: string;
 }
 

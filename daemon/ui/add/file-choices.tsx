@@ -1,4 +1,4 @@
-/** Fields for things that a file does not say of itself. */
+/** Form fields for options that the uploaded file does not specify. */
 import { useEffect, useRef } from 'preact/hooks';
 import { rolesNow, store } from '../data/store.ts';
 import { Field } from './field.tsx';
@@ -8,7 +8,7 @@ import { fieldAsked } from './page-words.ts';
 
 interface FileChoicesProps {
   readonly isCompose: boolean;
-  /** The daemon's refusal of the file, which may ask for one of these choices. */
+  /** The daemon's validation error for the file, which may require one of these options to be set. */
   readonly refusal: Refusal | null;
 }
 
@@ -19,7 +19,7 @@ export function FileChoices({ isCompose, refusal }: FileChoicesProps) {
 function ComposePart({ refusal }: Pick<FileChoicesProps, 'refusal'>) {
   const element = useRef<HTMLDetailsElement>(null);
   const asked = refusal === null ? null : fieldAsked(refusal.text);
-  // This part must not fold while somebody answers in it.
+  // Once the section is open, keep it open, so that it does not collapse while the user fills it in.
   const isNeeded = useRef(false);
   isNeeded.current ||= asked !== null || refusal?.errors.length === 0;
   useEffect(() => {
@@ -73,7 +73,10 @@ function ComposeChoices() {
   );
 }
 
-/** The same file may have been applied from a command line, under its path. */
+/**
+ * Lets the user choose which previously applied file this one replaces. The CLI identifies a file by its full path,
+ * which the browser does not know.
+ */
 function SourceChoice() {
   const { fileName, source } = fields();
   const known = sourcesOf(fileName.value).filter((one) => one !== fileName.value);

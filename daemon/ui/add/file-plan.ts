@@ -1,4 +1,7 @@
-/** A file on its way into the cluster: what it would do is looked at first, and applied only as it was shown. */
+/**
+ * Previews and applies a file. A dry run produces the plan first, and the file is applied only if that plan is still
+ * current.
+ */
 import { signal } from '@preact/signals';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
@@ -6,45 +9,48 @@ import { ApiError, call } from '../data/api.ts';
 import { doAsSeen, isStale } from '../deeds/carry-out.ts';
 
 export interface Brought {
-  /** Of `desired/apply`. */
+  /** The parameters for `desired/apply`. */
   readonly params: Readonly<Record<string, unknown>>;
-  /** Sentences about the file itself. */
+  /** Warnings about the file itself. */
   readonly notes: readonly string[];
-  /** Brings what the file needs beside it into the cluster. Absent: nothing. */
+  /** Uploads the additional files to the cluster. Omitted if there are none. */
   readonly send?: (onProgress: (text: string) => void) => Promise<void>;
-  /** An error about the text that was made from the file, said of the file. */
+  /** Translates an error in the generated configuration into an error that refers to the user's original file. */
   readonly inFile?: (error: unknown) => unknown;
 }
 
-/** Only done when somebody asks for it, after he was told. */
+/** Apply options that the user must explicitly confirm after seeing a warning. */
 export interface More {
-  /** Also writes what others have changed meanwhile. */
+  /** Overwrite fields that other operators have changed since the file was last applied. */
   readonly overwrite?: true;
-  /** Also removes what the file made before and has no longer. */
+  /** Remove objects that the file created earlier but no longer defines. */
   readonly prune?: true;
 }
 
 export interface Looked {
   readonly brought: Brought;
   readonly answer: ApplyAnswer;
-  /** Everything that was typed, as it was then. */
+  /** A snapshot of the form input that this plan was computed for. */
   readonly of: string;
-  /** Somebody has applied the plan before, which would have done something else than it showed. */
+  /** Whether this plan replaces an earlier one that was out of date when the user tried to apply it. */
   readonly isOther: boolean;
 }
 
 export interface Refusal {
   readonly text: string;
-  /** By line; empty: it is about something else. */
+  /** The errors with their line numbers. Empty if the problem is not in the file's text. */
   readonly errors: readonly FileError[];
-  /** Fields that somebody changed since the file was applied last: it may write them all the same. */
+  /**
+   * Whether the apply was rejected because another operator changed the same fields. The user can choose to overwrite
+   * them.
+   */
   readonly isStale: boolean;
 }
 
 export class FilePlan {
   readonly looked = signal<Looked | null>(null);
   readonly refusal = signal<Refusal | null>(null);
-  /** The work that is under way, in words; null: there is none. */
+  /** The progress message for the current request, or null when idle. */
   readonly progress = signal<string | null>(null);
 
   async look(of: string, bring: () => Promise<Brought>, more: More = {}): Promise<void> {
@@ -57,7 +63,10 @@ export class FilePlan {
     });
   }
 
-  /** Null: it was refused, or the cluster has changed and the new plan is to be looked at. */
+  /**
+   * Applies the file. Returns null if the request failed, or if the cluster has changed and the user must review a new
+   * plan.
+   */
   async apply(): Promise<ApplyAnswer | null> {
     const shown = this.looked.peek();
     if (shown === null) return null;
@@ -71,7 +80,7 @@ export class FilePlan {
         return await inFile(brought, doAsSeen(shown.answer.plan, act));
       } catch (error) {
         if (!isStale(error)) throw error;
-        // Refused as well where somebody has changed the very fields that the file writes.
+        // This dry run also fails if another operator has changed the same fields as the file.
         const answer = await dryRun(brought);
         this.looked.value = { ...shown, answer, isOther: true };
         return null;
@@ -79,7 +88,7 @@ export class FilePlan {
     });
   }
 
-  /** Null: it failed, and `refusal` says why. */
+  /** Runs a request and shows its progress. On failure, stores the error in `refusal` and returns null. */
   async #attempt<T>(words: string, work: () => Promise<T>): Promise<T | null> {
     if (this.progress.peek() !== null) return null;
     this.refusal.value = null;
@@ -108,7 +117,7 @@ async function inFile<T>(brought: Brought, answer: Promise<T>): Promise<T> {
   }
 }
 
-/** Throws what is nobody's refusal but a fault of this page. */
+/** Converts an API or validation error for display. Any other error is a bug in the web UI and is rethrown. */
 function refusalOf(error: unknown): Refusal {
   const { code, message, details } = error as Partial<ApiError>;
   if (!(error instanceof Error) || typeof code !== 'string') throw error;

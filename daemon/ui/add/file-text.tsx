@@ -1,4 +1,4 @@
-/** The text of a file, with its errors beside the lines that they are about. */
+/** A text editor for a file, with line numbers and a list of errors. */
 import type { Signal } from '@preact/signals';
 import type { TargetedClipboardEvent } from 'preact';
 import { useRef } from 'preact/hooks';
@@ -7,17 +7,17 @@ import { Words } from '../parts/words.tsx';
 import { inPageWords } from './page-words.ts';
 
 const rowsMin = 14;
-/** Numbers of more lines would cost more than they help. */
+/** Line numbers are hidden for files with more lines than this, because rendering them would be too slow. */
 const numberedMax = 5_000;
 
 interface FileTextProps {
   readonly label: string;
   readonly text: Signal<string>;
   readonly errors: readonly FileError[];
-  /** As errors call this file; those of others are about files beside it. */
+  /** The name that errors use for this file. Errors with another name refer to additional files. */
   readonly fileName: string;
   readonly placeholder?: string;
-  /** The text that takes the place of something that was pasted; null: just that. `before`: the text up to there. */
+  /** Converts pasted text, or returns null to paste it unchanged. `before` is the editor's text up to the cursor. */
   readonly onPasted?: (pasted: string, before: string) => string | null;
 }
 
@@ -86,7 +86,7 @@ export function FileText({
   );
 }
 
-/** As it is meant, where that is not how it stands. */
+/** Handles a paste event by inserting the converted text, if `onPasted` converts it. */
 function paste(
   event: TargetedClipboardEvent<HTMLTextAreaElement>,
   text: Signal<string>,

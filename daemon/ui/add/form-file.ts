@@ -1,4 +1,4 @@
-/** The form of a new service as a desired-state file, and which field of the form an error of that file is about. */
+/** Converts the new-service form into a desired-state file, and maps errors in that file back to form fields. */
 import { parseSize } from '../../../crdt/durations.ts';
 import { splitWords } from '../../../crdt/compose/words.ts';
 import { yamlText } from './yaml-text.ts';
@@ -20,11 +20,11 @@ export const formFields = [
 export type FormField = (typeof formFields)[number];
 export type Form = Readonly<Record<FormField, string>>;
 
-/** By field; things that only the cluster can know are not looked at. */
+/** Validation errors by form field. Checks that need cluster state are not included. */
 export type Faults = Partial<Record<FormField, string>>;
 
 export interface FormOptions {
-  /** False: no host of the role can hold leases, and data stays where it is. */
+  /** Whether the data can move between hosts. False if no host with the role can hold leases. */
   readonly mayMove: boolean;
 }
 
@@ -64,7 +64,7 @@ export function fileOfForm(form: Form, { mayMove }: FormOptions): string {
         role,
         image: form.image.trim(),
         ...(command.length === 0 ? {} : { command }),
-        // A service with data of its own is there once.
+        // A service with persistent data runs as a single instance on the host that has the data.
         ...(data.length === 0 ? { count: { perRole: count } } : { follows: name, ...mounts(data) }),
         ...(ports.length === 0 ? {} : { ports }),
         ...(lines(form.env).length === 0 ? {} : { env: variables(form.env) }),
@@ -101,7 +101,7 @@ const fieldPaths: readonly (readonly [RegExp, FormField])[] = [
   [/^services\.[^.]+$/, 'name'],
 ];
 
-/** Null: about none of them. */
+/** Returns the form field for an error path, or null if no field matches. */
 export function fieldAt(path: string): FormField | null {
   return fieldPaths.find(([pattern]) => pattern.test(path))?.[1] ?? null;
 }
@@ -111,7 +111,7 @@ interface FormPort {
   readonly name: string;
 }
 
-/** `80` is found by other services; `8080:80` is answered by every host, for everybody. */
+/** Parses a port. `80` is reachable only by other services, and `8080:80` is published publicly on every host. */
 function portOf(word: string): FormPort | null {
   const [, outside, inside = ''] = /^(?:(\d{1,5}):)?(\d{1,5})$/.exec(word) ?? [];
   const container = Number(inside);
@@ -122,12 +122,12 @@ function portOf(word: string): FormPort | null {
 }
 
 function mounts(data: readonly string[]): Record<string, Plain> {
-  // A volume begins with what the image has there.
+  // A new volume is initialized with the image's files at that path.
   const parts = data.map((path) => [path, `volumes/${partOf(path)}:image`]);
   return { imageVolumes: true, mounts: Object.fromEntries(parts) as Record<string, Plain> };
 }
 
-/** 'var-lib-db' */
+/** Derives a volume name from a path, such as 'var-lib-db' for '/var/lib/db'. */
 function partOf(path: string): string {
   return path.replaceAll(/[^A-Za-z0-9._@+-]+/g, '-').replaceAll(/^[-.]+|-+$/g, '') || 'data';
 }

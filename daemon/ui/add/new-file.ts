@@ -1,4 +1,4 @@
-/** The file that somebody is bringing: its text, what lies beside it, and what he has said of it. */
+/** The state of the form that adds a file: the file's text, the additional files and the user's options. */
 import { signal } from '@preact/signals';
 import { decodeFile } from '../../../crdt/file/file-text.ts';
 import { reasonOf } from '../../errors.ts';
@@ -14,20 +14,20 @@ import { missingIn, withoutSecrets } from './secrets.ts';
 
 const begin = 'new file.';
 
-/** Files beside the new one. They may be large, and hold anything: nothing of them outlives the page. */
+/** The additional files. They are never saved in drafts, because they can be large and may contain secrets. */
 export const beside = signal<readonly BesideFile[]>([]);
-/** How often they have changed: a file may be replaced by another one of the same name and size. */
+/** Counts changes to the additional files. Comparing names and sizes would miss a replaced file. */
 let besideChanges = 0;
 beside.subscribe(() => void besideChanges++);
-/** Sentences about parts of a `docker run` line that its file has not. */
+/** Warnings about parts of a `docker run` command that could not be converted. */
 export const notes = signal<readonly string[]>([]);
-/** Why something was not taken. */
+/** The error to show when a file or command could not be read. */
 export const problem = signal<string | null>(null);
 
 export function fields() {
   return {
     text: draft(`${begin}text`, '', withoutSecrets),
-    /** '' of a text that was pasted. */
+    /** The file name, or '' for pasted text. */
     fileName: draft(`${begin}name`),
     source: draft(`${begin}source`),
     project: draft(`${begin}project`),
@@ -43,14 +43,17 @@ export function forget(): void {
   notes.value = [];
 }
 
-/** Files that were applied under that name before, by their paths. */
+/** Returns the paths of previously applied files that have this file name. */
 export function sourcesOf(fileName: string): readonly string[] {
   if (fileName === '') return [];
   const sources = store.services.all().map(({ source }) => source);
   return [...new Set(sources)].filter((source) => source.split('/').at(-1) === fileName);
 }
 
-/** The only one is taken for the same, unless somebody says that it is not. */
+/**
+ * Returns the source to apply the file as. If exactly one applied file has the same name, it is assumed to be the same
+ * file unless the user chooses otherwise.
+ */
 function sourceNow(): string {
   const { source, fileName } = fields();
   const known = sourcesOf(fileName.value);
@@ -83,7 +86,7 @@ export function fileNow(): BroughtFile {
   };
 }
 
-/** Of the file as it is now: the same for as long as nobody changes anything. */
+/** Returns a fingerprint of the form's input, which changes whenever the user edits anything. */
 export function markOf(file: BroughtFile): string {
   return JSON.stringify({ ...file, beside: besideChanges });
 }
@@ -95,7 +98,7 @@ export function whyNotYet(text: string): string | undefined {
   return `fill in ${missing.join(', ')} again: secrets are not kept`;
 }
 
-/** A `docker run` line becomes a file first, that people can see before anything is done with it. */
+/** Computes the plan. A `docker run` command is first converted to a Compose file, so that the user can review it. */
 export async function look(plan: FilePlan, more?: More): Promise<void> {
   const { text } = fields();
   problem.value = null;
@@ -116,7 +119,7 @@ export async function look(plan: FilePlan, more?: More): Promise<void> {
   await plan.look(markOf(file), bring, more);
 }
 
-/** Chosen or dropped. */
+/** Adds files that the user selected or dropped. */
 export async function add(
   files: Promise<readonly (readonly [path: string, file: File])[]>,
 ): Promise<void> {
@@ -136,7 +139,7 @@ export async function add(
     fileName.value = main.path;
     notes.value = [];
   } catch (error) {
-    // A file that the browser may not read, or too much of them.
+    // The browser could not read a file, or the files exceed the upload limits.
     problem.value = reasonOf(error);
   }
 }

@@ -1,4 +1,4 @@
-/** The form of a new service, as somebody has filled it in so far. */
+/** The state of the form that adds a service from an image. */
 import { signal } from '@preact/signals';
 import type { Signal } from '@preact/signals';
 import type { ProjectGround } from '../../operations/projects/project-answers.ts';
@@ -29,16 +29,19 @@ export function forget(): void {
   notes.value = [];
 }
 
-/** Sentences about parts of what was pasted that the form has no field for. */
+/** Warnings about pasted settings that the form has no field for. */
 export const notes = signal<readonly string[]>([]);
 
-/** Whether it was understood, and is in its fields. `at`: the field that it was pasted into. */
+/**
+ * Fills in the form from pasted text, and returns whether the text was recognized. `at` is the field that received the
+ * paste.
+ */
 export function paste(text: string, at: string | undefined): boolean {
   const drafts = fields();
   const add = (env: string): void => {
     drafts.env.value = [drafts.env.peek().trimEnd(), env].filter(Boolean).join('\n');
   };
-  // A program has flags of its own.
+  // Flags pasted into the Command field belong to the container's command, not to `docker run`.
   const found = at === 'command' && !isDockerRun(text) ? null : pastedForm(text);
   if (found !== null) {
     const { env, ...others } = found.fields;
@@ -61,7 +64,7 @@ export function formNow(): Form {
   return { ...form, role: form.role.trim() || (rolesNow()[0] ?? firstRole) };
 }
 
-/** Found by the page, or said by the cluster of the file that the form became. */
+/** Returns the errors by field, from both local validation and the daemon's validation of the generated file. */
 export function faultsNow(form: Form, plan: FilePlan): Faults {
   const said = (plan.refusal.value?.errors ?? []).flatMap(({ path, message }) => {
     const field = fieldAt(path);
@@ -70,7 +73,7 @@ export function faultsNow(form: Form, plan: FilePlan): Faults {
   return { ...(Object.fromEntries(said) as Faults), ...ownFaults(form) };
 }
 
-/** Said by the cluster, where no field is to blame. */
+/** Returns the daemon's validation errors that do not belong to any form field. */
 export function otherFaults(plan: FilePlan): string | null {
   const errors = (plan.refusal.value?.errors ?? []).filter(({ path }) => fieldAt(path) === null);
   return errors.length === 0 ? null : errors.map(({ message }) => message).join('; ');
@@ -97,7 +100,7 @@ export async function bring(form: Form): Promise<Brought> {
     params: {
       text: fileOfForm(form, { mayMove }),
       fileName: 'the form',
-      // As if a command had made it: the first file that names it takes it over.
+      // Treat the service as if a CLI command had created it, so that the first file that defines it becomes its owner.
       source: 'command',
       ...(rolesNow().length === 0 ? { firstRole: form.role } : {}),
     },
@@ -108,7 +111,7 @@ export async function bring(form: Form): Promise<Brought> {
   };
 }
 
-/** Data moves where a host of the role can hold the lease for it. */
+/** Whether the data can move between hosts, which requires a host with the role that can hold leases. */
 async function canMove({ name, role }: Form): Promise<boolean> {
   const { hosts, roles } = await call<ProjectGround>('project/ground', { project: name.trim() });
   const able = roles.length === 0 ? hosts : hosts.filter((host) => host.roles.includes(role));

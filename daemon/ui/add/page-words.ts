@@ -1,4 +1,7 @@
-/** Readers of files speak to people at a terminal: on the page their flags are fields. */
+/**
+ * Error messages from the file parsers mention CLI flags. This table maps those flags to the matching controls in the
+ * web UI.
+ */
 const fields: readonly (readonly [RegExp, string])[] = [
   [/`?--project(?: [A-Za-z0-9-]+)?`?/g, '“Project”'],
   [/`?--role(?: ROLE)?`?/g, '“Role”'],
@@ -14,7 +17,7 @@ export function inPageWords(text: string): string {
     .replace(/, correct the file$/, '');
 }
 
-/** Label of the field that a refusal asks for; null: it asks for none. */
+/** Returns the label of the form field that an error message asks the user to set, or null if there is none. */
 export function fieldAsked(text: string): string | null {
   return /“(Project|Role|Begin on)”/.exec(inPageWords(text))?.[1] ?? null;
 }

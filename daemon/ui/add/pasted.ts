@@ -1,6 +1,6 @@
 /**
- * Texts from elsewhere that somebody pastes where a few fields are asked for: a `docker run` line or some of its flags, and the
- * environment of a Compose file.
+ * Parses text that the user pastes into the new-service form: a `docker run` command, some of its flags, or the
+ * `environment` section of a Compose file.
  */
 import { shellWord } from '../../../crdt/compose/words.ts';
 import { isDockerRun, plainName, programOf, readRuns } from './docker-run.ts';
@@ -10,18 +10,21 @@ import type { Plain } from './yaml-text.ts';
 
 export interface PastedForm {
   readonly fields: Partial<Record<FormField, string>>;
-  /** One sentence each, without its end. */
+  /** Warnings for the user. Each is one sentence without a final period. */
   readonly notes: readonly string[];
 }
 
-/** Mean nothing to a service, which is started again anyway. */
+/**
+ * Compose fields that are dropped without a warning, because they make no difference to a service that restarts
+ * automatically.
+ */
 const needless = new Set(['restart', 'stdin_open', 'tty', 'init']);
 const elsewhere = 'has no field here; “From a file” takes it over';
 
-/** Null: it is neither a command nor flags of one. */
+/** Parses a `docker run` command or its flags into form fields. Returns null for any other text. */
 export function pastedForm(text: string): PastedForm | null {
   const isWhole = isDockerRun(text);
-  // `- NAME=value` is an item of a list.
+  // A dash followed by a space, as in `- NAME=value`, starts a YAML list item rather than a flag.
   if (!isWhole && !/^\s*-{1,2}[A-Za-z]/.test(text)) return null;
   const read = readRuns(isWhole ? text : `docker run ${text.trim()}`);
   if ('fault' in read) return null;
@@ -65,27 +68,30 @@ function textOf(item: Plain): string {
   return typeof item === 'object' ? JSON.stringify(item) : String(item);
 }
 
-/** '8080:80' of '127.0.0.1:8080:80/tcp' would open it to everybody: null. */
+/**
+ * Converts a port mapping for the form. Returns null for a mapping like '127.0.0.1:8080:80', because dropping the
+ * address would make the port public.
+ */
 function portOf(item: Plain): string | null {
   return /^(?:\d+:)?\d+(?=(?:\/tcp)?$)/.exec(textOf(item))?.[0] ?? null;
 }
 
-/** Path inside of a volume; files of a host are another thing. */
+/** Returns the container path of a volume, or null for a bind mount. */
 function dataOf(item: Plain): string | null {
   if (typeof item !== 'string') return null;
   return /^(?:[A-Za-z0-9][\w.-]*:)?(\/[^:]+)$/.exec(item)?.[1] ?? null;
 }
 
-// ---- The environment of a Compose file -------------------------------------------------------------------------------
+// ---- Compose environment variables ----
 
 export interface PastedVariables {
-  /** 'NAME=value'. */
+  /** The variables in the form 'NAME=value'. */
   readonly lines: readonly string[];
-  /** With the word that stands above them. */
+  /** Whether the pasted text included the `environment:` line. */
   readonly isHeaded: boolean;
 }
 
-/** Null: it is something else, or says already what it means. */
+/** Parses pasted Compose environment variables. Returns null if the text is something else or needs no conversion. */
 export function pastedVariables(text: string): PastedVariables | null {
   const given = text
     .split('\n')
@@ -97,7 +103,7 @@ export function pastedVariables(text: string): PastedVariables | null {
   return { lines: lines as string[], isHeaded };
 }
 
-/** `- NAME=value` or `NAME: value`. */
+/** Parses a line of the form `- NAME=value` or `NAME: value`. */
 function variableOf(line: string): string | null {
   const item = /^-\s+(.*)$/.exec(line)?.[1];
   if (item !== undefined)
@@ -111,7 +117,7 @@ function inFull(item: string): string {
   return text.includes('=') ? text : `${text}=`;
 }
 
-/** Of YAML. Compose writes a dollar twice. */
+/** Removes YAML quoting, and converts Compose's escaped `$$` to `$`. */
 function unquoted(text: string): string {
   const [, double] = /^"((?:[^"\\]|\\.)*)"/.exec(text) ?? [];
   const [, single] = /^'((?:[^']|'')*)'/.exec(text) ?? [];
@@ -122,7 +128,10 @@ function unquoted(text: string): string {
   return plain.replaceAll('$$', '$');
 }
 
-/** Into a desired-state file, which has variables below `env`. `before`: the text up to where it is pasted. Null: as it stands. */
+/**
+ * Converts pasted environment variables to the `env` syntax of a desired-state file. `before` is the text up to the
+ * cursor. Returns null if no conversion is needed.
+ */
 export function pastedIntoFile(pasted: string, before: string): string | null {
   const flags = pastedForm(pasted)?.fields.env;
   const found =
