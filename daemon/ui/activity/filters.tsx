@@ -20,7 +20,7 @@ export function ActivityFilters({ filter }: { readonly filter: ActivityFilter })
     choicesOf(rows.map(({ name }) => name));
   return (
     <search class="filters">
-      <Filter label="Find in what happened" hint="words, people, values" />
+      <Filter label="Search activity" hint="text, operator, value" />
       <Choice name="host" all="All hosts" choices={names(store.hosts.all())} />
       <Choice name="service" all="All services" choices={names(store.services.all())} />
       <label class="check">
@@ -29,7 +29,7 @@ export function ActivityFilters({ filter }: { readonly filter: ActivityFilter })
           checked={isPeople}
           onChange={(event) => setQuery({ people: event.currentTarget.checked ? '1' : null })}
         />
-        Only what people changed
+        Operator changes only
       </label>
     </search>
   );

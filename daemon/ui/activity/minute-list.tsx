@@ -34,7 +34,8 @@ function MinuteRows({ minute: { told, routine } }: { readonly minute: Minute }) 
       {routine.length > 0 && (
         <details class="routine">
           <summary>
-            {routine.length === 1 ? '1 routine step' : `${routine.length} routine steps`} of Trellis
+            {routine.length === 1 ? '1 routine event' : `${routine.length} routine events`} from
+            Trellis
           </summary>
           <ul>
             {routine.map((one) => (

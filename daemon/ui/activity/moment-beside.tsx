@@ -25,17 +25,17 @@ export function MomentBeside({ at, onClose }: MomentBesideProps) {
   // Scroll the panel into view. On small screens it appears below the log, and it grows when its content loads.
   useEffect(() => place.current?.scrollIntoView({ block: 'nearest' }), [at, found]);
   return (
-    <aside ref={place} class="moment" aria-label={`What else happened at ${secondOf(at)}`}>
+    <aside ref={place} class="moment" aria-label={`Activity around ${secondOf(at)}`}>
       <div class="title">
         <h3 ref={heading} tabIndex={-1}>
-          Around {secondOf(at)}, on all hosts
+          Activity around {secondOf(at)}, on all hosts
         </h3>
         <button type="button" class="plain" aria-label="Close" onClick={onClose}>
           <Icon shapes={x} />
         </button>
       </div>
       <MomentRows found={found} problem={problem} />
-      <a href={addressOf(['activity'], { at })}>All of it in Activity</a>
+      <a href={addressOf(['activity'], { at })}>View in Activity</a>
     </aside>
   );
 }
@@ -71,15 +71,15 @@ interface MomentRowsProps extends ReturnType<typeof useMoment> {
 export function MomentRows({
   found,
   problem,
-  none = 'Nothing else is known of that minute.',
+  none = 'No activity was recorded in this minute.',
 }: MomentRowsProps) {
   if (problem !== null) return <Problem text={problem} />;
-  if (found === null) return <p class="muted">Asking all hosts…</p>;
+  if (found === null) return <p class="muted">Loading activity…</p>;
   return (
     <>
       {found.rows.length === 0 && <p class="muted">{none}</p>}
       <MinuteList rows={found.rows} />
-      {found.leftOut > 0 && <p class="muted">{found.leftOut} more, farther from that moment</p>}
+      {found.leftOut > 0 && <p class="muted">{found.leftOut} more entries are not shown</p>}
       <Unheard hosts={found.unheard} />
     </>
   );

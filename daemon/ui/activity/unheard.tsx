@@ -8,8 +8,8 @@ export function Unheard({ hosts }: { readonly hosts: readonly UnheardHost[] }) {
     <p class="warning">
       <Sign tone="unknown" word="Missing" />
       <span>
-        {hosts.map(({ host, reason }) => `${host} ${reason}`).join('; ')}: of programs there only
-        the last end of each is known.
+        {hosts.map(({ host, reason }) => `${host} ${reason}`).join('; ')}. Only the most recent exit
+        of each container on these hosts is shown.
       </span>
     </p>
   );

@@ -65,8 +65,8 @@ export function AddByFile() {
         of={markOf(fileNow())}
         not={whyNotYet(text.value)}
         look={(more) => void look(plan, more)}
-        title={`apply ${nameOf(fileName.value)}`}
-        done={`${fileName.value || 'The file'} is applied`}
+        title={`Apply ${nameOf(fileName.value)}`}
+        done={`Applied ${fileName.value || 'the file'}`}
         forget={forget}
         leave={(answer) => {
           const source = plan.looked.peek()?.brought.params['source'];
@@ -95,8 +95,8 @@ function Choose() {
         />
       </label>
       <span class="muted">
-        or drop them here, with all that lies beside a Compose file. Or paste one below, or a{' '}
-        <code>docker run</code> line.
+        or drop them here, including any files that the Compose file refers to. You can also paste a
+        file or a <code>docker run</code> command below.
       </span>
     </div>
   );

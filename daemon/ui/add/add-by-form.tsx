@@ -60,8 +60,8 @@ export function AddByForm() {
         of={JSON.stringify(form)}
         not={whyNotYet(form)}
         look={look}
-        title={`add ${form.name}`}
-        done={`${form.name} is being started`}
+        title={`Add ${form.name}`}
+        done={`Starting ${form.name}`}
         forget={forget}
         leave={(answer) => openWhatRuns(answer, '')}
       />
@@ -81,13 +81,13 @@ function MainFields({ faults }: FieldsProps) {
     <>
       <Field
         label="Name"
-        hint="other services find it by this name"
+        hint="Other services use this name to reach the service"
         text={name}
         fault={faults.name}
       />
       <Field
         label="Image"
-        hint="or paste a whole docker run line"
+        hint="You can also paste a complete docker run command"
         placeholder="nginx:1.29"
         isCode
         text={image}
@@ -97,8 +97,8 @@ function MainFields({ faults }: FieldsProps) {
         label="Role"
         hint={
           roles.length === 0
-            ? `no host has a role yet: ${firstRole} is made, and all get it`
-            : 'hosts with it run the service'
+            ? `No host has a role yet, so the role ${firstRole} will be created and assigned to all hosts`
+            : 'The service runs on hosts that have this role'
         }
         placeholder={roles[0] ?? firstRole}
         choices={roles}
@@ -107,7 +107,7 @@ function MainFields({ faults }: FieldsProps) {
       />
       <Field
         label="Port"
-        hint="80 for other services; 8080:80 also opens 8080 to everybody, on every host"
+        hint="Use 80 for access from other services, or 8080:80 to also publish port 8080 on every host"
         placeholder="8080:80"
         text={port}
         fault={faults.port}
@@ -123,21 +123,27 @@ function MoreFields({ faults }: FieldsProps) {
   isUsed.current ||= [command, count, env, data, health, memory].some(({ value }) => value !== '');
   return (
     <details class="wide" open={isUsed.current}>
-      <summary>Command, environment, instances, data, health</summary>
+      <summary>Advanced: command, environment, instances, volumes, health check</summary>
       <div class="fields">
         <Field
           label="Command"
           name="command"
-          hint="instead of the image's own"
+          hint="Overrides the default command of the image"
           isCode
           text={command}
           fault={faults.command}
         />
-        <Field label="Instances" hint="in all" placeholder="1" text={count} fault={faults.count} />
+        <Field
+          label="Instances"
+          hint="Total number of instances"
+          placeholder="1"
+          text={count}
+          fault={faults.count}
+        />
         <Field
           label="Environment"
           name="env"
-          hint="NAME=value, one a line, or pasted from a Compose file; what looks secret is not kept over a reload"
+          hint="One NAME=value per line, or paste from a Compose file. Secrets are not kept if you reload the page."
           isCode
           rows={4}
           text={env}
@@ -145,7 +151,7 @@ function MoreFields({ faults }: FieldsProps) {
         />
         <Field
           label="Data"
-          hint="paths inside that are kept, one a line; the service then runs once, and moves with them"
+          hint="Container paths to persist, one per line. The service then runs as a single instance and moves with its data."
           placeholder="/var/lib/db"
           isCode
           rows={4}
@@ -154,7 +160,7 @@ function MoreFields({ faults }: FieldsProps) {
         />
         <Field
           label="Health"
-          hint="a path that answers when it is well"
+          hint="HTTP path that responds when the service is healthy"
           placeholder="/healthz"
           isCode
           text={health}
@@ -162,7 +168,7 @@ function MoreFields({ faults }: FieldsProps) {
         />
         <Field
           label="Memory"
-          hint="at most"
+          hint="Maximum memory per instance"
           placeholder="512m"
           text={memory}
           fault={faults.memory}
@@ -176,11 +182,11 @@ function SameAsFile({ form }: { readonly form: Form }) {
   if (Object.keys(faultsOf(form)).length > 0) return null;
   return (
     <details class="muted">
-      <summary>The same as a file</summary>
+      <summary>Show as YAML</summary>
       <pre class="log-text">{fileOfForm(form, { mayMove: true })}</pre>
       <p>
-        Kept as <code>{form.name}.yaml</code>, <code>trellis apply -f {form.name}.yaml</code> does
-        the same.
+        Save this as <code>{form.name}.yaml</code>, <code>trellis apply -f {form.name}.yaml</code>{' '}
+        to create the same service.
       </p>
     </details>
   );

@@ -30,22 +30,23 @@ export function notesOf({
   return [
     ...(madeRole === undefined
       ? []
-      : [`role ${madeRole.name} is made, and given to ${madeRole.hosts.join(', ')}`]),
+      : [`Role ${madeRole.name} will be created and assigned to ${madeRole.hosts.join(', ')}`]),
     ...unused.map(({ path, service, instead }) =>
       service === undefined
-        ? `nobody uses ${path} any more; its files stay there`
-        : `${service} uses ${instead} now, without the files of ${path}, which stay there`,
+        ? `${path} will no longer be used; its files are not deleted`
+        : `${service} will use ${instead} instead; the files in ${path} are neither copied nor deleted`,
     ),
     ...apartGroups(apart).map(
-      ({ services, networks }) => `${services} share ${networks} only while they run on one host`,
+      ({ services, networks }) =>
+        `${services} share ${networks} only while they run on the same host`,
     ),
     ...settled.map(settledWords),
     ...replicationLines(replication),
     ...unseenImages.map(unseenImageWords),
-    ...stopped.map((name) => `${name} is stopped, and stays so until somebody starts it`),
+    ...stopped.map((name) => `${name} is stopped and will remain stopped until you start it`),
     ...foreign.map(
       ({ object, source, fields }) =>
-        `${object} belongs to ${source}, and keeps what this file leaves out: ${fields.join(', ')}`,
+        `${object} belongs to ${source} and keeps the fields that this file omits: ${fields.join(', ')}`,
     ),
   ];
 }

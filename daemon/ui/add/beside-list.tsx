@@ -11,7 +11,7 @@ export function BesideList() {
   if (files.length === 0) return null;
   return (
     <div>
-      <h2>Beside it</h2>
+      <h2>Additional files</h2>
       <ul class="beside">
         {files.slice(0, filesShown).map(({ path, bytes }) => (
           <li key={path}>
@@ -19,7 +19,7 @@ export function BesideList() {
             <button
               type="button"
               class="plain"
-              aria-label={`Take ${path} away`}
+              aria-label={`Remove ${path}`}
               onClick={() => (beside.value = files.filter((file) => file.path !== path))}
             >
               <Icon shapes={x} />

@@ -87,7 +87,7 @@ export class BesideFiles implements ProjectFiles {
     const sum = others.reduce((bytes, [, one]) => bytes + one.length, 0);
     if (sum + archive.length > packedBytesMax)
       return {
-        refusal: `is too large to travel: all such files together may have ${packedBytesMax >> 20} MiB`,
+        refusal: `is too large to upload: the limit for all files together is ${packedBytesMax >> 20} MiB`,
         isTooLarge: true,
       };
     this.packed.set(hash, archive);

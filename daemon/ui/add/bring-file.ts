@@ -86,13 +86,13 @@ export async function bringFile(given: BroughtFile): Promise<Brought> {
     const text = String(read['text']);
     const named = [...files.packed].filter(([hash]) => text.includes(hash));
     for (const [hash, archive] of named) {
-      onProgress(`Bringing files into the cluster, ${named.length} in all…`);
+      onProgress(`Uploading files to the cluster (${named.length} total)…`);
       await upload(hash, archive);
     }
   };
   // An empty directory is fine if the service only writes to it, but a mistake if the service expects files there.
   const empty = [...files.missing].map(
-    (path) => `${path} begins empty: add it with what is in it, if there is anything`,
+    (path) => `${path} will start empty; upload the directory if the service needs its contents`,
   );
   return { params, notes: [...notes, ...empty], send, ...(inFile === undefined ? {} : { inFile }) };
 }

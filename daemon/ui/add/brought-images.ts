@@ -20,8 +20,8 @@ export async function broughtImages({
     const missing = left.filter(({ image }) => !known.has(image));
     if (missing.length > 0)
       throw new ClusterError('CONFLICT', {
-        reason: `${missing.map(({ service }) => service).join(', ')} ${missing.length === 1 ? 'has' : 'have'} to be built, which a page cannot do`,
-        todo: 'run `trellis apply` in the directory of this file, on a host',
+        reason: `${missing.map(({ service }) => service).join(', ')} must be built, but the web UI cannot build images`,
+        todo: 'run `trellis apply` in the project directory on one of the hosts',
       });
   }
   return looks.size === 0 ? {} : { looks: Object.fromEntries(looks) };

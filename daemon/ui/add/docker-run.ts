@@ -33,7 +33,7 @@ export function composeOfRun(text: string): Converted | { readonly fault: string
   if ('fault' in read) return read;
   const { runs, notes } = read;
   if (runs.some(({ image }) => image === ''))
-    return { fault: 'The command names no image; it comes after the flags.' };
+    return { fault: 'The command has no image. Add the image name after the flags.' };
   return { text: yamlText(fileOf(runs)), notes };
 }
 
@@ -44,17 +44,17 @@ interface Runs {
 
 export function readRuns(text: string): Runs | { readonly fault: string } {
   if (text.length > charsMax)
-    return { fault: `This is longer than commands are: at most ${charsMax >> 10} KB are read.` };
+    return { fault: `The text is longer than the ${charsMax >> 10} KB limit for commands.` };
   const commands = commandsIn(text);
-  if (commands === null) return { fault: 'A quote is not closed.' };
+  if (commands === null) return { fault: 'The command has an unclosed quote.' };
   const notes: string[] = [];
   const runs: Run[] = [];
   for (const command of commands) {
     const words = runWords(command);
     if (words !== null) runs.push(readRun(words, notes));
-    else if (!isPreparation(command)) notes.push(`\`${shown(command)}\` is not taken over`);
+    else if (!isPreparation(command)) notes.push(`\`${shown(command)}\` was ignored`);
   }
-  if (runs.length === 0) return { fault: 'There is no `docker run` in it.' };
+  if (runs.length === 0) return { fault: 'No `docker run` command was found.' };
   return { runs, notes };
 }
 
@@ -113,7 +113,7 @@ function readRun(words: Command, notes: string[]): Run {
         known === undefined ? next !== undefined && !next.startsWith('-') : hasValue(known);
       const given = value ?? (takes ? words[++at] : undefined) ?? '';
       if (known === undefined || known.as === 'lost')
-        notes.push(`\`--${name}${given === '' ? '' : ` ${given}`}\` is not taken over`);
+        notes.push(`\`--${name}${given === '' ? '' : ` ${given}`}\` was ignored`);
       else if (known.as === 'special') readSpecial(run, name, given, notes);
       else if (known.as !== 'nothing') put(run.fields, known, given);
       noteEmptyVariable(name, given, notes);
@@ -161,7 +161,9 @@ function put(
 
 function noteEmptyVariable(flag: string, value: string, notes: string[]): void {
   if (flag === 'env' && !value.includes('='))
-    notes.push(`\`-e ${value}\` takes its value from a shell: write it into the file`);
+    notes.push(
+      `\`-e ${value}\` takes its value from the shell environment; add the value to the file`,
+    );
 }
 
 function readSpecial(run: Run, name: string, value: string, notes: string[]): void {
@@ -201,7 +203,7 @@ function readNetwork(run: Run, value: string, notes: string[]): void {
   run.networks.push(name);
   if (alias !== undefined) run.aliases.push(alias);
   for (const [key, one] of Object.entries(others))
-    if (value.includes('name=')) notes.push(`\`--network ${key}=${one}\` is not taken over`);
+    if (value.includes('name=')) notes.push(`\`--network ${key}=${one}\` was ignored`);
 }
 
 function addVolume(run: Run, value: string): void {

@@ -54,7 +54,7 @@ export async function readFiles(
   const bytes = files.reduce((sum, [, { size }]) => sum + size, 0);
   if (files.length > filesMax || bytes > bytesMax)
     throw new RangeError(
-      `These are ${files.length} files with ${Math.ceil(bytes / 2 ** 20)} MB; at most ${filesMax} with ${bytesMax >> 20} MB can be brought at once. Nothing was added.`,
+      `You selected ${files.length} files (${Math.ceil(bytes / 2 ** 20)} MB), but the limit is ${filesMax} files and ${bytesMax >> 20} MB. No files were added.`,
     );
   return await Promise.all(
     files.map(async ([path, file]) => ({ path, bytes: new Uint8Array(await file.arrayBuffer()) })),

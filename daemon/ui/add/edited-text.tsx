@@ -57,10 +57,10 @@ export function EditedText(props: EditedTextProps) {
           <p class="warning">
             <Sign tone="warn" word="Warning" />
             <span>
-              Somebody has changed {name} since this was typed. The plan shows what would differ.
+              Someone else changed {name} after you started editing. The plan shows the differences.
             </span>
             <button type="button" onClick={() => (text.value = was)}>
-              Begin again with what is there
+              Discard my changes
             </button>
           </p>
         )}
@@ -77,14 +77,14 @@ export function EditedText(props: EditedTextProps) {
         of={text.value}
         not={
           text.value === was
-            ? 'nothing is changed yet'
+            ? 'No changes yet'
             : missing.length > 0
-              ? `fill in ${missing.join(', ')} again: secrets are not kept`
+              ? `Enter ${missing.join(', ')} again: secrets are not saved in drafts`
               : undefined
         }
         look={look}
-        title={`change ${name}`}
-        done={`${name} is changed`}
+        title={`Update ${name}`}
+        done={`Updated ${name}`}
         forget={() => discard(begin)}
         leave={() => go(next)}
       />

@@ -28,7 +28,7 @@ function ComposePart({ refusal }: Pick<FileChoicesProps, 'refusal'>) {
   }, [refusal]);
   return (
     <details ref={element} open={isNeeded.current}>
-      <summary>Project, role, where it begins</summary>
+      <summary>Options: project, role, initial host</summary>
       <ComposeChoices />
     </details>
   );
@@ -42,22 +42,22 @@ function ComposeChoices() {
       <Field
         label="Project"
         name="Project"
-        hint="its name; else the one that the file says"
+        hint="Defaults to the project name in the file"
         text={project}
       />
       <Field
         label="Role"
         name="Role"
-        hint="hosts with it run the project"
-        placeholder="the only one there is"
+        hint="The project runs on hosts that have this role"
+        placeholder="Optional if there is only one role"
         choices={rolesNow()}
         text={role}
       />
       <Field
-        label="Begin on"
-        name="Begin on"
-        hint="where its data begins; after that it moves by itself"
-        placeholder="any host"
+        label="Initial host"
+        name="Initial host"
+        hint="The host that first stores the data, which can later move automatically"
+        placeholder="Any host"
         choices={hosts.map(({ name }) => name)}
         text={beginOn}
       />
@@ -67,7 +67,7 @@ function ComposeChoices() {
           checked={isEmpty.value !== ''}
           onChange={(event) => (isEmpty.value = event.currentTarget.checked ? 'yes' : '')}
         />
-        Begin empty, also where Docker has files of such a project
+        Start empty, even if Docker already has data for this project
       </label>
     </div>
   );
@@ -83,7 +83,7 @@ function SourceChoice() {
   if (known.length === 0) return null;
   return (
     <label class="field">
-      Applied before as
+      Previously applied as
       <select
         value={fileNow().source}
         onChange={(event) => (source.value = event.currentTarget.value)}
@@ -93,7 +93,7 @@ function SourceChoice() {
             {one}
           </option>
         ))}
-        <option value={fileName.value}>never: it is another file</option>
+        <option value={fileName.value}>None (this is a different file)</option>
       </select>
     </label>
   );

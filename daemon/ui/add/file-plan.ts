@@ -54,7 +54,7 @@ export class FilePlan {
   readonly progress = signal<string | null>(null);
 
   async look(of: string, bring: () => Promise<Brought>, more: More = {}): Promise<void> {
-    await this.#attempt('Looking what it would do…', async () => {
+    await this.#attempt('Computing the plan…', async () => {
       this.looked.value = null;
       const found = await bring();
       const brought = { ...found, params: { ...found.params, ...more } };
@@ -71,7 +71,7 @@ export class FilePlan {
     const shown = this.looked.peek();
     if (shown === null) return null;
     const { brought } = shown;
-    return await this.#attempt('Under way…', async () => {
+    return await this.#attempt('Applying…', async () => {
       const onProgress = (text: string): void => void (this.progress.value = text);
       await brought.send?.(onProgress);
       const act = (more: object): Promise<ApplyAnswer> =>

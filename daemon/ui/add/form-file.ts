@@ -31,20 +31,22 @@ export interface FormOptions {
 export function faultsOf(form: Form): Faults {
   const faults: Partial<Record<FormField, string>> = {};
   if (!/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(form.name.trim()))
-    faults.name = 'lower-case letters, digits and dashes, 63 at most';
-  if (form.image.trim() === '') faults.image = 'an image, such as nginx:1.29';
+    faults.name = 'Use up to 63 lowercase letters, digits and hyphens';
+  if (form.image.trim() === '') faults.image = 'Enter an image, such as nginx:1.29';
   const badPort = words(form.port).find((word) => portOf(word) === null);
-  if (badPort !== undefined) faults.port = `${badPort} is no port: 80, or 8080:80`;
-  if (splitWords(form.command) === null) faults.command = 'a quote is not closed';
+  if (badPort !== undefined)
+    faults.port = `${badPort} is not a valid port; use a form like 80 or 8080:80`;
+  if (splitWords(form.command) === null) faults.command = 'The command has an unclosed quote';
   const badLine = lines(form.env).find((line) => !/^[A-Za-z_][\w.-]*=/.test(line));
-  if (badLine !== undefined) faults.env = `${badLine.slice(0, 40)} is not NAME=value`;
-  if (!/^\d{0,5}$/.test(form.count.trim())) faults.count = 'a whole number';
+  if (badLine !== undefined) faults.env = `${badLine.slice(0, 40)} is not in the form NAME=value`;
+  if (!/^\d{0,5}$/.test(form.count.trim())) faults.count = 'Enter a whole number';
   if (form.memory.trim() !== '' && parseSize(form.memory.trim()) === null)
-    faults.memory = 'a size, such as 512m';
+    faults.memory = 'Enter a size, such as 512m';
   const badPath = lines(form.data).find((line) => !/^\/[^:\s]+$/.test(line));
-  if (badPath !== undefined) faults.data = `${badPath} is no path inside, such as /var/lib/db`;
+  if (badPath !== undefined)
+    faults.data = `${badPath} is not an absolute container path, such as /var/lib/db`;
   if (form.health.trim() !== '' && words(form.port).length === 0)
-    faults.health = 'needs a port that is asked';
+    faults.health = 'A health check requires a port';
   return faults;
 }
 

@@ -92,10 +92,10 @@ export function markOf(file: BroughtFile): string {
 }
 
 export function whyNotYet(text: string): string | undefined {
-  if (text.trim() === '') return 'there is no file yet';
+  if (text.trim() === '') return 'Choose or paste a file first';
   const missing = missingIn(text);
   if (missing.length === 0) return undefined;
-  return `fill in ${missing.join(', ')} again: secrets are not kept`;
+  return `Enter ${missing.join(', ')} again: secrets are not saved in drafts`;
 }
 
 /** Computes the plan. A `docker run` command is first converted to a Compose file, so that the user can review it. */

@@ -82,7 +82,7 @@ export function otherFaults(plan: FilePlan): string | null {
 export function ownFaults(form: Form): Faults {
   const isTaken = store.services.row(form.name.trim()) !== undefined;
   return {
-    ...(isTaken ? { name: 'there is a service of this name already' } : {}),
+    ...(isTaken ? { name: 'A service with this name already exists' } : {}),
     ...faultsOf(form),
   };
 }
@@ -90,7 +90,7 @@ export function ownFaults(form: Form): Faults {
 export function whyNotYet({ env, command }: Form): string | undefined {
   const missing = missingIn(`${env}\n${command}`);
   if (missing.length === 0) return undefined;
-  return `fill in ${missing.join(', ')} again: secrets are not kept`;
+  return `Enter ${missing.join(', ')} again: secrets are not saved in drafts`;
 }
 
 export async function bring(form: Form): Promise<Brought> {
@@ -106,7 +106,9 @@ export async function bring(form: Form): Promise<Brought> {
     },
     notes:
       hasData && !mayMove
-        ? ['the data stays on the host where it begins: no host can hold leases']
+        ? [
+            'The data stays on its initial host and cannot fail over, because no host can hold leases',
+          ]
         : [],
   };
 }

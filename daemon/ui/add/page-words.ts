@@ -5,10 +5,10 @@
 const fields: readonly (readonly [RegExp, string])[] = [
   [/`?--project(?: [A-Za-z0-9-]+)?`?/g, '“Project”'],
   [/`?--role(?: ROLE)?`?/g, '“Role”'],
-  [/`?--begin-on(?: [A-Za-z0-9-]+)?`?/g, '“Begin on”'],
-  [/`?--empty`?/g, '“Begin empty”'],
-  [/`?--overwrite`?/g, '“Write them all the same”'],
-  [/`?--prune`?/g, '“Remove it too”'],
+  [/`?--begin-on(?: [A-Za-z0-9-]+)?`?/g, '“Initial host”'],
+  [/`?--empty`?/g, '“Start empty”'],
+  [/`?--overwrite`?/g, '“Overwrite changes”'],
+  [/`?--prune`?/g, '“Remove missing objects”'],
 ];
 
 export function inPageWords(text: string): string {

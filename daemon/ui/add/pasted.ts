@@ -19,7 +19,7 @@ export interface PastedForm {
  * automatically.
  */
 const needless = new Set(['restart', 'stdin_open', 'tty', 'init']);
-const elsewhere = 'has no field here; “From a file” takes it over';
+const elsewhere = 'is not supported by this form; use “From a file” instead';
 
 /** Parses a `docker run` command or its flags into form fields. Returns null for any other text. */
 export function pastedForm(text: string): PastedForm | null {
@@ -33,7 +33,9 @@ export function pastedForm(text: string): PastedForm | null {
   if (others.length > 0)
     return {
       fields: {},
-      notes: [`These are ${read.runs.length} services: add them “From a file”`],
+      notes: [
+        `The pasted text defines ${read.runs.length} services; use “From a file” to add them`,
+      ],
     };
   const { fields, notes } = formOf(run);
   const isNothing = Object.keys(fields).length === 0;
