@@ -1,4 +1,4 @@
-/** The frame around every view: where one is, what the cluster is and how fresh all of it is. */
+/** The root component. It renders the header, connection status and navigation around the current view. */
 import { computed } from '@preact/signals';
 import type { ComponentType } from 'preact';
 import { hasEnded, session } from './data/session.ts';
@@ -23,7 +23,7 @@ import { Nowhere } from './views/nowhere.tsx';
 import { Overview } from './views/overview.tsx';
 import { Services } from './views/services.tsx';
 
-/** By the first part of the address. */
+/** The views, keyed by the first segment of the URL path. */
 const views: Readonly<Record<string, ComponentType>> = {
   '': Overview,
   changes: Changes,
@@ -40,7 +40,7 @@ const views: Readonly<Record<string, ComponentType>> = {
   storage: lazy(async () => (await import('./views/storage.tsx')).default),
 };
 
-/** Why this host is out of its cluster; null: it is a member. Undefined: there is no news yet. */
+/** Why this host was removed from the cluster. Null if it is a member, and undefined until the first update arrives. */
 const removed = computed(() => cluster()?.removed);
 
 export function App() {

@@ -1,6 +1,6 @@
-/** Imports of other things than code, as esbuild makes them: see `bootstrap/page-build.ts`. */
+/** Type declarations for the non-code imports that esbuild resolves. See `bootstrap/page-build.ts`. */
 declare module 'icon:*' {
-  /** Inner elements of an SVG of 24 by 24. */
+  /** The inner elements of a 24×24 SVG icon. */
   const shapes: string;
   export default shapes;
 }

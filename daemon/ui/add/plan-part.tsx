@@ -1,4 +1,4 @@
-/** The plan of a file, and the button that makes it so. */
+/** Shows the plan for a file, with the buttons that compute and apply it. */
 import { useEffect, useRef } from 'preact/hooks';
 import type { ApplyAnswer, FieldChange } from '../../operations/desired/desired-answers.ts';
 import { whyNot } from '../data/rights.ts';
@@ -18,18 +18,18 @@ const valueCharsMax = 80;
 
 interface PlanPartProps {
   readonly plan: FilePlan;
-  /** All that was typed: a plan of something else is none. */
+  /** A fingerprint of the current form input. A plan that was computed for different input is hidden. */
   readonly of: string;
-  /** Something must be filled in first. */
+  /** If set, the reason why the form cannot be submitted yet. */
   readonly not?: string | undefined;
   readonly look: (more?: More) => void;
-  /** 'apply site.yaml'. */
+  /** The name of the action, such as 'Apply site.yaml'. */
   readonly title: string;
-  /** Said when it is done. */
+  /** The message to show on success. */
   readonly done: string;
-  /** The texts that became it are done with. */
+  /** Discards the form's drafts after the file has been applied. */
   readonly forget: () => void;
-  /** Leads on from here, unless somebody has gone elsewhere meanwhile. */
+  /** Navigates to the next view. Not called if the user has already left this one. */
   readonly leave: (answer: ApplyAnswer) => void;
 }
 
@@ -54,7 +54,7 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
   const isEmpty = looked !== null && isNothing(looked.answer);
   const notNow = whyNot('operator') ?? not;
   const place = useRef<HTMLElement>(null);
-  // Below a long form the plan would come where nobody sees it.
+  // Scroll to the plan, which would otherwise appear off-screen below a long form.
   useEffect(() => {
     if (looked !== null) place.current?.scrollIntoView({ block: 'nearest' });
   }, [looked]);
@@ -130,14 +130,14 @@ function isNothing({ changes, more, pruned, plan, madeRole }: ApplyAnswer): bool
   return changes.length + more + pruned.length + steps === 0 && madeRole === undefined;
 }
 
-/** A change of the file may start and stop nothing. */
+/** Returns the label of the Apply button. It counts changed fields if the plan has no steps. */
 function wordOf({ plan, changes, more }: ApplyAnswer): string {
   if (plan !== null && plan.steps.length > 0) return `Apply ${stepsOf(plan)}`;
   const count = changes.length + more;
   return count === 1 ? 'Apply 1 change' : `Apply ${count} changes`;
 }
 
-/** Sentences about parts of the file that are not done as it says. */
+/** Shows warnings about parts of the file that cannot be applied as written. */
 export function Notes({ notes }: { readonly notes: readonly string[] }) {
   return (
     <>
@@ -159,7 +159,10 @@ interface AbsentProps {
   readonly look: (more: More) => void;
 }
 
-/** Objects that commands have made are no file's, and none of them is missed in one. */
+/**
+ * Warns about objects that the file no longer defines. Objects created by CLI commands belong to no file and are never
+ * listed.
+ */
 function Absent({ answer: { absent, pruned }, params, look }: AbsentProps) {
   if (pruned.length > 0)
     return (

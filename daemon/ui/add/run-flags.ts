@@ -1,15 +1,15 @@
 /**
- * Flags of `docker run`, and which field of a Compose file says the same. Whether the field is any good here is not decided in this
- * table: the reader of Compose files says so, with its line and what to do instead.
+ * Maps `docker run` flags to the equivalent Compose fields. This table does not decide whether Trellis supports a
+ * field; the Compose parser reports unsupported fields with a line number and an alternative.
  */
 export type Flag =
-  /** `many`: may be given again, and the field is a list. */
+  /** A flag that maps directly to a field. `many` means that the flag can be repeated and the field is a list. */
   | { readonly as: 'text' | 'many' | 'flag'; readonly field: string }
-  /** Has a meaning of its own, see `docker-run.ts`. */
+  /** A flag that needs its own conversion code in `docker-run.ts`. */
   | { readonly as: 'special'; readonly hasValue: boolean }
-  /** Means nothing to a service, and nobody misses it. */
+  /** A flag that has no effect on a service and is dropped without a warning. */
   | { readonly as: 'nothing'; readonly hasValue: boolean }
-  /** Has no field. */
+  /** A flag that has no Compose equivalent and is dropped with a warning. */
   | { readonly as: 'lost'; readonly hasValue: boolean };
 
 const text = (field: string): Flag => ({ as: 'text', field });
@@ -140,7 +140,7 @@ export const runLetters: Readonly<Record<string, string>> = {
   w: 'workdir',
 };
 
-/** Older names of the same. */
+/** Legacy aliases of `docker run` flags. */
 export const runSynonyms: Readonly<Record<string, string>> = {
   'dns-opt': 'dns-option',
   net: 'network',

@@ -1,12 +1,12 @@
 /**
- * Drafts are kept in the browser and travel in addresses, and a password must do neither. Values of names that look secret are left
- * out of what is kept, with a mark in their place, and nothing is applied while there is one.
+ * Removes secrets from drafts, because drafts are stored in the browser and passed in URLs. A value whose name suggests
+ * a secret is replaced with this placeholder, and text that contains the placeholder cannot be applied.
  */
 export const notKept = '<not-kept>';
 
 const secretName =
   /pass|pwd|secret|token|credential|private|cookie|salt|dsn|[a-z_.-]key$|(^|[_.-])(?:auth|jwt|psk|pw)([_.-]|$)/i;
-/** Refers to a value that is elsewhere: `${DB_PASSWORD}`, `{{…}}`. */
+/** Matches a reference to a value defined elsewhere, such as `${DB_PASSWORD}` or `{{…}}`. */
 const reference = /^["']?(\$\$?\{?[\w:-]*\}?|\{\{.*\}\})["']?$/;
 
 interface Span {
@@ -15,7 +15,7 @@ interface Span {
 }
 
 export function withoutSecrets(text: string): string {
-  // Whole keys first: their lines have no names.
+  // Remove PEM private keys first, because their lines have no variable name to match.
   const plain = text.replaceAll(
     /(-----BEGIN [A-Z ]*PRIVATE KEY-----)[\s\S]*?(-----END [A-Z ]*PRIVATE KEY-----|$)/g,
     `$1${notKept}$2`,
@@ -34,7 +34,7 @@ export function withoutSecrets(text: string): string {
   return kept + addresses.slice(at);
 }
 
-/** Names of secrets that were left out: people fill them in again. */
+/** Returns the names of the secrets that were removed from a draft and that the user must enter again. */
 export function missingIn(text: string): readonly string[] {
   return text.split('\n').flatMap((line) => {
     if (!line.includes(notKept)) return [];
@@ -43,11 +43,11 @@ export function missingIn(text: string): readonly string[] {
   });
 }
 
-/** Secrets that nobody has changed are filled in again from where they stand. */
+/** Restores the secrets on unchanged lines of a draft from the original text. */
 export function restored(draft: string, was: string): string {
   const whole = was.split('\n');
   const kept = withoutSecrets(was).split('\n');
-  // A secret over several lines has fewer of them in what was kept.
+  // Redacting a multi-line secret changes the line count, so the lines can no longer be matched up.
   if (whole.length !== kept.length) return draft;
   const lines = new Map(kept.map((line, i) => [line, whole[i] ?? '']));
   return draft
@@ -56,13 +56,16 @@ export function restored(draft: string, was: string): string {
     .join('\n');
 }
 
-/** `NAME=value` and `name: value`. Looks at each word once, however long: this runs at every key. */
+/**
+ * Matches `NAME=value` and `name: value`. The pattern must run in linear time, because it is evaluated on every
+ * keystroke.
+ */
 const namedValue = /(?<![\w.-])[\d.-]*([A-Za-z_][\w.-]*)(=|["']?\s*:(?:[^\S\n]+|(?=["'])))/g;
-/** `--requirepass secret`, also as words of a list. */
+/** Matches a flag with a value, such as `--requirepass secret`, including when both are items of a YAML list. */
 const flagValue =
   /(?<![\w-])--?([A-Za-z][\w-]*)(?:["']?,)?["']?\s+(?:-\s+)?("(?!-)(?:[^"\\]|\\.)*"|'(?!-)[^']*'|[^\s"',-][^\s"',]*)/g;
 
-/** In the order of the text. */
+/** Returns the positions of the secrets in the text, in order. */
 function secretsIn(text: string): readonly Span[] {
   const named = [...text.matchAll(namedValue)].flatMap(
     ({ 0: whole, 1: name = '', 2: sign = '', index }) => {
@@ -97,7 +100,7 @@ function endOfValue(
   const own = /^(?:"(?:[^"\\]|\\[\s\S])*"|'[^']*')/.exec(rest)?.[0];
   if (own !== undefined) return from + own.length;
   const quote = text[index - 1] ?? '';
-  // `"NAME=two words"`
+  // The whole pair is quoted, as in `"NAME=two words"`.
   if (isPair && /["']/.test(quote)) {
     const end = text.indexOf(quote, from);
     return end < 0 ? text.length : end;
@@ -105,7 +108,7 @@ function endOfValue(
   const line = text.slice(text.lastIndexOf('\n', index) + 1, index);
   if (/^[|>][-+\d]*[^\S\n]*\n/.test(rest)) return endOfBlock(text, from, indentOf(line));
   const isFlow = lastOf(line, ['{', '[']) > lastOf(line, ['}', ']']);
-  // `-e NAME=value`, `-eNAME=value`, `--name=value`
+  // In a command-line argument (`-e NAME=value`, `-eNAME=value`, `--name=value`), the value ends at the next space.
   const isWord = isPair && /(^|\s)-(?:[\w-]+[\s=]*)?$/.test(line);
   const end = isWord ? /\s|$/ : isFlow ? /[,}\]\n]|$/ : /\n|$/;
   return from + rest.search(end);
@@ -119,7 +122,7 @@ function indentOf(line: string): number {
   return /^\s*/.exec(line)?.[0].length ?? 0;
 }
 
-/** Of a text over several lines, all that are deeper than its name. */
+/** Returns the end of a YAML block scalar, which includes all lines that are indented more than its key. */
 function endOfBlock(text: string, from: number, indent: number): number {
   let at = text.indexOf('\n', from);
   while (at >= 0) {

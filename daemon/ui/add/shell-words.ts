@@ -1,11 +1,14 @@
-/** Commands that somebody pasted, split as a shell would, with what its variables mean to a Compose file. Runs nothing. */
+/**
+ * Splits pasted commands into arguments as a shell would, and converts variables to Compose syntax. Nothing is
+ * executed.
+ */
 
-/** One command; a page of documentation may have several. */
+/** The arguments of one command. Pasted text can contain several commands. */
 export type Command = readonly string[];
 
 /**
- * `$NAME` stays a variable, which Compose replaces; a dollar that was quoted becomes `$$`. The working directory becomes '.', which
- * is where a Compose file lies. Null: a quote is not closed.
+ * Parses shell text into commands, or returns null if a quote is not closed. `$NAME` is kept for Compose to substitute,
+ * a quoted dollar sign becomes `$$`, and the working directory becomes '.'.
  */
 export function commandsIn(given: string): readonly Command[] | null {
   const text = given
@@ -60,7 +63,7 @@ function endOfLine(text: string, from: number): number {
   return end < 0 ? text.length : end;
 }
 
-/** Documentation shows `$ sudo docker run`. */
+/** Removes a leading prompt and `sudo`, because documentation often shows `$ sudo docker run`. */
 function withoutPrompt(words: readonly string[]): Command {
   const first = words.findIndex((word) => !['$', '#', '>', 'sudo'].includes(word));
   return first < 0 ? [] : words.slice(first);

@@ -1,8 +1,8 @@
-/** Packed files go into the cluster under their hash, piece by piece. */
+/** Uploads an archive to the cluster in chunks. The archive is identified by its hash. */
 import { call } from '../data/api.ts';
 import { base64 } from '../data/base64.ts';
 
-/** Encoded, a piece and what is around it fill one request. */
+/** The chunk size, chosen so that a base64-encoded chunk and its JSON wrapper fit in one request. */
 const pieceBytes = 90_000;
 
 export async function upload(hash: string, archive: Uint8Array): Promise<void> {

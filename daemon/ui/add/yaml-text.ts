@@ -1,4 +1,4 @@
-/** Plain values as YAML for people to read and go on with. */
+/** Formats plain values as YAML that users can read and edit. */
 export type Plain =
   | string
   | number
@@ -6,7 +6,7 @@ export type Plain =
   | readonly Plain[]
   | { readonly [key: string]: Plain | undefined };
 
-/** Fields without a value are left out. Ends with a line feed. */
+/** Formats an object as YAML with a trailing newline. Undefined fields are omitted. */
 export function yamlText(value: { readonly [key: string]: Plain | undefined }): string {
   return `${lines(value).join('\n')}\n`;
 }
@@ -26,20 +26,20 @@ function lines(value: Plain): readonly string[] {
   });
 }
 
-/** Has lines of its own. */
+/** Whether a value is a non-empty list or map, which is written on separate lines. */
 function isNested(value: Plain): boolean {
   return typeof value === 'object' && Object.values(value).some((item) => item !== undefined);
 }
 
-/** Words that mean a value of another kind, in one version of YAML or the other. */
+/** Strings that must be quoted because some YAML version reads them as a boolean or null. */
 const reserved = /^(true|false|null|yes|no|on|off|y|n)$/i;
-/** Begins with a letter or a path, and has nothing in it that means something. */
+/** Strings that need no quotes: they start with a letter or a path and contain no special YAML characters. */
 const plainText =
   /^(?:-{0,2}[A-Za-z_]|\/|\.\.?\/)[\w./@%+=,$-]*(?::[\w./@%+=,$-]+)*(?: [\w./@%+=,$-]+)*$/;
 
 function scalar(value: Plain): string {
   if (typeof value === 'object') return Array.isArray(value) ? '[]' : '{}';
   if (typeof value !== 'string') return String(value);
-  // JSON's texts are YAML's too.
+  // A JSON string is also a valid YAML string.
   return plainText.test(value) && !reserved.test(value) ? value : JSON.stringify(value);
 }

@@ -1,14 +1,7 @@
-/**
- * The API from a browser or from Node 18: every operation by its name, with the types of its parameters and answers. Nothing but
- * `fetch` is needed.
- *
- *     const api = makeApi({ token: () => held });
- *     const hosts = await api.call('host/ls', {});
- *     for await (const event of api.follow('events/ls', { follow: true })) show(event);
- */
+/** A typed API client for browsers and Node 18 or later. It calls operations by name and depends only on `fetch`. */
 import type { ErrorCode, ErrorLine, Fault, Operations, ProgressLine } from './api-types.ts';
 
-/** Of one line of a stream, as the daemon has it. */
+/** The maximum length of one line in a stream. The daemon uses the same limit. */
 const lineCharsMax = 8 << 20;
 
 export type OperationName = keyof Operations;
@@ -17,30 +10,33 @@ export type Answer<Name extends OperationName> = Operations[Name]['answer'];
 export type Message<Name extends OperationName> = Operations[Name]['message'];
 
 export interface ApiOptions {
-  /** 'https://10.0.0.1:8443'; absent: the host that the page came from. */
+  /** The base URL, such as 'https://10.0.0.1:8443'. Defaults to the host that served the web UI. */
   readonly base?: string;
-  /** Asked at every call; null: nobody is logged in. */
+  /** Returns the session token, or null if the user is not logged in. Called for every request. */
   readonly token: () => string | null;
 }
 
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
-  /** Told what the host is doing while it takes longer. */
+  /** Receives progress messages during a long-running operation. */
   readonly onProgress?: ((text: string) => void) | undefined;
-  /** Of `calls`, which take input: it goes to `calls/NUMBER/input`. */
+  /** Receives the call number of an operation that accepts input. Send the input to `calls/NUMBER/input`. */
   readonly onCall?: ((number: string) => void) | undefined;
-  /** Of streams, whenever anything comes, if only a sign of life. */
+  /** Called whenever a stream receives data, including heartbeats. */
   readonly onHeard?: (() => void) | undefined;
 }
 
 export interface Api {
-  /** Fails with ApiError, or with the reason of `signal`. */
+  /** Calls an operation. Rejects with ApiError, or with the abort reason of `signal`. */
   call<Name extends OperationName>(
     name: Name,
     params: Params<Name>,
     options?: CallOptions,
   ): Promise<Answer<Name>>;
-  /** Messages of a stream; the generator returns its answer. To stop, leave the loop. Fails as `call` does. */
+  /**
+   * Yields the messages of a streaming operation and returns its result. Exit the loop to stop the stream. Throws the
+   * same errors as `call`.
+   */
   follow<Name extends OperationName>(
     name: Name,
     params: Params<Name>,
@@ -54,10 +50,10 @@ interface Failure extends Partial<Pick<Fault, 'details'>> {
 }
 
 export class ApiError extends Error {
-  /** 'NO_ANSWER': no host has answered, or it broke off. */
+  /** The error code. 'NO_ANSWER' means that the host did not respond or the connection was interrupted. */
   readonly code: Failure['code'];
   readonly details: Readonly<Record<string, unknown>>;
-  /** Of HTTP; 0 where there was none, 200 where a stream had begun. */
+  /** The HTTP status. It is 0 if there was no response, and 200 if the error occurred after a stream had started. */
   readonly status: number;
 
   constructor(fault: Failure, status = 0, cause?: unknown) {
@@ -167,12 +163,13 @@ async function* linesOf(
       for (const line of lines) if (line !== '') yield line;
     }
   } finally {
-    // Leaving the loop ends the call at the host, too. A stream that is lost has nothing to end.
+    // Canceling the reader also ends the call on the host. Errors are ignored, because the connection may already be
+    // closed.
     await reader?.cancel().catch(() => undefined);
   }
 }
 
-/** Also of what stands between us and the host, and answers no JSON. */
+/** Converts an error response to an ApiError. A response that is not JSON is assumed to come from a proxy. */
 async function refusalOf(response: Response): Promise<ApiError> {
   const { status } = response;
   const text = await response.text().catch(() => '');
@@ -184,7 +181,7 @@ async function refusalOf(response: Response): Promise<ApiError> {
   }
 }
 
-/** A call that the caller has ended himself is no fault. */
+/** Returns the error for a failed connection, or the abort reason if the caller canceled the request. */
 function lost(cause: unknown, signal: AbortSignal | undefined, status: number): unknown {
   if (signal?.aborted === true) return signal.reason;
   const message = status === 0 ? 'the host does not answer' : 'the host broke off its answer';

@@ -1,6 +1,6 @@
 /**
- * Answers that a part of the page stands on, beside the stream. A question that failed is asked again: what was asked once only, and
- * failed once, would be missing until somebody loads the page anew.
+ * Fetches data that the live stream does not provide. Failed requests are retried, because the data would otherwise be
+ * missing until the user reloads the page.
  */
 import { signal } from '@preact/signals';
 import type { ReadonlySignal } from '@preact/signals';
@@ -8,24 +8,24 @@ import { useEffect, useMemo } from 'preact/hooks';
 import { ApiError, call } from './api.ts';
 import { hasEnded } from './session.ts';
 
-/** The last one holds for all that follow. */
+/** The delays between retries. The last one is used for all further attempts. */
 const pausesMs = [500, 1_000, 2_000, 5_000, 15_000, 30_000] as const;
 
 export interface Answered<Data> {
-  /** Null until it is there; the last one stays while another is asked for. */
+  /** The response, or null until it arrives. The previous response is kept during a refresh. */
   readonly answer: ReadonlySignal<Data | null>;
-  /** Why there is none, or no newer one, in the words of the API. */
+  /** The API's error message if the most recent request failed. */
   readonly problem: ReadonlySignal<string | null>;
 }
 
-/** `params` null: nothing is asked yet. Asked anew whenever `because` says something else. */
+/** Calls an operation, and calls it again whenever `because` changes. No request is made while `params` is null. */
 export function useAnswer<Data>(
   name: string,
   params: object | null,
   because: string | null = null,
 ): Answered<Data> {
   const question = JSON.stringify(params);
-  // Nobody is asked with a login that has ended; the next one asks at once.
+  // Make no requests while the session is expired. Logging in again triggers a new request.
   const isOut = hasEnded.value;
   const { answer, problem } = useMemo(
     () => ({ answer: signal<Data | null>(null), problem: signal<string | null>(null) }),
@@ -48,7 +48,10 @@ export function useAnswer<Data>(
   return { answer, problem };
 }
 
-/** Null: nobody waits for it any more. Refusals of the API pass; faults of the page do not. */
+/**
+ * Retries a request until it succeeds, or returns null if it is aborted. API errors are retried, and other errors are
+ * thrown.
+ */
 export async function untilAnswered<Data>(
   ask: () => Promise<Data>,
   ended: AbortSignal,
@@ -67,7 +70,7 @@ export async function untilAnswered<Data>(
   return null;
 }
 
-/** Or until nobody waits any more. */
+/** Waits for the given time, or until the signal is aborted. */
 function passed(ms: number, ended: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(end, ms);

@@ -1,4 +1,4 @@
-/** Calls of the public API under the login of this page. `client/api.ts` makes them, as any other program may. */
+/** Calls the public API with the current session, using the same client (`client/api.ts`) that scripts can use. */
 import { ApiError, makeApi } from '../client/api.ts';
 import type { Answer, CallOptions, Message, OperationName, Params } from '../client/api.ts';
 import { root } from './place.ts';
@@ -7,19 +7,19 @@ import { end, session } from './session.ts';
 export { ApiError };
 
 export interface Hooks<Sent = unknown> extends CallOptions {
-  /** Of streams, one call for each message. The next one waits for what it returns. */
+  /** Called for each message of a stream. If it returns a promise, the next message waits for it. */
   readonly onData?: ((data: Sent) => void | Promise<void> | undefined) | undefined;
 }
 
 const api = makeApi({ base: root, token: () => session.peek()?.token ?? null });
 
-/** Throws ApiError, and what `signal` was aborted with. */
+/** Calls an operation. Throws ApiError, or the abort reason of `signal`. */
 export function call<Name extends OperationName>(
   name: Name,
   params?: Params<Name>,
   hooks?: Hooks<Message<Name>>,
 ): Promise<Answer<Name>>;
-/** For names that are known only while the page runs: the caller says what he expects. */
+/** An overload for operation names that are known only at run time. The caller specifies the response type. */
 export function call<Data>(name: string, params?: object, hooks?: Hooks): Promise<Data>;
 export async function call(name: string, params: object = {}, hooks: Hooks = {}): Promise<unknown> {
   const under = session.peek();
@@ -32,11 +32,12 @@ export async function call(name: string, params: object = {}, hooks: Hooks = {})
       if (isTaken !== undefined) await isTaken;
     }
   } catch (error) {
-    // A wrong passphrase and a link that was used say nothing of the login that there is.
+    // Only this error code ends the session. A wrong passphrase or a used login link does not affect the current
+    // session.
     if (error instanceof ApiError && error.code === 'LOGIN_REQUIRED') end(under);
     throw error;
   } finally {
-    // Nobody listens any more, also when `onData` has failed: the host would go on telling.
+    // Always close the stream, even if `onData` threw, so that the host stops sending.
     await messages.return(undefined as never);
   }
 }

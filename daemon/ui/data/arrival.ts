@@ -1,6 +1,7 @@
 /**
- * The part of an address behind its '#' reaches no server and no log. It brings a code that logs in once, what a display on a wall is known
- * by, and texts that were typed on the page of another host, and is taken out of the address before anything else happens.
+ * Handles the URL fragment, which is never sent to a server or logged. It can contain a one-time login code, a wall
+ * display's token, or drafts from another host's web UI. The fragment is removed from the URL before anything else
+ * runs.
  */
 import { signal } from '@preact/signals';
 import { ApiError, call } from './api.ts';
@@ -9,12 +10,14 @@ import { page } from './place.ts';
 import { begin, beginDisplay, session } from './session.ts';
 import type { Session } from './session.ts';
 
-/** Why the code was not taken; null: it was, or there is none. */
+/** The error message if the login code was rejected, or null. */
 export const refusal = signal<string | null>(null);
-/** True while a code is being looked at. */
+/** True while a login code is being verified. */
 export const isArriving = signal(false);
 
-/** Now, and whenever somebody opens such an address in a tab that shows the page already: then nothing is loaded anew. */
+/**
+ * Processes the fragment now and whenever it changes. Opening a login link in an existing tab does not reload the page.
+ */
 export function followFragment(): void {
   takeFragment();
   addEventListener('hashchange', takeFragment);

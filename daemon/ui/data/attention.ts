@@ -1,4 +1,7 @@
-/** Whether somebody may be looking. Streams rest soon after the page is hidden, and go on when it is seen again. */
+/**
+ * Tracks whether the browser tab is visible. Streams pause shortly after the tab is hidden and resume when it is shown
+ * again.
+ */
 import { computed, signal } from '@preact/signals';
 import { hasEnded, session } from './session.ts';
 
@@ -12,7 +15,7 @@ document.addEventListener('visibilitychange', () => {
   else hidden = setTimeout(() => (isHidden.value = true), hiddenMsMax);
 });
 
-/** Streams may run: there is a login, and the page is seen. */
+/** Whether streams should run, which requires a valid session and a visible tab. */
 export const isAttended = computed(
   () => session.value !== null && !hasEnded.value && !isHidden.value,
 );

@@ -1,4 +1,4 @@
-/** Bytes as the API takes them. In parts: a function has only so many arguments. */
+/** Encodes bytes as base64 for the API. It works in chunks because the number of function arguments is limited. */
 export function base64(bytes: Uint8Array): string {
   let text = '';
   for (let at = 0; at < bytes.length; at += 8_192)

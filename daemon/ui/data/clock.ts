@@ -1,4 +1,4 @@
-/** Time as the host tells it, once a second: ages are right on a machine whose own clock is wrong. */
+/** The host's current time, updated every second. Using it keeps ages correct even if the browser's clock is wrong. */
 import { signal } from '@preact/signals';
 
 let aheadMs = 0;

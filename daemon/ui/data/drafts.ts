@@ -1,15 +1,21 @@
-/** Texts that people type, kept at every key: over a reload, the end of a session, and on the way to another host. Never a secret. */
+/**
+ * Saves form input on every keystroke, so that it survives a reload, an expired session or a switch to another host.
+ * Secrets are never saved.
+ */
 import { signal } from '@preact/signals';
 import type { Signal } from '@preact/signals';
 import { keep as keepText } from './kept.ts';
 
 const prefix = 'trellis.draft.';
-/** An address takes so much. */
+/** The maximum size of the drafts that can be passed in a URL. */
 const addressCharsMax = 30_000;
 
 const known = new Map<string, Signal<string>>();
 
-/** The field of that name; the same signal each time. `keep` takes out what must not outlive the page, such as passwords. */
+/**
+ * Returns the signal for a named draft, which is the same signal on every call. `keep` removes anything that must not
+ * be stored, such as passwords.
+ */
 export function draft(
   name: string,
   initial = '',
@@ -26,7 +32,7 @@ export function draft(
   return made;
 }
 
-/** Done with: all fields whose names begin so are as they were at first. */
+/** Resets all drafts whose names start with the given prefix. */
 export function discard(begin: string): void {
   for (const place of Object.keys(sessionStorage))
     if (place.startsWith(prefix + begin)) sessionStorage.removeItem(place);
@@ -34,9 +40,11 @@ export function discard(begin: string): void {
 }
 
 interface Exported {
-  /** For the fragment of a link to another host; null: there is nothing that goes along. */
+  /**
+   * The drafts, serialized for the URL fragment of a link to another host. Null if there are none or they are too long.
+   */
   readonly text: string | null;
-  /** The drafts have no room in an address, and stay here. */
+  /** Whether the drafts are too long for a URL and cannot be transferred. */
   readonly areTooLong: boolean;
 }
 
@@ -49,11 +57,11 @@ export function exportDrafts(): Exported {
   return { text: drafts.length === 0 || areTooLong ? null : text, areTooLong };
 }
 
-/** From the address that somebody opened: anything may stand there. */
+/** Imports drafts from a URL fragment. The text is untrusted and may be malformed. */
 export function importDrafts(text: string | null): void {
   for (const [name, value] of pairsOf(text)) {
     keepText(sessionStorage, prefix + name, value);
-    // The page may be open already, with the field in it.
+    // Also update the form field if it is already on screen.
     const field = known.get(name);
     if (field !== undefined) field.value = value;
   }
@@ -64,7 +72,7 @@ function pairsOf(text: string | null): readonly (readonly [string, string])[] {
   try {
     given = JSON.parse(text ?? '[]');
   } catch {
-    // Cut off on its way: there is nothing to take over.
+    // The URL was probably truncated, so there are no drafts to import.
     return [];
   }
   if (!Array.isArray(given)) return [];

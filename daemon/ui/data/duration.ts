@@ -1,4 +1,4 @@
-/** '14 s', '2 min', '3 h', '5 days'. */
+/** Formats a duration, such as '14 s', '2 min', '3 h' or '5 days'. */
 export function duration(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1_000));
   if (seconds < 100) return `${seconds} s`;

@@ -1,2 +1,2 @@
-/** Made, and given to every host, where nobody has given roles; a new host then gets it as well. */
+/** The default role. If no roles exist, it is created and assigned to every host, including hosts that join later. */
 export const firstRole = 'main';

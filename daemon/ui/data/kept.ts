@@ -1,4 +1,6 @@
-/** Keeps a text in the browser. Where there is no room for it, it lives as long as the page, and the one before it stays. */
+/**
+ * Saves text in browser storage. If the storage is full, the error is ignored and the previously saved value remains.
+ */
 export function keep(storage: Storage, place: string, text: string): void {
   try {
     storage.setItem(place, text);

@@ -1,4 +1,7 @@
-/** Keeps the one stream of the page open: goes on from the last mark after every break, and rests while nobody looks. */
+/**
+ * Keeps the web UI's live stream open. It resumes from the last cursor after a disconnect, and pauses while the tab is
+ * hidden.
+ */
 import { effect, signal } from '@preact/signals';
 import type { LiveMessage } from '../../live/topics.ts';
 import { ApiError, call } from './api.ts';
@@ -7,13 +10,13 @@ import { tell } from './clock.ts';
 import { Silence } from './silence.ts';
 import { forgetInstances, take } from './store.ts';
 
-/** The host says something every three seconds, if only that nothing has changed. */
+/** The stream timeout. The host sends a message every three seconds, even if nothing has changed. */
 const silenceMsMax = 8_000;
 const pausesMs = [250, 500, 1_000, 2_000, 4_000] as const;
 
-/** Local time of the last news; null: none yet. */
+/** The browser's time when the last message arrived, or null if none has arrived yet. */
 export const newsAtMs = signal<number | null>(null);
-/** Why there is no stream; null: there is one, or it is just being opened. */
+/** The error that interrupted the stream, or null while it is connected or first connecting. */
 export const broken = signal<ApiError | null>(null);
 
 interface Scope {
@@ -24,7 +27,7 @@ interface Scope {
 const scope = signal<Scope>({});
 let mark: string | undefined;
 
-/** Instances of one service or one host come along from now on. */
+/** Subscribes to the instances of one service or host, replacing the previous subscription. */
 export function open(next: Scope): void {
   const { service, host } = scope.peek();
   if (service === next.service && host === next.host) return;
@@ -32,7 +35,7 @@ export function open(next: Scope): void {
   scope.value = next;
 }
 
-/** Never ends. */
+/** Starts the live stream, which runs until the page is closed. */
 export function start(): void {
   let current: AbortController | null = null;
   effect(() => {
@@ -65,7 +68,7 @@ async function follow(wanted: Scope, signal: AbortSignal): Promise<void> {
     } catch (error) {
       if (signal.aborted) return;
       if (error instanceof ApiError) broken.value = error;
-      // A fault of the page itself is no fault of the host, and no reason to hear nothing more.
+      // Report a bug in the web UI without showing the host as unreachable, and then reconnect.
       else reportError(error);
     } finally {
       silence.end();

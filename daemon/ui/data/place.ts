@@ -1,6 +1,9 @@
-/** Addresses of the page and of its API: a proxy may show the cluster below a path of its own, such as '/cluster/ui/services'. */
+/**
+ * The base paths of the web UI and the API. A reverse proxy may serve them under a prefix, as in
+ * '/cluster/ui/services'.
+ */
 const { pathname } = location;
 
 export const page = /^.*?\/ui\//.exec(pathname)?.[0] ?? '/ui/';
-/** The path before '/api/'. */
+/** The path prefix that precedes '/api/'. */
 export const root = page.slice(0, -'/ui/'.length);

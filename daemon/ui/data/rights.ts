@@ -1,4 +1,7 @@
-/** Rights of the operator who is logged in. Only for the page: the host checks every call itself. */
+/**
+ * The permissions of the logged-in operator. They are used only to disable controls; the host authorizes every request
+ * itself.
+ */
 import { effect, signal } from '@preact/signals';
 import type { OperatorRow } from '../../operations/operators/operator-answers.ts';
 import { untilAnswered } from './answer.ts';
@@ -10,13 +13,13 @@ type Right = 'viewer' | 'operator' | 'admin';
 
 const order: readonly Right[] = ['viewer', 'operator', 'admin'];
 
-/** Null: not known, and then nothing is taken away from anybody. */
+/** The operator's permissions, or null if they are unknown, in which case no controls are disabled. */
 const rights = signal<OperatorRow['rights'] | null>(null);
 
 effect(() => {
   const operator = session.value?.operator;
   rights.value = null;
-  // A display on a wall has none.
+  // A wall display has no operator and therefore no permissions to load.
   if (operator === undefined || operator === '') return undefined;
   const ending = new AbortController();
   void learn(operator, ending.signal);
@@ -32,7 +35,7 @@ async function learn(operator: string, signal: AbortSignal): Promise<void> {
   if (!signal.aborted) rights.value = own?.rights ?? null;
 }
 
-/** Why a button is disabled; undefined: it is not. */
+/** Returns the reason to disable a control that requires the given permission, or undefined if the operator has it. */
 export function whyNot(right: Right): string | undefined {
   const env = cluster()?.env;
   const own = rights.value;

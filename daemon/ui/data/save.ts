@@ -1,4 +1,4 @@
-/** Something that the page has made, as a file of whoever asked for it. */
+/** Downloads content that was generated in the browser as a file. */
 export function save(name: string, content: Blob): void {
   const link = document.createElement('a');
   link.href = URL.createObjectURL(content);

@@ -1,6 +1,6 @@
 /**
- * The login of this page. The token lies in the memory of this tab and travels in a header: a cookie would reach every other port of
- * the host, and what containers serve there.
+ * The login session. The token is stored per browser tab and sent in a header. A cookie would also be sent to every
+ * other port of the host, including ports served by containers.
  */
 import { signal } from '@preact/signals';
 import { keep } from './kept.ts';
@@ -8,7 +8,7 @@ import { keep } from './kept.ts';
 export interface Session {
   readonly token: string;
   readonly operator: string;
-  /** Identifier of the session. */
+  /** The session ID. */
   readonly session: string;
   readonly expiresAt: string;
 }
@@ -18,10 +18,13 @@ const displayPlace = 'trellis.display';
 const namePlace = 'trellis.operator';
 
 export const session = signal<Session | null>(read());
-/** Ended while the page was open: what was typed stays, and a passphrase brings it back. */
+/** Whether the session ended while the page was open. Form input is preserved while the user logs in again. */
 export const hasEnded = signal(false);
 
-/** A display on a wall has no login. `given`: by its address; null: the browser has started again and still knows it. */
+/**
+ * Starts the session of a wall display, which needs no login. `given` is the token from the URL, or null to use the
+ * stored token after a browser restart.
+ */
 export function beginDisplay(given: string | null): void {
   const token = given ?? localStorage.getItem(displayPlace);
   if (token === null) return;
@@ -37,7 +40,10 @@ export function begin(next: Session): void {
   hasEnded.value = false;
 }
 
-/** `ended`: the login that a call was made with. The answer may come late, when somebody has logged in again. */
+/**
+ * Marks a session as ended. Does nothing if `ended` is no longer the current session, because a late response can
+ * arrive after the user has logged in again.
+ */
 export function end(ended: Session | null): void {
   if (session.peek() !== ended) return;
   if (ended?.token === localStorage.getItem(displayPlace)) localStorage.removeItem(displayPlace);
@@ -45,7 +51,7 @@ export function end(ended: Session | null): void {
   hasEnded.value = session.value !== null;
 }
 
-/** Leaves nothing in the browser: texts with their secrets are also in the memory of the page, which therefore begins anew. */
+/** Clears the session and all drafts, and reloads the page so that no secrets remain in memory. */
 export function forget(): void {
   sessionStorage.clear();
   session.value = null;

@@ -1,4 +1,7 @@
-/** Ends a call in which nothing more comes: a cable that was pulled breaks no connection. */
+/**
+ * Aborts a request that receives no data for too long. A network failure such as an unplugged cable does not close the
+ * connection.
+ */
 import { ApiError } from './api.ts';
 
 export class Silence {

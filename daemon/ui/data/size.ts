@@ -1,4 +1,4 @@
-/** '7.5 GB', '512 MB'. */
+/** Formats a size in bytes, such as '7.5 GB' or '512 MB'. */
 export function size(bytes: number): string {
   const units = ['B', 'KB', 'MB', 'GB', 'TB'];
   const power = Math.min(

@@ -1,4 +1,7 @@
-/** All that the page knows of the cluster. Filled by the live stream alone; views read it and never ask for lists. */
+/**
+ * The web UI's copy of the cluster state. Only the live stream writes to it, and views read from it instead of fetching
+ * lists.
+ */
 import { batch } from '@preact/signals';
 import type { Finding, LiveCluster, LiveMessage, LiveRows, Topic } from '../../live/topics.ts';
 import { Table } from './table.ts';
@@ -18,7 +21,10 @@ export const store: Tables = {
 
 const topics = Object.keys(store) as Topic[];
 
-/** `isFirst`: of its call. The host does not know then which instances the page still shows from the call before. */
+/**
+ * Applies a live message to the store. The first message of a stream replaces all instances, because the host does not
+ * know which ones the previous stream sent.
+ */
 export function take(message: LiveMessage, isFirst: boolean): void {
   batch(() => {
     for (const topic of topics)
@@ -32,22 +38,22 @@ function takeTopic<T extends Topic>(topic: T, { set, gone }: LiveMessage, isAll:
   store[topic].take(rows ?? {}, gone[topic] ?? [], isAll);
 }
 
-/** Another service or host is open. */
+/** Clears the instances when the user opens a different service or host. */
 export function forgetInstances(): void {
   store.instances.take({}, [], true);
 }
 
-/** Undefined until the first message. */
+/** Returns the cluster summary, or undefined until the first message arrives. */
 export function cluster(): LiveCluster | undefined {
   return store.cluster.row('cluster');
 }
 
-/** Needs a person, and nobody has marked it as seen. */
+/** Returns the findings that have not been acknowledged. */
 export function openFindings(): readonly Finding[] {
   return store.findings.all().filter(({ acknowledged }) => acknowledged === null);
 }
 
-/** Of all hosts, by name. */
+/** Returns the roles of all hosts, sorted by name. */
 export function rolesNow(): readonly string[] {
   return [...new Set(store.hosts.all().flatMap((host) => host.roles))].toSorted();
 }

@@ -1,4 +1,7 @@
-/** Rows of one topic of the live stream, each a signal of its own: a view that shows one is drawn again only when that one changes. */
+/**
+ * Stores the rows of one live stream topic. Each row is a separate signal, so a component that shows one row re-renders
+ * only when that row changes.
+ */
 import { signal } from '@preact/signals';
 import type { Signal } from '@preact/signals';
 
@@ -7,19 +10,22 @@ export class Table<Row> {
   readonly #change = signal(0);
   #all: readonly Row[] | null = null;
 
-  /** Undefined: there is none. */
+  /** Returns the row with this ID, or undefined if it does not exist. */
   row(id: string): Row | undefined {
     return this.#signal(id).value;
   }
 
-  /** In the order in which they came. A reader of all hears of every change. */
+  /** Returns all rows in insertion order. A component that calls this re-renders on every change to the table. */
   all(): readonly Row[] {
     void this.#change.value;
     this.#all ??= [...this.#rows.values()].flatMap((row) => row.peek() ?? []);
     return this.#all;
   }
 
-  /** `isWhole`: rows that are not in `set` are gone. Called in a batch with those of other topics. */
+  /**
+   * Applies an update. If `isWhole` is true, rows that are not in `set` are removed. Called in one batch with the
+   * updates of other topics.
+   */
   take(set: Readonly<Record<string, Row>>, gone: readonly string[], isWhole: boolean): void {
     const over = isWhole ? [...this.#rows.keys()].filter((id) => !Object.hasOwn(set, id)) : gone;
     for (const id of over) this.#drop(id);
@@ -28,10 +34,13 @@ export class Table<Row> {
     this.#change.value++;
   }
 
-  /** Nothing is kept of what is gone: events come and go all day. A view that shows it hears so, and asks anew. */
+  /**
+   * Removes a row and its signal, so that short-lived rows such as events do not leak memory. Components that show the
+   * row re-render.
+   */
   #drop(id: string): void {
     const row = this.#rows.get(id);
-    // Somebody may wait for one that was never there, and would not hear when it comes.
+    // Keep the signal of a row that does not exist yet, because a component may be waiting for it.
     if (row?.peek() === undefined) return;
     this.#rows.delete(id);
     row.value = undefined;

@@ -1,11 +1,11 @@
-/** Long work lets the page be drawn and used in between. */
+/** Lets long-running work yield to the browser regularly, so that the page stays responsive. */
 
 const turnMsMax = 12;
 
 export class Turns {
   #sinceMs = performance.now();
 
-  /** To be awaited after each small step; mostly there is nothing to wait for. */
+  /** Await this after each small step. It yields only when the time slice has been used up. */
   next(): Promise<void> | undefined {
     if (performance.now() - this.#sinceMs < turnMsMax) return undefined;
     return new Promise((resolve) =>

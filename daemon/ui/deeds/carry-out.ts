@@ -1,4 +1,6 @@
-/** Makes a deed as it was shown, and only so: the host refuses it when another plan would come of it now. */
+/**
+ * Executes an action exactly as it was previewed. The host rejects the request if the plan has changed in the meantime.
+ */
 import { ApiError, call } from '../data/api.ts';
 import type { CallOptions } from '../client/api.ts';
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
@@ -8,10 +10,10 @@ import type { Deed, DeedAnswer, DeedWords } from './deed.ts';
 
 export type Outcome =
   | { readonly done: DeedAnswer }
-  /** Nothing was done: the cluster has changed, and this is what it would do now. */
+  /** The action was not executed because the cluster has changed. `now` contains the updated plan. */
   | { readonly now: DeedAnswer };
 
-/** `seen` null: nobody could look at it yet. */
+/** Executes an action. `seen` is the dry-run result that the user reviewed; if it is null, only a dry run is made. */
 export async function carryOut(
   { call: name, params, hasNoPlan }: Pick<Deed, 'call' | 'params' | 'hasNoPlan'>,
   seen: DeedAnswer | null,
@@ -22,7 +24,7 @@ export async function carryOut(
   if (seen === null) return { now: await look() };
   const plan = planIn(seen);
   if (plan === null) {
-    // Leases change hands without a plan, and what was shown has no id that the host could compare.
+    // Lease handovers have no plan ID for the host to check, so repeat the dry run and compare the results here.
     const now = await look();
     if (JSON.stringify(now.plan) !== JSON.stringify(seen.plan)) return { now };
   }
@@ -36,14 +38,14 @@ export async function carryOut(
   }
 }
 
-/** Words of the deed by the last change of its service, as the host knows that now. */
+/** Returns the action's labels, updated from the current state of the service's latest rollout. */
 export async function wordsNow({ ofChange }: Pick<Deed, 'ofChange'>): Promise<DeedWords> {
   if (ofChange === undefined) return {};
   const { change } = await call<ServiceDetails>('service/show', { service: ofChange.service });
   return change === undefined ? {} : ofChange.words(change);
 }
 
-/** `act` gets the parameter that says which plan was shown. */
+/** Calls `act` with the ID of the plan that the user reviewed. */
 export async function doAsSeen<Data>(
   plan: Pick<PlanAnswer, 'id'> | null,
   act: (more: { readonly seenPlan?: string }) => Promise<Data>,
@@ -52,7 +54,8 @@ export async function doAsSeen<Data>(
   try {
     return await act({ seenPlan: plan.id });
   } catch (error) {
-    // A host that has gone back one release while the page was open: it has done nothing when it refuses what it does not know.
+    // The host may have been downgraded to a release without `seenPlan` while the page was open. It rejected the
+    // request without making changes, so retrying is safe.
     const fields = error instanceof ApiError && error.code === 'USAGE' && error.details['fields'];
     if (Array.isArray(fields) && fields.includes('seenPlan')) return await act({});
     throw error;

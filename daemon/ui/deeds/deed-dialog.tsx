@@ -1,4 +1,7 @@
-/** The plan of a deed, and the button that makes it so. An error leaves everything as it stands, to be tried again. */
+/**
+ * The confirmation dialog for an action, which shows its plan. After an error the dialog stays open so that the user
+ * can retry.
+ */
 import { useSignal } from '@preact/signals';
 import type { Signal } from '@preact/signals';
 import type { RefObject } from 'preact';
@@ -15,7 +18,7 @@ import type { Deed, DeedAnswer, DeedWords } from './deed.ts';
 
 export function DeedDialog() {
   const deed = current.value;
-  // Another deed is another dialog: nothing of the last one may stand under its button.
+  // The key gives each action a fresh dialog, so that a previous action's plan is never shown.
   return deed === null ? null : <Considered key={deed.title} deed={deed} />;
 }
 
@@ -48,11 +51,11 @@ function Considered({ deed }: { readonly deed: Deed }) {
     progress.value = null;
     if (!isShown.current && problem.value !== null) notDone(said.title, problem.value);
   };
-  // Where it could not be looked at, the button tries that again.
+  // If the dry run failed, the main button retries it.
   const isUnseen = look.value === null && problem.value !== null;
   const isReady = (look.value !== null || isUnseen) && progress.value === null;
   const next = useRef<HTMLButtonElement & HTMLInputElement>(null);
-  // Enter goes on, where nothing has to be typed first.
+  // Focus the confirmation field, or the main button so that Enter confirms the action.
   useEffect(() => {
     if (isReady) next.current?.focus();
   }, [isReady]);
@@ -92,7 +95,7 @@ function Considered({ deed }: { readonly deed: Deed }) {
   );
 }
 
-/** Effects of the deed; null: the host has not said it yet. */
+/** Performs the action's dry run. The result is null until the host responds. */
 function useLook(
   deed: Deed,
   {
@@ -107,7 +110,8 @@ function useLook(
     void attempt(async () => {
       const params = { ...deed.params, dryRun: true };
       const answer = await call<DeedAnswer>(deed.call, params, { signal: ending.signal });
-      // After the plan: words that are newer than it stand under a plan that the host refuses.
+      // Fetch the labels after the plan. If the rollout changes in between, the plan is out of date and the host
+      // rejects it.
       words.value = await wordsNow(deed);
       look.value = answer;
     }, problem);
@@ -165,7 +169,7 @@ function wordOf({ word }: Deed, answer: DeedAnswer | null): string {
   return word ?? (plan === null ? 'Apply' : `Apply ${stepsOf(plan)}`);
 }
 
-/** Refusals of the API are shown in its own words. */
+/** Runs a request and stores the message of any API error in `problem`. */
 async function attempt(
   work: () => Promise<void>,
   problem: { value: string | null },

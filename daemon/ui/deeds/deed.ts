@@ -1,37 +1,46 @@
-/** Changes that people ask for: looked at first, then made, then taken back if it was not what they meant. */
+/**
+ * Types and state for user actions that change the cluster. An action is previewed, then executed, and can often be
+ * undone.
+ */
 import { signal } from '@preact/signals';
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
 import type { ChangeAnswer } from '../../operations/services/change-answers.ts';
 
 export interface Deed {
-  /** 'Scale mail to 3'. */
+  /** The dialog title, such as 'Scale mail to 3'. */
   readonly title: string;
-  /** '<group>/<command>'; its `dryRun` tells what would happen. */
+  /** The API operation, as '<group>/<command>'. It is first called with `dryRun` to get the plan. */
   readonly call: string;
   readonly params: Readonly<Record<string, unknown>>;
-  /** Sentences that people should read, and no plan has. */
+  /** Explanations to show in the dialog in addition to the plan. */
   readonly about?: readonly string[];
-  /** Words for what happens although the plan has no step for it: work that was planned before, and has waited. */
+  /** Warnings about effects that have no plan step, such as previously postponed work that now starts. */
   readonly effects?: readonly string[];
-  /** Words that depend on the last change of a service, asked for again with every plan that is shown: the plan and its button must say the same. */
+  /**
+   * Computes labels that depend on a service's latest rollout. They are refreshed with every plan, so that the button
+   * always matches the plan.
+   */
   readonly ofChange?: { readonly service: string; words(change: ChangeAnswer): DeedWords };
-  /** Nothing is planned, so that there is nothing to look at first but `about`. */
+  /** Set if the operation has no dry run. The dialog then shows only `about`. */
   readonly hasNoPlan?: true;
-  /** The lines of its answer say more than its plan, and are shown instead. */
+  /** Set to show the response's text lines instead of its plan, because they contain more information. */
   readonly isToldInLines?: true;
-  /** On the button: the deed and its size, 'Scale to 3', 'Remove h4'. Null: 'Apply 4 steps'. */
+  /**
+   * The label of the confirm button, such as 'Scale to 3' or 'Remove h4'. If null, the label counts the steps, as in
+   * 'Apply 4 steps'.
+   */
   readonly word: string | null;
-  /** The name of something that goes for good: people type it first. */
+  /** For a permanent deletion, the name that the user must type to confirm. */
   readonly typed?: string;
-  /** Said when it is done, 'mail has 3 instances'. */
+  /** The message to show on success, such as 'Scaling mail to 3'. */
   readonly done: string;
-  /** Only while the dialog is open: nobody is led away from where he has gone meanwhile. */
+  /** Called on success, but only if the dialog is still open, so that the user is not redirected after moving on. */
   onDone?(answer: unknown): void;
 }
 
 export type DeedWords = Partial<Pick<Deed, 'title' | 'word' | 'done' | 'effects'>>;
 
-/** The answer of the dry run and of the deed itself, as far as every edit has it. Some answer with the plan alone. */
+/** The response fields that all actions and their dry runs have in common. Some operations return only the plan. */
 export interface DeedAnswer extends Partial<Pick<PlanAnswer, 'steps'>> {
   readonly hash?: string | null;
   readonly planned?: PlanAnswer | null;
@@ -39,7 +48,7 @@ export interface DeedAnswer extends Partial<Pick<PlanAnswer, 'steps'>> {
   readonly warnings?: readonly string[];
 }
 
-/** The one that is being looked at. */
+/** The action whose confirmation dialog is open, or null. */
 export const current = signal<Deed | null>(null);
 
 export function consider(deed: Deed): void {
@@ -48,16 +57,16 @@ export function consider(deed: Deed): void {
 
 export interface Notice {
   readonly text: string;
-  /** Of the edit, which can be taken back. */
+  /** The hash of the configuration change, which is needed to undo it. */
   readonly hash: string | null;
-  /** The deed was not done. */
+  /** Set if the action failed. */
   readonly isProblem?: true;
 }
 
-/** Tells of the last deed; see `notice-end.ts`. */
+/** The notification about the most recent action. `notice-end.ts` dismisses it. */
 export const notice = signal<Notice | null>(null);
 
-/** A deed that fails when nobody looks at its dialog any more tells so here. */
+/** Shows a notification for an action that failed after its dialog was closed. */
 export function notDone(title: string, reason: string): void {
   notice.value = { text: `Not done: ${title}. ${reason}`, hash: null, isProblem: true };
 }

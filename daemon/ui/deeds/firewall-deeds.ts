@@ -1,4 +1,4 @@
-/** Deeds of people on the firewall. */
+/** The firewall actions that the web UI offers. */
 import type { FirewallAnswer } from '../../operations/firewall/firewall-answers.ts';
 import type { Deed } from './deed.ts';
 
@@ -44,7 +44,10 @@ export function allow(host: string, port: string): Deed {
   };
 }
 
-/** `isOnTrial` false: the rules have run out. */
+/**
+ * Confirms firewall rules that are on trial. If `isOnTrial` is false, the trial has expired and the action starts a new
+ * one.
+ */
 export function keep(host: string, isOnTrial: boolean): Deed {
   return {
     title: isOnTrial ? `Keep the rules of ${host}` : `Try the rules of ${host} again`,

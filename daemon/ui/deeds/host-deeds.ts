@@ -1,4 +1,4 @@
-/** Deeds of people on a host, each with its plan first. */
+/** The host actions that the web UI offers. */
 import type { Deed } from './deed.ts';
 
 export function drain(host: string): Deed {
@@ -20,7 +20,10 @@ export function drainUntilBoot(host: string): Deed {
   };
 }
 
-/** Of a host that is being drained already: its careful work has waited for a maintenance window. */
+/**
+ * Completes a drain immediately. Use it for a draining host whose remaining services are waiting for a maintenance
+ * window.
+ */
 export function drainNow(host: string, { endsWithBoot }: { readonly endsWithBoot: boolean }): Deed {
   return {
     ...drain(host),

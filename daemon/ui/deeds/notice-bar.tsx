@@ -1,4 +1,4 @@
-/** Tells of the last deed, with the way back. */
+/** Shows the result of the most recent action, with an Undo button if it can be undone. */
 import x from 'icon:x';
 import { useEffect, useRef } from 'preact/hooks';
 import { Icon } from '../parts/icon.tsx';

@@ -1,12 +1,15 @@
-/** A good notice goes by itself, once there was time to take the deed back. One that tells of a failure stays until it is closed. */
+/**
+ * Dismisses a success notification automatically, after the user has had time to undo the action. Error notifications
+ * stay until they are closed.
+ */
 import { notice } from './deed.ts';
 import type { Notice } from './deed.ts';
 
 const shownMs = 20_000;
-/** Between two looks whether somebody is still at it. */
+/** How often to check whether the user is still interacting with the notification. */
 const heldMs = 5_000;
 
-/** Returns what ends the waiting. */
+/** Schedules a callback and returns a function that cancels it. */
 export type Later = (ms: number, act: () => void) => () => void;
 
 const later: Later = (ms, act) => {
@@ -14,7 +17,10 @@ const later: Later = (ms, act) => {
   return () => clearTimeout(timer);
 };
 
-/** `isHeld`: somebody points at it, or may not see it now. Returns what ends the waiting. */
+/**
+ * Schedules the dismissal and returns a function that cancels it. The dismissal is postponed while `isHeld` is true,
+ * for example while the pointer is over the notification.
+ */
 export function endSoon(said: Notice, isHeld: () => boolean, wait = later): () => void {
   if (said.isProblem === true) return () => undefined;
   let end = wait(shownMs, look);

@@ -1,4 +1,4 @@
-/** Recommendations name a command. Here is what the page does in its place, with the same plan shown first. */
+/** Maps the CLI command of a recommendation to the equivalent action in the web UI. */
 import type { Deed } from './deed.ts';
 import { drain, giveRole } from './host-deeds.ts';
 
@@ -18,7 +18,7 @@ const spread: Deed = {
   done: 'Instances are spread over their hosts again',
 };
 
-/** An address below /ui/ where people go on by themselves; null: only the command line can do it. */
+/** How to follow a recommendation: an action, a path under /ui/ to open, or null if it requires the CLI. */
 export type Way = Deed | { readonly path: readonly string[] } | null;
 
 export function wayOf(command: string): Way {

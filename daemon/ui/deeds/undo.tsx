@@ -1,4 +1,4 @@
-/** The way back from an edit, where the host would go it. */
+/** The Undo button for a configuration change. It is shown only if the change can be undone. */
 import undo from 'icon:undo-2';
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
 import { useAnswer } from '../data/answer.ts';
@@ -9,7 +9,7 @@ import { isUndoable } from './undoable.ts';
 
 interface UndoProps {
   readonly edit: HistoryRow;
-  /** For the title of what is looked at first. */
+  /** The description of the change for the dialog title. */
   readonly what?: string;
 }
 
@@ -32,10 +32,10 @@ export function Undo({ edit, what = edit.message }: UndoProps) {
   );
 }
 
-/** Others may have changed something since. */
+/** How many recent changes to search, because other operators may have made changes in the meantime. */
 const newestAsked = 10;
 
-/** Of an edit that was made just now. */
+/** The Undo button for a change that was just made, which is looked up by its hash. */
 export function UndoNow({ hash, what }: { readonly hash: string; readonly what: string }) {
   const asked = { values: true, max: newestAsked };
   const { answer } = useAnswer<readonly HistoryRow[]>('history/ls', asked, hash);

@@ -1,4 +1,7 @@
-/** Which host the page speaks to, whom that host hears, and how old everything on the page is. */
+/**
+ * The connection bar. It shows which host the web UI is connected to, how many hosts that host can reach, and whether
+ * the data is current.
+ */
 import { effect } from '@preact/signals';
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../data/duration.ts';
@@ -9,10 +12,10 @@ import { cluster } from '../data/store.ts';
 import { Sign } from '../parts/sign.tsx';
 import { alikeIn } from './environments.ts';
 
-/** A message is due every three seconds. */
+/** Data older than this is considered stale. The host sends a message every three seconds. */
 const freshMs = 6_000;
 
-/** Null: the news is fresh. */
+/** Returns the age of the data if it is stale, or null if it is current. */
 function staleMs(): number | null {
   void nowMs.value;
   if (newsAtMs.value === null) return null;
@@ -20,12 +23,12 @@ function staleMs(): number | null {
   return broken.value !== null || ageMs > freshMs ? ageMs : null;
 }
 
-// Grey with its age rather than hidden: what was so is still the best that anybody here knows.
+// Gray out stale data rather than hiding it, because the last known state is still useful.
 effect(() => {
   document.documentElement.classList.toggle('stale', staleMs() !== null);
 });
 
-/** `isOnWall`: nobody can press a button there. */
+/** Set `isOnWall` on a wall display to omit the buttons. */
 export function Connection({ isOnWall = false }: { readonly isOnWall?: boolean }) {
   const known = cluster();
   const ageMs = staleMs();
@@ -63,14 +66,17 @@ export function Connection({ isOnWall = false }: { readonly isOnWall?: boolean }
   );
 }
 
-/** The address of another host is only offered: a page cannot vouch for its certificate, a person can. */
+/**
+ * Shown when the connection is lost. It links to other hosts instead of switching automatically, because only the user
+ * can accept another host's certificate.
+ */
 function Lost({ ageMs, isOnWall }: { readonly ageMs: number; readonly isOnWall: boolean }) {
   const known = cluster();
   const host = known?.host ?? location.host;
   const peers = known === undefined ? [] : alikeIn(known);
   const { text: drafts, areTooLong } = exportDrafts();
   const { search } = location;
-  // Other hosts are not behind the proxy that this page may have come through.
+  // Remove any reverse proxy prefix, because the links point directly at the other hosts.
   const pathname = location.pathname.slice(root.length);
   const fragment = drafts === null ? '' : `#${new URLSearchParams({ drafts })}`;
   return (

@@ -1,14 +1,14 @@
-/** Each environment is shown by its own hosts. */
+/** Groups peers by environment. Each host's web UI shows only that host's environment. */
 import type { LiveCluster } from '../../live/topics.ts';
 
 type Peer = LiveCluster['peers'][number];
 
-/** Where the same page is. A host of another environment would show another one. */
+/** Returns the peers in the same environment, whose web UI shows the same data. */
 export function alikeIn({ env, peers }: Pick<LiveCluster, 'env' | 'peers'>): readonly Peer[] {
   return peers.filter((peer) => peer.env === undefined || peer.env === env);
 }
 
-/** The first host of each other environment, by its name. */
+/** Returns the first peer of each other environment, keyed by environment name. */
 export function othersIn({
   env,
   peers,

@@ -1,4 +1,4 @@
-/** The search finds views, services, hosts, and what can be done with each, said as people say it: 'restart site'. */
+/** The search behind the command palette. It finds views, services, hosts, and actions such as 'restart site'. */
 import type { LiveHost, LiveService } from '../../live/topics.ts';
 import type { Deed } from '../deeds/deed.ts';
 import { drain, undrain } from '../deeds/host-deeds.ts';
@@ -7,19 +7,19 @@ import { projectName, projectOf } from '../services/list-order.ts';
 import { projectDeed, restart, rollback, start, stop } from '../services/service-deeds.ts';
 
 const foundMax = 12;
-/** Of a verb: one letter begins too many. */
+/** The minimum number of characters needed to match an action's verb. A single letter would match too many. */
 const verbCharsMin = 2;
 
 export interface Found {
   readonly word: string;
   readonly kind: string;
-  /** Opens a view, or a deed whose plan is shown first. */
+  /** The view to open, or the action to preview. */
   readonly opens:
     | { readonly path: readonly string[]; readonly query?: Readonly<Record<string, string>> }
     | Deed;
-  /** Further words that find it. */
+  /** Additional search keywords. */
   readonly also?: readonly string[];
-  /** Why it cannot be done. */
+  /** If set, the reason why the action is disabled. */
   readonly not?: string | undefined;
 }
 
@@ -64,11 +64,11 @@ export interface Known {
     'name' | 'condition' | 'enabled' | 'exclusive' | 'source' | 'role' | 'ports'
   >[];
   readonly hosts: readonly Pick<LiveHost, 'name' | 'state' | 'roles'>[];
-  /** Why whoever is logged in may do none of it. */
+  /** The reason why the logged-in operator cannot run actions, or undefined if they can. */
   readonly not: string | undefined;
 }
 
-/** Names that begin so come first, and deeds last. */
+/** Returns the search results. Names that start with the search text come first, and actions come last. */
 export function find(text: string, known: Known): readonly Found[] {
   const wanted = text.trim().toLowerCase();
   const begins = ({ word }: Found): boolean => word.toLowerCase().startsWith(wanted);
@@ -93,7 +93,7 @@ export function find(text: string, known: Known): readonly Found[] {
     .slice(0, foundMax);
 }
 
-/** A role leads to the services that it runs; one without any to the hosts that have it. */
+/** Returns a result for each role. It opens the role's services, or its hosts if the role has no services. */
 function rolesIn({ services, hosts }: Known): readonly Found[] {
   const used = new Set(services.map(({ role }) => role));
   const all = new Set([...used, ...hosts.flatMap(({ roles }) => roles)]);
@@ -106,7 +106,10 @@ function rolesIn({ services, hosts }: Known): readonly Found[] {
   }));
 }
 
-/** None before somebody has begun to write a verb: there are several for each thing. */
+/**
+ * Returns the matching actions. Every service and host has several, so none are listed until the user starts typing a
+ * verb.
+ */
 function deedsFor(wanted: string, known: Known): readonly Found[] {
   const [verb = '', ...names] = wanted.split(/\s+/);
   if (verb.length < verbCharsMin) return [];
@@ -124,7 +127,7 @@ function deedsFor(wanted: string, known: Known): readonly Found[] {
     .map((deed) => (not === undefined || deed.kind === look ? deed : { ...deed, not }));
 }
 
-/** Kind of the deeds that everybody may do who sees the cluster. */
+/** The kind of read-only actions, which every viewer may use. */
 const look = 'look';
 
 function serviceDeeds({ name, enabled, exclusive }: Known['services'][number]): readonly Found[] {

@@ -1,4 +1,4 @@
-/** Above every view: the cluster, the way to everything by name, and who is logged in. */
+/** The page header, with the cluster name, the search button and the logged-in operator. */
 import search from 'icon:search';
 import user from 'icon:user';
 import { session } from '../data/session.ts';

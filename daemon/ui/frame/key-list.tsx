@@ -1,4 +1,4 @@
-/** The list of keys, on '?'. */
+/** The dialog that lists the keyboard shortcuts. The '?' key opens it. */
 import { signal } from '@preact/signals';
 import { addKeys, areKeysOn, keys } from '../keys.ts';
 import { Dialog } from '../parts/dialog.tsx';
