@@ -48,7 +48,9 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
     } else if (!isShown.current)
       notDone(
         title,
-        inPageWords(plan.refusal.peek()?.text ?? 'The cluster has changed meanwhile.'),
+        inPageWords(
+          plan.refusal.peek()?.text ?? 'The cluster has changed since the plan was computed.',
+        ),
       );
   };
   const isEmpty = looked !== null && isNothing(looked.answer);
@@ -65,13 +67,13 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
       )}
       {refusal?.isStale === true && (
         <button type="button" class="own-line" onClick={() => look({ overwrite: true })}>
-          Write them all the same
+          Overwrite changes
         </button>
       )}
       {looked !== null && isCurrent && <Shown looked={looked} look={look} />}
       <div class="buttons">
         <span role="status">
-          {progress ?? notNow ?? (isCurrent && isEmpty ? 'Nothing would change.' : '')}
+          {progress ?? notNow ?? (isCurrent && isEmpty ? 'No changes to apply.' : '')}
         </span>
         <button
           type="submit"
@@ -111,7 +113,7 @@ function Shown({ looked: { answer, brought, isOther }, look }: ShownProps) {
       {isOther && (
         <p class="warning" role="alert">
           <Sign tone="warn" word="Warning" />
-          <span>The cluster has changed meanwhile. Nothing was applied; this is the plan now.</span>
+          <span>The cluster has changed, so nothing was applied. Review the updated plan.</span>
         </p>
       )}
       <Notes notes={brought.notes} />
@@ -167,7 +169,8 @@ function Absent({ answer: { absent, pruned }, params, look }: AbsentProps) {
   if (pruned.length > 0)
     return (
       <p class="warning">
-        <Sign tone="warn" word="Warning" /> <span>Removed for good: {pruned.join(', ')}.</span>
+        <Sign tone="warn" word="Warning" />{' '}
+        <span>Will be permanently removed: {pruned.join(', ')}.</span>
       </p>
     );
   if (absent.length === 0 || params['source'] === 'command') return null;
@@ -190,7 +193,7 @@ function Changes({ answer: { changes, more } }: { readonly answer: ApplyAnswer }
   if (count === 0) return null;
   return (
     <details>
-      <summary>{count === 1 ? '1 field that changes' : `${count} fields that change`}</summary>
+      <summary>{count === 1 ? '1 changed field' : `${count} changed fields`}</summary>
       <ul class="changes">
         {changes.slice(0, changesShown).map((change) => (
           <li key={change.path}>
@@ -207,7 +210,7 @@ function Value({ of: { from, to } }: { readonly of: FieldChange }) {
   return (
     <span>
       {from !== null && <>{textOf(from, valueCharsMax)} → </>}
-      {to === null ? <span class="muted">nothing</span> : textOf(to, valueCharsMax)}
+      {to === null ? <span class="muted">not set</span> : textOf(to, valueCharsMax)}
     </span>
   );
 }

@@ -159,7 +159,8 @@ async function* linesOf(
       onHeard?.();
       const lines = (held + decoder.decode(piece.value, { stream: true })).split('\n');
       held = lines.pop() ?? '';
-      if (held.length > lineCharsMax) throw lost('a line without an end', signal, status);
+      if (held.length > lineCharsMax)
+        throw lost('the stream contains a line that is too long', signal, status);
       for (const line of lines) if (line !== '') yield line;
     }
   } finally {
@@ -176,7 +177,7 @@ async function refusalOf(response: Response): Promise<ApiError> {
   try {
     return new ApiError((JSON.parse(text) as { readonly error: Fault }).error, status);
   } catch (error) {
-    const message = `no host of the cluster answered, but something with status ${status}`;
+    const message = `received HTTP status ${status} from a server that is not a Trellis host`;
     return new ApiError({ code: 'NO_ANSWER', message }, status, error);
   }
 }
@@ -184,6 +185,7 @@ async function refusalOf(response: Response): Promise<ApiError> {
 /** Returns the error for a failed connection, or the abort reason if the caller canceled the request. */
 function lost(cause: unknown, signal: AbortSignal | undefined, status: number): unknown {
   if (signal?.aborted === true) return signal.reason;
-  const message = status === 0 ? 'the host does not answer' : 'the host broke off its answer';
+  const message =
+    status === 0 ? 'the host is not responding' : 'the connection to the host was interrupted';
   return new ApiError({ code: 'NO_ANSWER', message }, status, cause);
 }

@@ -45,5 +45,5 @@ export function whyNot(right: Right): string | undefined {
       (one.env === null || one.env === env) &&
       order.indexOf(one.right as Right) >= order.indexOf(right),
   );
-  return has ? undefined : `needs the right ${right}; ask an admin for it`;
+  return has ? undefined : `Requires the ${right} permission; ask an admin to grant it`;
 }

@@ -33,6 +33,6 @@ export class Silence {
 function fallenSilent(): ApiError {
   return new ApiError({
     code: 'NO_ANSWER',
-    message: 'the host has fallen silent, or a proxy keeps its answers back',
+    message: 'the host stopped responding, or a proxy is buffering its responses',
   });
 }

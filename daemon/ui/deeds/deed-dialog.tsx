@@ -34,14 +34,13 @@ function Considered({ deed }: { readonly deed: Deed }) {
     event.preventDefault();
     const seen = look.value;
     problem.value = null;
-    progress.value = 'Under way…';
+    progress.value = 'Applying…';
     await attempt(async () => {
       const outcome = await carryOut(deed, seen, (text) => (progress.value = text));
       if ('now' in outcome) {
         words.value = await wordsNow(deed);
         look.value = outcome.now;
-        if (seen !== null)
-          problem.value = 'The cluster has changed meanwhile; see what this would do now.';
+        if (seen !== null) problem.value = 'The cluster has changed. Review the updated plan.';
         return;
       }
       notice.value = { text: said.done, hash: outcome.done.hash ?? null };
@@ -79,7 +78,7 @@ function Considered({ deed }: { readonly deed: Deed }) {
         <div class="buttons">
           <span role="status">{progress.value}</span>
           <button type="button" onClick={() => (current.value = null)}>
-            {progress.value === null ? 'Leave it' : 'Close; it goes on'}
+            {progress.value === null ? 'Cancel' : 'Continue in background'}
           </button>
           <button
             type="submit"
@@ -129,7 +128,7 @@ interface TypedProps {
 function Typed({ name, typed, field }: TypedProps) {
   return (
     <label>
-      Type {name} to go on
+      Type {name} to confirm
       <input
         ref={field}
         value={typed}
@@ -151,7 +150,7 @@ function Look({
   readonly isFailed: boolean;
   readonly isInLines: boolean;
 }) {
-  if (answer === null) return isFailed ? null : <p class="muted">Looking what it would do…</p>;
+  if (answer === null) return isFailed ? null : <p class="muted">Computing the plan…</p>;
   const plan = planIn(answer);
   if (plan !== null && !isInLines) return <Plan plan={plan} effects={effects} />;
   const lines = Array.isArray(answer.plan) ? (answer.plan as readonly string[]) : [];

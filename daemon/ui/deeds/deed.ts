@@ -68,7 +68,7 @@ export const notice = signal<Notice | null>(null);
 
 /** Shows a notification for an action that failed after its dialog was closed. */
 export function notDone(title: string, reason: string): void {
-  notice.value = { text: `Not done: ${title}. ${reason}`, hash: null, isProblem: true };
+  notice.value = { text: `${title} failed: ${reason}`, hash: null, isProblem: true };
 }
 
 export function planIn(answer: DeedAnswer): PlanAnswer | null {

@@ -3,22 +3,22 @@ import type { FirewallAnswer } from '../../operations/firewall/firewall-answers.
 import type { Deed } from './deed.ts';
 
 export const policies: Readonly<Record<FirewallAnswer['policy'], string>> = {
-  own: 'Ports that Trellis opened for members are closed to all others. Ports of other programs are left alone.',
+  own: 'Ports that Trellis opens for cluster members are closed to everyone else. Ports of other programs are not affected.',
   declared:
-    'A service is closed to all but its balancers and the services that depend on it. Ports of other programs are left alone.',
+    'Each service accepts connections only from its load balancers and from services that depend on it. Ports of other programs are not affected.',
   closed:
-    'A service is closed to all but its balancers and the services that depend on it. Ports of other programs are closed, unless they are allowed or were in use when the host was closed.',
-  off: 'Nothing is closed.',
+    'Each service accepts connections only from its load balancers and from services that depend on it. Ports of other programs are closed, unless you allow them or they were in use when this policy took effect.',
+  off: 'Trellis does not block any traffic.',
 };
 
 export function setPolicy(policy: string, about: string): Deed {
   return {
-    title: `Set the firewall of all hosts to ${policy}`,
+    title: `Set the firewall policy to “${policy}” on all hosts`,
     call: 'env/set',
     params: { key: 'firewall', value: [policy] },
     effects: [about],
-    word: `Set to ${policy}`,
-    done: `The firewall is set to ${policy}`,
+    word: `Set policy to ${policy}`,
+    done: `Set the firewall policy to “${policy}”`,
   };
 }
 
@@ -27,9 +27,11 @@ export function strike(host: string, port: string): Deed {
     title: `Close ${port} on ${host}`,
     call: 'firewall/strike',
     params: { host, port },
-    effects: ['Nobody reaches the port from outside, and its connections are ended.'],
+    effects: [
+      'The port will no longer be reachable from outside, and its open connections will be closed.',
+    ],
     word: `Close ${port}`,
-    done: `${port} is struck out on ${host}`,
+    done: `Closed ${port} on ${host}`,
   };
 }
 
@@ -38,9 +40,9 @@ export function allow(host: string, port: string): Deed {
     title: `Allow ${port} on ${host}`,
     call: 'firewall/allow',
     params: { host, port },
-    effects: ['Everybody who reaches the host reaches the port.'],
+    effects: ['Anyone who can reach the host will be able to connect to this port.'],
     word: `Allow ${port}`,
-    done: `${port} is allowed on ${host}`,
+    done: `Allowed ${port} on ${host}`,
   };
 }
 
@@ -50,14 +52,16 @@ export function allow(host: string, port: string): Deed {
  */
 export function keep(host: string, isOnTrial: boolean): Deed {
   return {
-    title: isOnTrial ? `Keep the rules of ${host}` : `Try the rules of ${host} again`,
+    title: isOnTrial
+      ? `Confirm the firewall rules on ${host}`
+      : `Retry the firewall rules on ${host}`,
     call: 'firewall/keep',
     params: { host },
     hasNoPlan: true,
     about: [
-      `While the rules are on trial, open a new SSH session to ${host}. Keep them only if that works: this page gets in whatever they say.`,
+      `While the rules are on trial, open a new SSH session to ${host}, and confirm them only if that works. The web UI stays reachable under any rules, so it is not a valid test.`,
     ],
-    word: isOnTrial ? 'Keep the rules' : 'Try again',
-    done: `${host} has taken it up: its firewall shows how the rules stand`,
+    word: isOnTrial ? 'Confirm rules' : 'Retry rules',
+    done: `Sent the request to ${host}. Check its firewall status for the result.`,
   };
 }

@@ -7,16 +7,16 @@ export function drain(host: string): Deed {
     call: 'host/drain',
     params: { host },
     word: `Drain ${host}`,
-    done: `${host} is being drained`,
+    done: `Draining ${host}`,
   };
 }
 
 export function drainUntilBoot(host: string): Deed {
   return {
     ...drain(host),
-    title: `Drain ${host} until it has started again`,
+    title: `Drain ${host} until its next reboot`,
     params: { host, untilBoot: true },
-    done: `${host} is being drained until it has started again`,
+    done: `Draining ${host} until its next reboot`,
   };
 }
 
@@ -30,30 +30,30 @@ export function drainNow(host: string, { endsWithBoot }: { readonly endsWithBoot
     title: `Drain ${host} outside its maintenance window`,
     params: { host, now: true, ...(endsWithBoot ? { untilBoot: true } : {}) },
     effects: [
-      `Work that has waited leaves ${host} now: it may be away until it has started elsewhere, and a run of a job that is under way there is ended.`,
+      `The remaining services will move off ${host} now. They may be unavailable until they start on another host, and any job that is running on ${host} will be stopped.`,
     ],
-    word: 'Move it now',
-    done: `Work leaves ${host} without waiting for its window`,
+    word: 'Move now',
+    done: `Moving services off ${host} without waiting for the maintenance window`,
   };
 }
 
 export function undrain(host: string): Deed {
   return {
-    title: `Let ${host} take work again`,
+    title: `Undrain ${host} so that it can run services again`,
     call: 'host/undrain',
     params: { host },
-    word: 'Take work again',
-    done: `${host} takes work again`,
+    word: 'Undrain',
+    done: `${host} can run services again`,
   };
 }
 
 export function giveRole(host: string, role: string): Deed {
   return {
-    title: `Give ${host} the role ${role}`,
+    title: `Add the role ${role} to ${host}`,
     call: 'role/add',
     params: { roles: [role], hosts: [host] },
-    word: `Give it ${role}`,
-    done: `${host} has the role ${role}`,
+    word: `Add ${role}`,
+    done: `Added the role ${role} to ${host}`,
   };
 }
 
@@ -63,7 +63,7 @@ export function takeRole(host: string, role: string): Deed {
     call: 'role/rm',
     params: { roles: [role], hosts: [host] },
     word: `Remove ${role}`,
-    done: `${host} has no longer the role ${role}`,
+    done: `Removed the role ${role} from ${host}`,
   };
 }
 

@@ -3,19 +3,19 @@ import type { Deed } from './deed.ts';
 import { drain, giveRole } from './host-deeds.ts';
 
 const makeRoom: Deed = {
-  title: 'Make room',
+  title: 'Free up capacity',
   call: 'plan/make-room',
   params: {},
   word: null,
-  done: 'Instances move, and make room for others',
+  done: 'Moving instances to free up capacity',
 };
 
 const spread: Deed = {
-  title: 'Spread instances again',
+  title: 'Rebalance instances',
   call: 'plan/spread',
   params: {},
   word: null,
-  done: 'Instances are spread over their hosts again',
+  done: 'Rebalancing instances across hosts',
 };
 
 /** How to follow a recommendation: an action, a path under /ui/ to open, or null if it requires the CLI. */

@@ -21,7 +21,7 @@ export function Undo({ edit, what = edit.message }: UndoProps) {
       call: 'history/undo',
       params: { hash: edit.hash },
       word: 'Undo',
-      done: `Taken back: ${what}`,
+      done: `Reverted: ${what}`,
     });
   const not = whyNot('operator');
   return (

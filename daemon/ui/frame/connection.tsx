@@ -41,14 +41,14 @@ export function Connection({ isOnWall = false }: { readonly isOnWall?: boolean }
     );
   if (ageMs !== null) return <Lost ageMs={ageMs} isOnWall={isOnWall} />;
   const isAlone = known.quorum.mode === 'none' || known.hosts === 1;
-  const sees = `sees ${known.hostsSeen} of ${known.hosts}`;
+  const sees = `${known.hostsSeen} of ${known.hosts} ${known.hosts === 1 ? 'host' : 'hosts'} reachable`;
   if (known.quorum.has || isAlone)
     return (
       <div class="connection" role="status">
         <Sign tone={known.hostsSeen === known.hosts ? 'ok' : 'warn'} />
         <span>
-          Live from {known.host} · {sees}
-          {isAlone ? '' : ' · majority of voters'}
+          Connected to {known.host} · {sees}
+          {isAlone ? '' : ' · Quorum OK'}
         </span>
       </div>
     );
@@ -59,8 +59,8 @@ export function Connection({ isOnWall = false }: { readonly isOnWall?: boolean }
         <b>
           {known.host} {sees} · no majority of voters
         </b>{' '}
-        Changes made here are kept and merged later. Exclusive work stops on this side; only a
-        majority runs it.
+        Changes made here are saved and will be merged when the hosts reconnect. Exclusive services
+        stop on this side of the network, because they require a quorum.
       </span>
     </div>
   );
@@ -83,9 +83,9 @@ function Lost({ ageMs, isOnWall }: { readonly ageMs: number; readonly isOnWall: 
     <div class="connection warn" role="status">
       <Sign tone="warn" />
       <span>
-        <b>{broken.value === null ? `No news from ${host}.` : `${host} does not answer.`}</b> Last
-        news {duration(ageMs)} ago; still trying.
-        {areTooLong && ' What was typed here is too long for a link, and stays here.'}
+        <b>{broken.value === null ? `No updates from ${host}.` : `${host} is not responding.`}</b>{' '}
+        Last update {duration(ageMs)} ago. Reconnecting…
+        {areTooLong && ' Your unsaved input is too long to transfer to another host.'}
       </span>
       {(isOnWall ? [] : peers.slice(0, 3)).map((peer) => (
         <a

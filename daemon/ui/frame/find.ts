@@ -45,13 +45,13 @@ const places: readonly Found[] = [
   view('Activity', 'activity'),
   view('Logins', 'me'),
   {
-    word: 'Colours of this page',
+    word: 'Preferences',
     kind: 'view',
     also: ['dark', 'light', 'theme', 'look', 'keys'],
     opens: { path: ['me'], query: { to: 'look' } },
   },
   {
-    word: 'Displays on walls',
+    word: 'Wall displays',
     kind: 'view',
     also: ['kiosk'],
     opens: { path: ['me'], query: { to: 'displays' } },
@@ -76,13 +76,13 @@ export function find(text: string, known: Known): readonly Found[] {
     ...places,
     ...known.services.map(({ name, condition, ports }) => ({
       word: name,
-      kind: `service, ${condition}`,
+      kind: `Service, ${condition}`,
       also: ports.flatMap(({ host, container }) => [`${container}`, `${host ?? ''}`]),
       opens: { path: ['services', name] },
     })),
     ...known.hosts.map(({ name, state }) => ({
       word: name,
-      kind: `host, ${state}`,
+      kind: `Host, ${statusLabel(state).toLowerCase()}`,
       opens: { path: ['hosts', name] },
     })),
     ...rolesIn(known),
@@ -99,7 +99,7 @@ function rolesIn({ services, hosts }: Known): readonly Found[] {
   const all = new Set([...used, ...hosts.flatMap(({ roles }) => roles)]);
   return [...all].toSorted().map((role) => ({
     word: `Role ${role}`,
-    kind: used.has(role) ? 'its services' : 'its hosts',
+    kind: used.has(role) ? 'Services with this role' : 'Hosts with this role',
     opens: used.has(role)
       ? { path: ['services'], query: { role } }
       : { path: ['hosts'], query: { find: role } },
@@ -144,7 +144,7 @@ function serviceDeeds({ name, enabled, exclusive }: Known['services'][number]): 
     ...(exclusive ? [] : [{ word: `Scale ${name}`, kind, opens: scale }]),
     { word: `Edit ${name}`, kind, opens: { path: ['services', name, 'edit'] } },
     {
-      word: `Log of ${name}`,
+      word: `Logs of ${name}`,
       kind: look,
       opens: { path: ['services', name], query: { to: 'log' } },
     },

@@ -20,17 +20,17 @@ export function Head() {
       <button
         type="button"
         class="find"
-        aria-label="Find or do… Ctrl K"
+        aria-label="Search… Ctrl K"
         onClick={() => (isOpen.value = true)}
       >
         <Icon shapes={search} />
-        <span>Find or do…</span>
+        <span>Search…</span>
         <kbd>Ctrl K</kbd>
       </button>
       <a
         class="who"
         href={at(['me'])}
-        aria-label={`${session.value?.operator ?? ''}: logins and look`}
+        aria-label={`${session.value?.operator ?? ''}: sessions and preferences`}
       >
         <Icon shapes={user} />
         <span>{session.value?.operator}</span>
@@ -45,10 +45,10 @@ function Environments() {
   if (others.length === 0) return null;
   return (
     <Menu
-      label="Other environments"
+      label="Switch environment"
       word="Others"
       entries={others.map(([name, { host, address }]) => ({
-        word: `${name}, on ${host}`,
+        word: `${name} (on ${host})`,
         act: () => location.assign(`https://${address}/ui/`),
       }))}
     />

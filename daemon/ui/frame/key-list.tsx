@@ -6,7 +6,7 @@ import { Dialog } from '../parts/dialog.tsx';
 const isShown = signal(false);
 
 export function followKeyListKey(): void {
-  addKeys([{ keys: '?', word: 'This list', act: () => (isShown.value = true) }]);
+  addKeys([{ keys: '?', word: 'Show keyboard shortcuts', act: () => (isShown.value = true) }]);
 }
 
 export function KeyList() {
@@ -18,7 +18,7 @@ export function KeyList() {
           <dt>
             <kbd>Ctrl K</kbd>
           </dt>
-          <dd>Find or do, also while typing</dd>
+          <dd>Search, even from a text field</dd>
         </div>
         {keys.value.map(({ keys: pressed, word }) => (
           <div key={pressed}>
@@ -35,7 +35,7 @@ export function KeyList() {
           checked={areKeysOn.value}
           onChange={(event) => (areKeysOn.value = event.currentTarget.checked)}
         />
-        Single keys work
+        Enable single-key shortcuts
       </label>
     </Dialog>
   );
