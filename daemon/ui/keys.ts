@@ -1,17 +1,20 @@
-/** Single keys for those who like them. None does anything that cannot be taken back, or works while one types or a dialog is open. */
+/**
+ * Optional single-key shortcuts. None of them is destructive, and they are disabled while the user is typing or a
+ * dialog is open.
+ */
 import { signal } from '@preact/signals';
 import { keep } from './data/kept.ts';
 import { at, go } from './route.ts';
 
 export interface Key {
-  /** 'l', or two after one another: 'g s'. */
+  /** A single key such as 'l', or a sequence of two keys such as 'g s'. */
   readonly keys: string;
   readonly word: string;
   readonly act: () => void;
 }
 
 const place = 'trellis.keys';
-/** How long the second of two keys may take. */
+/** The maximum time between the two keys of a sequence. */
 const pairMsMax = 1_500;
 
 export const areKeysOn = signal(localStorage.getItem(place) !== 'off');
@@ -28,12 +31,12 @@ const sections: readonly (readonly [string, string, readonly string[]])[] = [
   ['a', 'Activity', ['activity']],
 ];
 
-/** Of the whole page, then of the view that is open. */
+/** The active shortcuts: the global ones, followed by those of the current view. */
 export const keys = signal<readonly Key[]>(
   sections.map(([key, word, path]) => ({ keys: `g ${key}`, word, act: () => go(at(path)) })),
 );
 
-/** Returns what takes them away again. */
+/** Registers shortcuts and returns a function that removes them. */
 export function addKeys(added: readonly Key[]): () => void {
   keys.value = [...keys.peek(), ...added];
   return () => {
@@ -48,7 +51,7 @@ export function followKeys(): void {
     const isTyping =
       event.target instanceof Element &&
       event.target.closest('input, textarea, select, .terminal') !== null;
-    // After a click into a dialog the focus may be nowhere.
+    // Check for an open dialog rather than the focused element, because clicking in a dialog can leave nothing focused.
     const isElsewhere = isTyping || document.querySelector('dialog[open]') !== null;
     if (!areKeysOn.peek() || isElsewhere || event.ctrlKey || event.metaKey || event.altKey) return;
     const pair = event.timeStamp - firstAtMs < pairMsMax ? `${first} ${event.key}` : event.key;

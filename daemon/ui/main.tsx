@@ -1,4 +1,4 @@
-/** The page starts here: the address gives up its fragment, then the stream opens and the first view is drawn. */
+/** The entry point of the web UI. It processes the URL fragment, opens the live stream and renders the app. */
 import './style/all.css';
 import { render } from 'preact';
 import { App } from './app.tsx';

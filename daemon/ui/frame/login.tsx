@@ -1,4 +1,7 @@
-/** Passphrase for a new page, or over one whose session has ended: below it everything stays as it was. */
+/**
+ * The login form. If the session expires while the page is open, the form appears as a dialog and the view behind it
+ * keeps its state.
+ */
 import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
@@ -83,7 +86,7 @@ function Alone({ children }: { readonly children: ComponentChildren }) {
   );
 }
 
-/** The page below cannot be reached meanwhile; afterwards one goes on where one was. */
+/** Shows the login form as a modal dialog, and restores the previous focus when it closes. */
 function Over({ children }: { readonly children: ComponentChildren }) {
   const element = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => {

@@ -1,4 +1,6 @@
-/** The sections: at the left, as signs where it is narrow, along the bottom on phones. */
+/**
+ * The main navigation. It is a sidebar on wide screens, a column of icons on narrow ones, and a bottom bar on phones.
+ */
 import activity from 'icon:activity';
 import boxes from 'icon:boxes';
 import ellipsis from 'icon:ellipsis';
@@ -20,7 +22,7 @@ interface Section {
   readonly path: readonly string[];
   readonly word: string;
   readonly shapes: string;
-  /** Behind 'More' on phones. */
+  /** Whether the section is moved into the 'More' menu on phones. */
   readonly isSeldom?: boolean;
   readonly count?: () => number;
 }
@@ -72,7 +74,7 @@ export function Navigation() {
   );
 }
 
-/** On phones, where all sections do not fit side by side. */
+/** The 'More' menu on phones, which lists the sections that do not fit in the bottom bar. */
 function More() {
   const others = [
     ...sections.filter(({ isSeldom }) => isSeldom === true),

@@ -1,4 +1,4 @@
-/** Everything by name: services, hosts, sections and deeds. Opened with Ctrl K or '/'. */
+/** The command palette, which searches services, hosts, views and actions. Ctrl+K or '/' opens it. */
 import { signal, useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { whyNot } from '../data/rights.ts';
@@ -42,7 +42,7 @@ function Open() {
     if (one === undefined || one.not !== undefined) return;
     isOpen.value = false;
     const { opens } = one;
-    // Once this dialog has given the focus back: the next one returns it to the same place.
+    // Wait until this dialog has restored the focus, so that the next dialog returns it to the same element.
     if ('call' in opens) requestAnimationFrame(() => consider(opens));
     else {
       go(at(opens.path, opens.query));

@@ -1,4 +1,4 @@
-/** Above a log: whose it is, which try, and how one reads it. */
+/** The log toolbar, with the instance and attempt selectors, search and display options. */
 import download from 'icon:download';
 import { useSignal } from '@preact/signals';
 import type { Signal } from '@preact/signals';
@@ -15,7 +15,9 @@ import type { LogRow } from './rows.ts';
 import { areTimesShown, isWrapped } from './settings.ts';
 import type { LogChoice } from './source.ts';
 
-/** Hosts remember twenty; older ones are found by scrolling up as well. */
+/**
+ * The number of start attempts in the selector. Hosts keep twenty, and the older ones can be reached by scrolling up.
+ */
 const triesShown = 6;
 
 interface LogBarProps {

@@ -1,4 +1,7 @@
-/** Some lines of a log. Drawn again only when one of them changes, is pointed at or is found. */
+/**
+ * Renders one block of log lines. A block re-renders only when one of its lines changes, is hovered or matches the
+ * search.
+ */
 import { computed } from '@preact/signals';
 import type { ReadonlySignal } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
@@ -15,17 +18,17 @@ import type { Block } from './window.ts';
 interface BlockProps {
   readonly block: Block;
   readonly look: LogLook;
-  /** Day of the line before, see `dayOf`; '': there is none. */
+  /** The day of the preceding line as returned by `dayOf`, or '' if there is no preceding line. */
   readonly dayBefore: string;
   readonly isLast: boolean;
 }
 
-/** A line that is no longer than the page; blocks that are out of sight are taken to be so high. */
+/** The height in pixels of an unwrapped line, used to estimate the height of off-screen blocks. */
 const lineHeight = 20;
 
 export function LogBlock({ block, look, dayBefore, isLast }: BlockProps) {
   const { rows } = block;
-  // Anew for other rows: one that was asked before they came would go on saying that it is not among them.
+  // Recreate the computed signal when the rows change, because its cached result would not include the new rows.
   const within = (row: ReadonlySignal<LogRow | null>): ReadonlySignal<LogRow | null> =>
     useMemo(
       () => computed(() => (row.value !== null && rows.includes(row.value) ? row.value : null)),
@@ -58,7 +61,7 @@ export function LogBlock({ block, look, dayBefore, isLast }: BlockProps) {
               key={i}
               class={`log-line${isEnd(row) ? ' end' : ` ${row.stream}`}${state}`}
               data-row={i}
-              // One stop for the whole log; arrows lead on from there.
+              // The whole log is a single tab stop. The arrow keys move between lines.
               tabIndex={row === active || (isLast && i === rows.length - 1) ? 0 : -1}
             >
               <Line row={row} isMany={isMany} find={found.has(row) ? find : ''} />

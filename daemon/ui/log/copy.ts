@@ -1,4 +1,7 @@
-/** A copied part has a line for each line of the log. By itself a browser would put times, names and texts below one another. */
+/**
+ * Copies selected log lines as one line of text each. By default, the browser would put the timestamp, instance and
+ * message on separate lines.
+ */
 import { areTimesShown } from './settings.ts';
 
 export function copyLines(event: ClipboardEvent): void {

@@ -1,4 +1,4 @@
-/** The log as a file: times in UTC as hosts give them, without colours. */
+/** Downloads a log as a plain text file, with UTC timestamps and without color codes. */
 import { save } from '../data/save.ts';
 import { endWords } from './feed.ts';
 import { plainOf } from './ink.ts';
@@ -7,7 +7,7 @@ import type { LogRow } from './rows.ts';
 import { readPast } from './source.ts';
 import type { LogChoice } from './source.ts';
 
-/** Of each instance, as many as the API gives at once. */
+/** The maximum number of lines per instance, which is the API's limit for one request. */
 const linesMax = 100_000;
 
 export async function downloadLog(choice: LogChoice, signal: AbortSignal): Promise<void> {

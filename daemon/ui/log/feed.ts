@@ -1,6 +1,7 @@
 /**
- * Keeps the rows that a log shows: the newest ones and what comes, or an older part that somebody has gone to. After a break it goes on
- * after the newest row of each place, so that none is missing and none comes twice.
+ * Manages the rows of a log view: either the newest rows with live updates, or an older range that the user has
+ * navigated to. After a disconnect it resumes from the last row of each instance, so that no rows are lost or
+ * duplicated.
  */
 import { batch, signal } from '@preact/signals';
 import { isEnd, momentAfter, msOf, placeOf } from './rows.ts';
@@ -9,14 +10,14 @@ import { LogWindow, rowsMax } from './window.ts';
 import type { Block } from './window.ts';
 
 export interface LogSpan {
-  /** Exact moments, both exclusive. */
+  /** The bounds of the time span as exact timestamps. Both are exclusive. */
   readonly before?: string;
   readonly after?: string;
-  /** A long span is searched, and only a part of it drawn. */
+  /** Set to request a larger page for searching. Only part of such a page is rendered. */
   readonly isLong?: true;
 }
 
-/** Why output of a place is missing. */
+/** An instance whose log could not be fetched, and the reason. */
 export interface MissingOutput {
   readonly instance: string;
   readonly host: string;
@@ -26,17 +27,20 @@ export interface MissingOutput {
 interface FollowHooks {
   readonly onBegin: () => void;
   readonly onRow: (row: LogRow) => void;
-  /** So much has been said since that there is more between what is here and this moment. */
+  /** Called when too many lines were written to catch up, so there is a gap between the loaded rows and this time. */
   readonly onGap: (at: string) => void;
 }
 
 export interface LogSource {
-  /** One page of the newest rows in the span. */
+  /** Fetches one page with the newest rows in the time span. */
   past(
     span: LogSpan,
     signal: AbortSignal,
   ): Promise<Page & { readonly missing: readonly MissingOutput[] }>;
-  /** Resolves when nothing more is to be expected for now, fails when it breaks off. Absent: nothing new will come. */
+  /**
+   * Streams new rows. Resolves when no more are expected for now, and rejects if the stream is interrupted. Omitted if
+   * the log can no longer grow.
+   */
   follow?(
     after: ReadonlyMap<string, string>,
     hooks: FollowHooks,
@@ -45,62 +49,71 @@ export interface LogSource {
 }
 
 /**
- * `live`: what comes is here at once. `quiet`: nothing is to be expected for now. `past`: newer rows are there and not here. `over`: there
- * will be none.
+ * The state of a log feed. `live`: new rows appear immediately. `quiet`: nothing is running that could write rows.
+ * `past`: newer rows exist but are not loaded. `over`: the log can no longer grow.
  */
 export type FeedState = 'opening' | 'live' | 'quiet' | 'past' | 'over';
 
 export interface FeedOptions {
   readonly source: LogSource;
-  /** Calls back when the page is drawn next. */
+  /** Schedules a callback for the next animation frame. */
   readonly onDraw: (draw: () => void) => void;
   readonly wait: (ms: number, signal: AbortSignal) => Promise<void>;
-  /** By the clock of the hosts. */
+  /** Returns the current time according to the hosts. */
   readonly nowMs: () => number;
-  /** Tells people of an error; null: it is a fault of the page. */
+  /** Returns the message to show for an error, or null if the error is a bug in the web UI. */
   readonly wordsOf: (error: unknown) => string | null;
 }
 
-/** Between two looks at the page. Nobody reads what rushes by like that, and drawing all of it would hold up everything else. */
+/**
+ * More rows than this between two frames count as a flood. Only the newest rows of a flood are kept, because rendering
+ * all of them would freeze the page.
+ */
 const floodRowsMin = 300;
 const floodRowsKept = 500;
-/** A reader that is farther behind than this will not catch up: it goes to the present, and what is between is there on the way up. */
+/**
+ * If the view falls further behind than this, it skips to the newest rows. The skipped rows are loaded when the user
+ * scrolls up.
+ */
 const behindMsMax = 10_000;
 const pausesMs = [250, 1_000, 2_000, 5_000] as const;
 const quietMs = 20_000;
 const beginMs = 3_000;
-/** Forwards there is no 'first so many lines': a span is tried that has less than a page. */
+/**
+ * The initial time span for paging forward. The API returns only the last lines of a span, so the span is adjusted
+ * until it contains less than one page.
+ */
 const spanMsFirst = 60_000;
 const spanFactor = 8;
 const spanRowsMin = 50;
 const spanTriesMax = 20;
-/** Drawn on both sides of a row that was sought. */
+/** The number of rows to render before and after a search match. */
 const rowsAround = 300;
 
 export class LogFeed {
   readonly blocks = signal<readonly Block[]>([]);
   readonly state = signal<FeedState>('opening');
-  /** Why nothing comes now; it is tried again. Null: all is well. */
+  /** The error that interrupted the stream while it is being retried, or null. */
   readonly trouble = signal<string | null>(null);
-  /** Why a page before or after did not come; null: none was asked for, or it came. */
+  /** The error from loading an older or newer page, or null. */
   readonly turnTrouble = signal<string | null>(null);
   readonly missing = signal<readonly MissingOutput[]>([]);
   readonly hasOlder = signal(false);
-  /** Rows that came while somebody looked at older ones. */
+  /** The number of rows that arrived while the user was reading older ones. */
   readonly unseen = signal(0);
-  /** The reader is at the end and wants to stay there. */
+  /** Whether the view scrolls automatically to show new rows. */
   readonly isFollowing = signal(true);
-  /** A page before or after is on its way. */
+  /** Whether an older or newer page is being loaded. */
   readonly isTurning = signal(false);
 
   readonly #options: FeedOptions;
   readonly #at: string | null;
   #window = new LogWindow();
   #isOpen = false;
-  /** Newest row of each place, also where it is not in the window. */
+  /** The timestamp of the newest row from each instance and host, even if that row is not in the window. */
   readonly #newest = new Map<string, string>();
   #came: LogRow[] = [];
-  /** All since then is here; '': the first row says it. */
+  /** The time from which the loaded rows are complete, or '' to use the time of the first row. */
   #from = '';
   #isDrawDue = false;
   #spanMs = spanMsFirst;
@@ -108,14 +121,14 @@ export class LogFeed {
   #stream = new AbortController();
   #turning: AbortController | null = null;
 
-  /** `at`: opens around that moment; null: with the newest rows. */
+  /** Opens the log around the time `at`, or at the newest rows if `at` is null. */
   constructor(options: FeedOptions, at: string | null) {
     this.#options = options;
     this.#at = at;
     this.isFollowing.value = at === null;
   }
 
-  /** Opens it, or goes on where it has stopped. */
+  /** Opens the log, or resumes it after `stop`. */
   async start(): Promise<void> {
     this.stop();
     const { signal } = this.#ending;
@@ -129,23 +142,23 @@ export class LogFeed {
       }
     }
     if (signal.aborted) return;
-    // Stopped on its way to the newest rows, the feed goes on there.
+    // If the feed was stopped while jumping to the newest rows, finish the jump.
     if (this.state.peek() === 'past' && this.isFollowing.peek()) await this.toEnd();
     else this.#goOn();
   }
 
-  /** Nobody looks, or there is no login. */
+  /** Pauses the feed, for example when the tab is hidden or the session has ended. */
   stop(): void {
     this.#ending.abort();
     this.#ending = new AbortController();
   }
 
-  /** The reader has gone up: what is there stays where it is. */
+  /** Stops following new rows, because the user has scrolled up. */
   stay(): void {
     this.isFollowing.value = false;
   }
 
-  /** To the newest rows, and on with what comes. */
+  /** Jumps to the newest rows and follows the log from there. */
   async toEnd(): Promise<void> {
     batch(() => {
       this.unseen.value = 0;
@@ -155,7 +168,7 @@ export class LogFeed {
     this.endTurn();
     await this.#turn(async (signal) => {
       const page = await this.#options.source.past({}, signal).catch((error: unknown) => {
-        // The reader sees why, and decides when to try again.
+        // Stop following, so that the user sees the error and can decide when to retry.
         if (!signal.aborted) this.stay();
         throw error;
       });
@@ -165,13 +178,13 @@ export class LogFeed {
     this.#goOn();
   }
 
-  /** The page before the oldest row that is here. */
+  /** Loads the page before the oldest loaded row. */
   async older(): Promise<void> {
     const { first } = this.#window;
     if (first === undefined || !this.hasOlder.peek()) return;
     await this.#turn(async (signal) => {
       const page = await this.#options.source.past({ before: first.at }, signal);
-      // In a flood the oldest rows may have gone meanwhile: the page would not join on.
+      // During a flood the oldest rows may have been dropped in the meantime, so this page would leave a gap.
       if (this.#window.first !== first) return;
       this.#takePage(page);
       if (this.#window.dropNewest()) this.#leaveEnd();
@@ -180,8 +193,8 @@ export class LogFeed {
   }
 
   /**
-   * Looks through the rows before those that are here, and draws none of them until one `has` it: then the feed goes there. False: there is
-   * none, or the reader has stopped it.
+   * Searches older pages without rendering them, and jumps to the first row for which `has` is true. Returns false if
+   * there is no match or the user cancels the search.
    */
   async seek(
     has: (row: LogRow) => boolean,
@@ -214,12 +227,12 @@ export class LogFeed {
     this.#show(isCut || from > 0);
   }
 
-  /** Drops the rows that are on their way: the reader has gone elsewhere. */
+  /** Cancels the page that is being loaded, because the user has navigated elsewhere. */
   endTurn(): void {
     this.#turning?.abort();
   }
 
-  /** The page after the newest row that is here, where that is an older part. */
+  /** Loads the page after the newest loaded row, if an older range is being shown. */
   async newer(): Promise<void> {
     if (this.state.peek() !== 'past') return;
     await this.#turn((signal) => this.#forward(signal, ''));
@@ -291,7 +304,7 @@ export class LogFeed {
     });
   }
 
-  /** With what comes, where the newest row is here. */
+  /** Starts streaming new rows if the end of the log is loaded. */
   #goOn(): void {
     const state = this.state.peek();
     if (state === 'live' || state === 'quiet') void this.#follow(this.#ending.signal);
@@ -329,7 +342,10 @@ export class LogFeed {
     }
   }
 
-  /** Where nothing runs, or a host refuses, a stream ends as soon as it has begun: only one that lasts is taken for a good one. */
+  /**
+   * Marks the stream as live only after it has stayed open for a while. A stream ends immediately if nothing is running
+   * or the host rejects it.
+   */
   async #begin(stream: AbortSignal, isWell: () => void): Promise<void> {
     if (this.state.peek() === 'quiet' || this.trouble.peek() !== null)
       await this.#options.wait(beginMs, stream);
@@ -338,7 +354,10 @@ export class LogFeed {
     isWell();
   }
 
-  /** Rows between are loaded on the way up. A reader of older lines keeps them instead. */
+  /**
+   * Skips a gap in the stream; the skipped rows are loaded when the user scrolls up. If the user is reading older rows,
+   * those are kept instead.
+   */
   #jump(at: string): void {
     if (!this.isFollowing.peek()) return this.#leaveEnd();
     this.#window = new LogWindow();
@@ -360,7 +379,7 @@ export class LogFeed {
   #take(row: LogRow): void {
     this.#know(placeOf(row), row.at);
     this.#came.push(row);
-    // A page that nobody sees is not drawn, and must not grow all the same.
+    // A hidden tab renders no frames, so flush the buffer here to keep it from growing without limit.
     if (this.#came.length >= rowsMax) this.#absorb();
     if (this.#isDrawDue) return;
     this.#isDrawDue = true;
@@ -375,7 +394,7 @@ export class LogFeed {
     const came = this.#came;
     this.#came = [];
     if (this.state.peek() === 'past') return;
-    // Older ones belong to a part that is not here.
+    // Ignore rows that are older than the loaded range.
     const first = this.hasOlder.peek() ? (this.#window.first?.at ?? this.#from) : '';
     const added = this.#window.add(came.filter(({ at }) => at >= first));
     if (this.isFollowing.peek()) {
@@ -392,7 +411,7 @@ export class LogFeed {
     if (this.#window.dropNewest()) this.#leaveEnd();
   }
 
-  /** A reader in the past keeps the rows that are there; newer ones are loaded on the way back. */
+  /** Stops the stream and keeps the loaded rows. Newer rows are loaded when the user scrolls down again. */
   #leaveEnd(): void {
     this.#stream.abort();
     this.state.value = 'past';
@@ -416,7 +435,7 @@ export class LogFeed {
   }
 }
 
-/** 'exited with code 1': what people call the ends that engines tell of. */
+/** Describes how a container ended, such as 'exited with code 1'. */
 export function endWords(row: LogRow): string {
   if (!isEnd(row)) return '';
   return row.isOwn === true || row.exitCode === null

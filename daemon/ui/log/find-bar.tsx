@@ -1,4 +1,4 @@
-/** Finds text in a log: marks it, and jumps from line to line, also to older ones that are not here yet. */
+/** The log search bar. It highlights matches and jumps between them, loading older lines as needed. */
 import arrowDown from 'icon:arrow-down';
 import arrowUp from 'icon:arrow-up';
 import { useSignal } from '@preact/signals';
@@ -36,7 +36,7 @@ export function FindBar({ feed, text, current }: FindBarProps) {
         onKeyDown={(event) => {
           if (event.key !== 'Enter') return;
           event.preventDefault();
-          // New lines are at the end, so that is where one begins.
+          // Enter searches upward, because the newest lines are at the bottom.
           void jump(!event.shiftKey);
         }}
       />
@@ -63,9 +63,9 @@ export function FindBar({ feed, text, current }: FindBarProps) {
 }
 
 interface Searching {
-  /** How far it has come; null: nobody looks for anything now. */
+  /** The progress message of the current search, or null if no search is running. */
   readonly looking: string | null;
-  /** Where it was sought and is not; null: it was not sought there. */
+  /** A description of the range that was searched without a match, or null. */
   readonly nowhere: string | null;
   readonly jump: (isUp: boolean) => Promise<void>;
   readonly stop: () => void;

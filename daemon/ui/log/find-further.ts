@@ -1,19 +1,19 @@
-/** From one line with a text to the next, also where that is not here yet. */
+/** Finds the next log line that contains the search text, loading more pages if necessary. */
 import type { LogFeed } from './feed.ts';
 import { foundIn, hasText, nextFound } from './find.ts';
 import type { LogRow } from './rows.ts';
 
 export interface Search {
   readonly text: string;
-  /** Null: from the end that is nearer to where it goes. */
+  /** The row to search from, or null to start at the last row (searching up) or the first row (searching down). */
   readonly from: LogRow | null;
   readonly isUp: boolean;
-  /** After each page in which it was not: so many lines, back to that moment. */
+  /** Called after each page without a match, with the page's line count and oldest timestamp. */
   readonly onPage: (lines: number, at: string) => void;
   readonly signal: AbortSignal;
 }
 
-/** Null: there is no further one, or somebody has stopped it. */
+/** Returns the next matching row, or null if there is none or the search was canceled. */
 export async function findFurther(feed: LogFeed, search: Search): Promise<LogRow | null> {
   const { text, from, isUp, onPage, signal } = search;
   const wanted = text.toLowerCase();

@@ -1,4 +1,4 @@
-/** Finds text in the rows that are here. Blocks that have not changed are not searched again. */
+/** Searches the loaded log rows. Results are cached per block, so unchanged blocks are not searched again. */
 import { plainOf } from './ink.ts';
 import type { Inked } from './ink.ts';
 import { isEnd } from './rows.ts';
@@ -7,7 +7,7 @@ import type { Block } from './window.ts';
 
 const searched = new WeakMap<Block, { readonly text: string; readonly found: readonly LogRow[] }>();
 
-/** Upper and lower case are the same; ends of programs are no text. */
+/** Returns the rows that contain the text, ignoring case. Container exit markers never match. */
 export function foundIn(blocks: readonly Block[], text: string): readonly LogRow[] {
   return blocks.flatMap((block) => foundInBlock(block, text));
 }
@@ -22,7 +22,7 @@ export function foundInBlock(block: Block, text: string): readonly LogRow[] {
   return found;
 }
 
-/** `wanted`: in small letters. */
+/** Whether a row contains `wanted`, which must be lowercase. */
 export function hasText(row: LogRow, wanted: string): boolean {
   return !isEnd(row) && plainOf(row.text).toLowerCase().includes(wanted);
 }
@@ -31,7 +31,7 @@ export interface Marked extends Inked {
   readonly isFound: boolean;
 }
 
-/** Cuts the pieces of a line where what was found begins and ends; it may lie across several of them. */
+/** Splits the colored segments of a line at the start and end of each match. A match can span several segments. */
 export function marked(parts: readonly Inked[], text: string): readonly Marked[] {
   if (text === '') return parts.map((part) => ({ ...part, isFound: false }));
   const line = parts.map((part) => part.text).join('');
@@ -58,7 +58,10 @@ function spansOf(line: string, text: string): readonly (readonly [number, number
   return spans;
 }
 
-/** The next one up or down from a row; without one, the last or the first. Null: there is no further one. */
+/**
+ * Returns the next match above or below a row, or null if there is none. Without a starting row, returns the last or
+ * first match.
+ */
 export function nextFound(
   found: readonly LogRow[],
   from: LogRow | null,

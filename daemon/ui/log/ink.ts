@@ -1,15 +1,15 @@
 /**
- * Colours that programs give to their output, as classes of the style sheet: the 16 usual ones, and bold. All other escapes are left out,
- * and what is left is text, never HTML.
+ * Converts ANSI colors in log output to CSS classes. The 16 standard colors and bold are supported. All other escape
+ * sequences are removed, and the result is always plain text, never HTML.
  */
 
 export interface Inked {
   readonly text: string;
-  /** Names of classes; '': plain text. */
+  /** The CSS class names, or '' for unstyled text. */
   readonly look: string;
 }
 
-/** Control sequences, then titles and other texts for the terminal itself, then the short ones. */
+/** Matches ANSI escapes: control sequences, string commands such as window titles, and short escapes. */
 const escapes =
   // eslint-disable-next-line no-control-regex -- finding control characters is the point.
   /\u001b(?:\[([\d;:<=>?]*)[ -/]*([@-~])|[\]PX^_][^\u0007\u001b]*(?:\u0007|\u001b\\|$)|[ -/]*[0-Z\\`-~]?)/g;
@@ -42,13 +42,13 @@ export function inkedOf(line: string): readonly Inked[] {
   return parts;
 }
 
-/** The text alone, for finding and for files. */
+/** Returns a line without escape sequences, for searching and downloading. */
 export function plainOf(line: string): string {
   const text = lastWritten(line);
   return cleaned(text.includes('\u001b') ? text.replaceAll(escapes, '') : text);
 }
 
-/** A program that counts up to 100 % writes over its own line. */
+/** Returns the text after the last carriage return. Progress bars use carriage returns to overwrite their line. */
 function lastWritten(line: string): string {
   const end = line.endsWith('\r') ? line.replace(/\r+$/, '') : line;
   return end.slice(end.lastIndexOf('\r') + 1);
@@ -59,14 +59,14 @@ function cleaned(text: string): string {
 }
 
 function take(pen: Pen, codes: string): void {
-  // Finer underlines and colours have parts of their own, '4:3'. No number: it changes nothing.
+  // Codes with subparameters, such as '4:3', parse as NaN and are ignored.
   const numbers = codes.split(';').map(Number);
   for (let i = 0; i < numbers.length; i++) {
     const code = numbers[i] ?? 0;
     if (code === 38 || code === 48) {
       const isOfTable = numbers[i + 1] === 5;
       const colour = numbers[i + 2] ?? 0;
-      // Finer colours than the 16 would not be told apart from the page in both its looks.
+      // Ignore colors beyond the standard 16, because they may be unreadable in the light or the dark theme.
       pen[code === 38 ? 'ink' : 'ground'] = isOfTable && colour < 16 ? colour : null;
       i += isOfTable ? 2 : 4;
     } else takeOne(pen, code);
@@ -87,7 +87,10 @@ function takeOne(pen: Pen, code: number): void {
   else if (code === 49) pen.ground = null;
 }
 
-/** On a coloured ground the text has the colour of the page: any other pair might not be readable. */
+/**
+ * Returns the CSS classes for a text style. Text on a colored background always uses the page color, so that it stays
+ * readable.
+ */
 function lookOf({ ink, ground, isBold, isReversed }: Pen): string {
   const isFilled = ground !== null || isReversed;
   const colour = ground !== null && !isReversed ? ground : ink;

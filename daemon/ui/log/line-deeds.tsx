@@ -1,4 +1,4 @@
-/** One line leads further: to its own address, and all that happened in its minute. */
+/** The buttons on a log line, which copy a link to the line or show the cluster activity at that time. */
 import { useSignal } from '@preact/signals';
 import { copyText } from '../parts/copy-text.ts';
 import { at as addressOf, go } from '../route.ts';
@@ -9,14 +9,14 @@ export function LineDeeds({ row, look }: { readonly row: LogRow; readonly look: 
   const isCopied = useSignal(false);
   const copy = (): void => {
     const { service, instance } = look;
-    // The same path is good on every host.
+    // The same path works on every host.
     const address = addressOf(['services', service], {
       ...(instance === null ? {} : { instance }),
       at: row.at,
     });
     void copyText(new URL(address, location.href).href).then((isDone) => {
       if (isDone) isCopied.value = true;
-      // The address then stands where addresses stand.
+      // If copying failed, navigate to the link so that the user can copy it from the address bar.
       else go(address);
     });
   };

@@ -1,4 +1,4 @@
-/** Up and down lead from line to line once one of them is in focus; before that they scroll, as everywhere. */
+/** Moves the focus between log lines with the arrow keys. If no line has the focus, the keys scroll as usual. */
 
 export function chooseLine(event: KeyboardEvent): void {
   const { target, key } = event;
@@ -11,7 +11,7 @@ export function chooseLine(event: KeyboardEvent): void {
   next?.scrollIntoView({ block: 'nearest' });
 }
 
-/** Lines lie in blocks, with headings of days between them. */
+/** Returns the previous or next log line, crossing block boundaries and skipping date headings. */
 function beside(line: HTMLElement, step: number): HTMLElement | null {
   const to = (element: Element | null): Element | null =>
     (step < 0 ? element?.previousElementSibling : element?.nextElementSibling) ?? null;

@@ -1,4 +1,4 @@
-/** The lines of a log in their frame: one scrolls, points at them, and walks through them by keyboard. */
+/** The scrollable list of log lines, with pointer and keyboard navigation. */
 import arrowDown from 'icon:arrow-down';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { nowMs } from '../data/clock.ts';
@@ -81,7 +81,7 @@ export function LogLines({ feed, look }: { readonly feed: LogFeed; readonly look
   );
 }
 
-/** Back to where lines come, for readers who have left it. */
+/** The button that jumps to the newest lines. It appears after the user has scrolled up. */
 function EndButton({ feed }: { readonly feed: LogFeed }) {
   const unseen = feed.unseen.value;
   const isPast = feed.state.value === 'past';
@@ -100,7 +100,7 @@ function unseenWords(unseen: number, isPast: boolean): string {
   return isPast ? `More than ${lines}` : lines;
 }
 
-/** The row that an event is about. */
+/** Returns the log row that contains a DOM event's target. */
 function rowAt(target: EventTarget | null, feed: LogFeed): LogRow | null {
   const line = target instanceof Element ? target.closest<HTMLElement>('.log-line') : null;
   const id = Number(line?.parentElement?.dataset['block']);

@@ -1,19 +1,19 @@
-/** The log as its reader has it before him: what is shown, found and pointed at. */
+/** The display state of a log view: what is selected, searched for and hovered. */
 import type { ReadonlySignal, Signal } from '@preact/signals';
 import type { LogRow } from './rows.ts';
 
 export interface LogLook {
   readonly service: string;
-  /** Null: all. */
+  /** The selected instance, or null for all instances. */
   readonly instance: string | null;
-  /** Lines of several instances are told apart by their names. */
+  /** Whether the log combines several instances, in which case each line shows its instance name. */
   readonly isMany: boolean;
-  /** Being pointed at, or in focus. */
+  /** The row that is hovered or focused. */
   readonly active: Signal<LogRow | null>;
-  /** Of the address: an exact moment. */
+  /** The exact timestamp of the line that the URL links to, or null. */
   readonly at: string | null;
   readonly find: string;
-  /** Where finding has come to. */
+  /** The current search match. */
   readonly current: ReadonlySignal<LogRow | null>;
   readonly onThen: (at: string) => void;
 }

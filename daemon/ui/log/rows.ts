@@ -1,4 +1,7 @@
-/** Rows of a log: lines of programs, and where a program has ended. Each has an exact moment, a text that compares as times do. */
+/**
+ * Helpers for log rows, which are either output lines or container exit markers. Each row has an exact timestamp that
+ * sorts correctly as a string.
+ */
 import type { OutputEnd, OutputText } from '../../operations/wire.ts';
 
 export type LogRow = OutputText | OutputEnd;
@@ -7,7 +10,9 @@ export function isEnd(row: LogRow): row is OutputEnd {
   return 'ended' in row;
 }
 
-/** An instance may have been on several hosts. The API takes the same text. */
+/**
+ * Returns the 'host/instance' key of a row, in the format that the API uses. An instance may have run on several hosts.
+ */
 export function placeOf({ host, instance }: Pick<LogRow, 'host' | 'instance'>): string {
   return `${host}/${instance}`;
 }
@@ -16,7 +21,7 @@ export function byTime(a: LogRow, b: LogRow): number {
   return a.at < b.at ? -1 : a.at > b.at ? 1 : 0;
 }
 
-/** The same row, told twice. */
+/** Whether two rows are duplicates of each other. */
 export function areSame(a: LogRow, b: LogRow): boolean {
   if (a === b) return true;
   if (a.at !== b.at || a.instance !== b.instance || a.host !== b.host) return false;
@@ -24,7 +29,7 @@ export function areSame(a: LogRow, b: LogRow): boolean {
   return a.text === b.text && a.stream === b.stream;
 }
 
-/** In order, and each of them once. */
+/** Sorts rows by time and removes duplicates. */
 export function inOrder(rows: readonly LogRow[]): readonly LogRow[] {
   const sorted = rows.toSorted(byTime);
   const kept: LogRow[] = [];
@@ -38,17 +43,17 @@ export function inOrder(rows: readonly LogRow[]): readonly LogRow[] {
 }
 
 export interface Page {
-  /** Oldest first. */
+  /** The rows, oldest first. */
   readonly rows: readonly LogRow[];
-  /** There may be older ones in the span that was asked for. */
+  /** Whether the page was truncated, so that the requested span may contain older rows. */
   readonly isCut: boolean;
-  /** Exact moment of the newest row of each place, also of those that are not in `rows`. */
+  /** The timestamp of the newest row from each instance and host, including rows that were dropped from `rows`. */
   readonly newest: ReadonlyMap<string, string>;
 }
 
 /**
- * Makes one page of what several places have said, up to `tail` lines each. One that talks much covers a minute with them, another a day:
- * only from where all of them are complete is it a page without gaps.
+ * Merges the output of several instances, up to `tail` lines each, into one page without gaps. That many lines may
+ * cover a minute for one instance and a day for another, so the page starts where all instances are complete.
  */
 export function pageOf(given: readonly LogRow[], tail: number): Page {
   const places = new Map<string, { lines: number; oldest: string }>();
@@ -77,7 +82,7 @@ export function pageOf(given: readonly LogRow[], tail: number): Page {
 const exactPattern = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)\.(\d{9})Z$/;
 const nanosecondsMax = 999_999_999;
 
-/** The moment right after one, so that 'before' it includes that one. */
+/** Returns the timestamp immediately after `at`, so that an exclusive upper bound includes `at`. */
 export function momentAfter(at: string): string {
   const [, second = '', fraction = ''] = exactPattern.exec(at) ?? [];
   if (second === '' || Number(fraction) === nanosecondsMax)
@@ -85,7 +90,7 @@ export function momentAfter(at: string): string {
   return `${second}.${String(Number(fraction) + 1).padStart(9, '0')}Z`;
 }
 
-/** Some browsers read three digits of a second and no more. */
+/** Parses a timestamp after truncating it to milliseconds, because some browsers reject more digits. */
 export function msOf(at: string): number {
   return Date.parse(at.replace(/(\.\d{3})\d+/, '$1'));
 }

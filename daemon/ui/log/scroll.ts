@@ -1,17 +1,18 @@
 /**
- * Keeps in its place what somebody reads: the end of a log while lines come, or the line at the top when others come above it. Browsers do
- * the latter by themselves, but not all of them and not at the very top. Asks for more where the lines end.
+ * Preserves the scroll position of a log: it follows the end as lines arrive, or keeps the top line in place when older
+ * lines are inserted. Native scroll anchoring is not available in all browsers or at the very top. Also loads more
+ * lines near either end.
  */
 import type { RefObject } from 'preact';
 import { useEffect, useLayoutEffect, useMemo } from 'preact/hooks';
 import type { LogFeed } from './feed.ts';
 
-/** Closer than this to the end is at the end. */
+/** The view counts as scrolled to the end within this many pixels of the bottom. */
 const endPx = 8;
-/** More is loaded before the reader is there. */
+/** More lines are loaded when the user scrolls within this many pixels of either end. */
 const nearPx = 600;
 
-/** Returns what is to be told of every scrolling of `element`. */
+/** Returns the scroll handler to attach to `element`. */
 export function useLogScroll(
   element: RefObject<HTMLElement | null>,
   content: RefObject<HTMLElement | null>,
@@ -24,7 +25,7 @@ export function useLogScroll(
   useEffect(() => {
     const { current } = content;
     if (current === null) return;
-    // Lines that come into sight turn out higher than they were taken to be.
+    // Blocks can turn out taller than estimated when they scroll into view.
     const observer = new ResizeObserver(() => place.keep());
     observer.observe(current);
     return () => observer.disconnect();
@@ -45,7 +46,7 @@ class ReadingPlace {
     this.#feed = feed;
   }
 
-  /** After everything that may have moved the lines. */
+  /** Restores the scroll position. Call this after any change that may have moved the lines. */
   keep(): void {
     const { current } = this.#element;
     if (current === null) return;
@@ -55,7 +56,7 @@ class ReadingPlace {
     this.#line = firstSeen(current);
   }
 
-  /** Somebody has scrolled. */
+  /** Records the position after the user has scrolled. */
   note(): void {
     const { current } = this.#element;
     if (current === null) return;
@@ -79,7 +80,7 @@ function pxBelow(element: Element, line: Element): number {
   return line.getBoundingClientRect().top - element.getBoundingClientRect().top;
 }
 
-/** The line at the top of what can be seen. */
+/** Returns the topmost visible line and its offset. */
 function firstSeen(element: Element): { readonly element: Element; readonly px: number } | null {
   const isSeen = (one: Element): boolean =>
     one.getBoundingClientRect().bottom > element.getBoundingClientRect().top;

@@ -1,4 +1,4 @@
-/** How somebody likes to read logs, on this machine. */
+/** The user's log display preferences, which are saved in the browser. */
 import { signal } from '@preact/signals';
 import type { Signal } from '@preact/signals';
 import { keep } from '../data/kept.ts';

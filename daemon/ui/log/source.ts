@@ -1,4 +1,4 @@
-/** Output of a service or of one instance, as the API gives it. */
+/** Fetches and streams the logs of a service or instance from the API. */
 import type { OutputEnd, OutputGap, OutputText } from '../../operations/wire.ts';
 import { ApiError, call } from '../data/api.ts';
 import { Silence } from '../data/silence.ts';
@@ -7,28 +7,28 @@ import type { LogSource, MissingOutput } from './feed.ts';
 import { pageOf } from './rows.ts';
 import type { LogRow } from './rows.ts';
 
-/** Of all instances together, as far as each has a share. */
+/** The number of rows per page, divided evenly among the instances. */
 const pageRows = 600;
 const shareMin = 20;
 const longPageRows = 5_000;
-/** Of what was said while nobody listened, of each instance. */
+/** The maximum number of missed lines to fetch per instance after reconnecting. */
 const caughtUpMax = 1_000;
-/** The host gives a sign of life every 15 seconds. */
+/** The stream timeout. The host sends a heartbeat every 15 seconds. */
 const silenceMsMax = 40_000;
-/** Far back in a large log it takes a while until the first line is found. */
+/** The timeout for one page. Finding the first line far back in a large log can be slow. */
 const pageMsMax = 60_000;
 
 export interface LogChoice {
   readonly service: string;
-  /** Null: all. */
+  /** The selected instance, or null for all instances. */
   readonly instance: string | null;
-  /** 0 the present or last try, 1 the one before; null: all. */
+  /** The start attempt to show: 0 for the latest, 1 for the one before it, or null for all. */
   readonly attempt: number | null;
 }
 
 type Message = OutputText | OutputEnd | OutputGap | { readonly instances: readonly string[] };
 
-/** `instances`: how many there may be. */
+/** Creates the data source for a log. `instances` is the number of instances that share each page. */
 export function sourceOf(choice: LogChoice, instances: number): LogSource {
   const { attempt } = choice;
   const count = choice.instance === null ? Math.max(1, instances) : 1;
@@ -38,7 +38,7 @@ export function sourceOf(choice: LogChoice, instances: number): LogSource {
     const { rows, missing } = await whereItIs(readPast(choice, { ...span, tail }, signal), nothing);
     return { ...pageOf(rows, tail), missing };
   };
-  // An earlier try says nothing more.
+  // An earlier attempt produces no new output, so there is nothing to follow.
   if (attempt !== null && attempt > 0) return { past };
   return {
     past,
@@ -77,7 +77,7 @@ export function sourceOf(choice: LogChoice, instances: number): LogSource {
 
 const nothing = { rows: [], missing: [] };
 
-/** A service that has just been added runs nowhere yet: it has said nothing, and that is no fault. */
+/** Returns `otherwise` on NOT_FOUND. A service that was just added has no instances yet, so its log is simply empty. */
 async function whereItIs<Answer>(answer: Promise<Answer>, otherwise: Answer): Promise<Answer> {
   try {
     return await answer;
@@ -87,7 +87,7 @@ async function whereItIs<Answer>(answer: Promise<Answer>, otherwise: Answer): Pr
   }
 }
 
-/** `tail`: lines of each instance. */
+/** Fetches past log rows, up to `tail` lines per instance. */
 export async function readPast(
   choice: LogChoice,
   span: { readonly before?: string; readonly after?: string; readonly tail: number },

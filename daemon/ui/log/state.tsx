@@ -1,4 +1,4 @@
-/** Whether what is shown is all that there is. A log that stands still because something is broken says so. */
+/** Shows the status of a log view, including warnings when the stream is interrupted or some output is missing. */
 import { Sign } from '../parts/sign.tsx';
 import type { FeedState, LogFeed } from './feed.ts';
 

@@ -1,28 +1,31 @@
-/** Times of log lines in the zone of whoever reads them. Thousands are written at once: no formatter of the browser is quick enough. */
+/**
+ * Formats log timestamps in the browser's time zone. It avoids `Intl`, which is too slow for thousands of lines at
+ * once.
+ */
 import { msOf } from './rows.ts';
 
 const two = (value: number): string => String(value).padStart(2, '0');
 
-/** '14:02:11.034'. */
+/** Formats a time with milliseconds, such as '14:02:11.034'. */
 export function timeOf(at: string): string {
   const then = new Date(msOf(at));
   const ms = String(then.getMilliseconds()).padStart(3, '0');
   return `${secondOf(at)}.${ms}`;
 }
 
-/** '14:02:11'. */
+/** Formats a time with seconds, such as '14:02:11'. */
 export function secondOf(at: string): string {
   const then = new Date(msOf(at));
   return `${two(then.getHours())}:${two(then.getMinutes())}:${two(then.getSeconds())}`;
 }
 
-/** A text that is the same for all moments of a day. */
+/** Returns the local date of a timestamp, for checking whether two timestamps are on the same day. */
 export function dayOf(at: string): string {
   const then = new Date(msOf(at));
   return `${then.getFullYear()}-${two(then.getMonth() + 1)}-${two(then.getDate())}`;
 }
 
-/** 'Sunday, 20 December'. */
+/** Formats a date for a heading, such as 'Sunday, 20 December'. */
 export function dayWords(at: string): string {
   return new Date(msOf(at)).toLocaleDateString('en-GB', {
     weekday: 'long',

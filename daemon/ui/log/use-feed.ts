@@ -1,4 +1,4 @@
-/** The feed of a log that somebody looks at. */
+/** A hook that creates and runs the feed of a log view. */
 import { computed, effect, untracked } from '@preact/signals';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import { ApiError } from '../data/api.ts';
@@ -12,7 +12,10 @@ import type { LogChoice } from './source.ts';
 
 const isConnected = computed(() => broken.value === null);
 
-/** Runs while the log is seen. Another choice is another log; a link to a line that is here opens nothing anew. */
+/**
+ * Returns a feed that runs while the log is visible. Changing the selection creates a new feed, but linking to an
+ * already loaded line does not.
+ */
 export function useFeed(choice: LogChoice, instances: number, at: string | null): LogFeed {
   const { service, instance, attempt } = choice;
   const opened = useRef(at);
@@ -36,7 +39,7 @@ export function useFeed(choice: LogChoice, instances: number, at: string | null)
   last.current = feed;
   useEffect(() => {
     const ending = effect(() => {
-      // A stream of a connection that has just broken or come back may hang: it begins anew.
+      // Restart the log stream whenever the connection drops or recovers, because the old stream may hang.
       void isConnected.value;
       if (isAttended.value) untracked(() => void feed.start());
       else feed.stop();
@@ -48,7 +51,7 @@ export function useFeed(choice: LogChoice, instances: number, at: string | null)
   }, [feed]);
   const condition = store.services.row(service)?.condition;
   useEffect(() => {
-    // Started again, it has more to say.
+    // Resume the stream when the service's status changes, because a restarted service produces new output.
     if (feed.state.peek() === 'quiet') void feed.start();
   }, [feed, condition]);
   return feed;

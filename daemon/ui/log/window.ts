@@ -1,17 +1,17 @@
 /**
- * The part of a log that the page holds, in order, without doubles and of limited size. It lies in blocks: what is drawn is drawn again
- * only where a block changes, however fast lines come.
+ * The log rows that are held in memory: sorted, deduplicated and limited in number. Rows are grouped into blocks so
+ * that only changed blocks re-render, however fast lines arrive.
  */
 import { inOrder } from './rows.ts';
 import type { LogRow } from './rows.ts';
 
-/** Further rows are loaded again when somebody goes there. */
+/** The maximum number of rows in memory. Dropped rows are reloaded when the user scrolls to them. */
 export const rowsMax = 5_000;
 const blockRowsMax = 100;
 
 export interface Block {
   readonly id: number;
-  /** At least one. */
+  /** The rows of the block, which is never empty. */
   readonly rows: readonly LogRow[];
 }
 
@@ -28,7 +28,7 @@ export class LogWindow {
     return this.blocks.at(-1)?.rows.at(-1);
   }
 
-  /** Wherever they belong. Returns how many were not there yet. */
+  /** Inserts rows in time order and returns how many of them were new. */
   add(given: readonly LogRow[]): number {
     const rows = inOrder(given);
     const [first, last] = [rows[0], rows.at(-1)];
@@ -37,7 +37,7 @@ export class LogWindow {
     let begin = blocks.findLastIndex((block) => (block.rows.at(-1)?.at ?? '') < first.at) + 1;
     const next = blocks.findIndex((block) => (block.rows[0]?.at ?? '') > last.at);
     const end = next < 0 ? blocks.length : next;
-    // New lines go on in the last block until it is full.
+    // Append new lines to the last block until it is full.
     const isRoom = (blocks.at(-1)?.rows.length ?? blockRowsMax) < blockRowsMax;
     if (begin === blocks.length && isRoom) begin--;
     const touched = blocks.slice(begin, end);
@@ -48,7 +48,7 @@ export class LogWindow {
     return this.count - before;
   }
 
-  /** Leaves at most `max`, and up to a block more. True: older ones are missing now. */
+  /** Drops the oldest blocks until about `max` rows remain (up to one block more). Returns whether any were dropped. */
   dropOldest(max = rowsMax): boolean {
     let gone = 0;
     let left = this.count;
@@ -58,7 +58,7 @@ export class LogWindow {
     return gone > 0;
   }
 
-  /** The same at the other end. */
+  /** Drops the newest blocks until the window is within its limit. Returns whether any were dropped. */
   dropNewest(): boolean {
     let end = this.blocks.length;
     let left = this.count;
@@ -75,7 +75,7 @@ export class LogWindow {
     this.count = this.blocks.reduce((sum, { rows }) => sum + rows.length, 0);
   }
 
-  /** Rows stay in the block that they were in, as far as it goes. */
+  /** Splits rows into blocks, reusing the IDs of the previous blocks where possible. */
   #inBlocks(rows: readonly LogRow[], former: readonly Block[]): readonly Block[] {
     const blocks: Block[] = [];
     for (let at = 0; at < rows.length; at += blockRowsMax) {

@@ -1,4 +1,4 @@
-/** Time since something happened; the exact time is there to point at. */
+/** Shows the time elapsed since a timestamp, with the exact time as a tooltip. */
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../data/duration.ts';
 
@@ -11,7 +11,7 @@ export function Age({ of }: { readonly of: string }) {
   );
 }
 
-/** '14:02'; of another day with the date. */
+/** Shows a time such as '14:02', and includes the date if it is not today. */
 export function Clock({ of }: { readonly of: string }) {
   const then = new Date(of);
   const isToday = then.toDateString() === new Date(nowMs.peek()).toDateString();

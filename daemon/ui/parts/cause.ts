@@ -1,4 +1,7 @@
-/** 'mail-1 on h2 has ended 3 times' beside the name of mail-1 on the page of h2: 'has ended 3 times'. */
+/**
+ * Removes the instance and host from the start of a reason when the table row already shows them. For example, 'mail-1
+ * on h2 exited 3 times' becomes 'exited 3 times'.
+ */
 export function causeBeside(
   cause: string,
   { instance, host }: { instance: string; host: string },

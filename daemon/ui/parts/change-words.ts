@@ -1,4 +1,7 @@
-/** Changes of an edit, as people read them: an object that is new is one line, not one for each of its fields. */
+/**
+ * Formats the fields of a configuration change for display. A newly created object gets one line rather than one per
+ * field.
+ */
 import type { HistoryChange } from '../../operations/history/history-answers.ts';
 import { deedWords, fieldName, inFileWords } from '../../operations/history/change-words.ts';
 import { textOf } from './value.ts';

@@ -1,19 +1,22 @@
-/** Narrows a list down to one of its hosts, roles or the like; the choice is in the address. Left out where there is nothing to choose from. */
+/**
+ * A drop-down filter for a list, such as by host or role. Its value is stored in the URL, and it is hidden if there is
+ * nothing to choose from.
+ */
 import { route, setQuery } from '../route.ts';
 
 interface ChoiceProps {
-  /** Name of the choice in the address: 'host'. */
+  /** The name of the URL parameter, such as 'host'. */
   readonly name: string;
-  /** 'All hosts'. */
+  /** The label of the option that disables the filter, such as 'All hosts'. */
   readonly all: string;
-  /** Value in the address, and its word. */
+  /** The options, as pairs of URL value and label. */
   readonly choices: readonly (readonly [string, string])[];
 }
 
 export function Choice({ name, all, choices }: ChoiceProps) {
   const value = route.value.query.get(name) ?? '';
   if (choices.length < 2 && value === '') return null;
-  // An address may name what is no longer there.
+  // The URL may contain a value that no longer exists.
   const isKnown = value === '' || choices.some(([one]) => one === value);
   const shown = isKnown ? choices : [...choices, same(value)];
   return (
@@ -32,7 +35,7 @@ export function Choice({ name, all, choices }: ChoiceProps) {
   );
 }
 
-/** Each word once, as value and as word. */
+/** Builds sorted, unique options whose labels equal their values. */
 export function choicesOf(words: readonly string[]): readonly (readonly [string, string])[] {
   return [...new Set(words)].toSorted().map(same);
 }

@@ -1,4 +1,4 @@
-/** Something that must be answered or closed first. The browser keeps the focus in it and closes it with Escape. */
+/** A modal dialog. The browser keeps the focus inside it and closes it on Escape. */
 import x from 'icon:x';
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
@@ -8,18 +8,18 @@ import { rememberFocus } from './view-focus.ts';
 interface DialogProps {
   readonly title: string;
   readonly children: ComponentChildren;
-  /** Wide ones hold a plan or a file. */
+  /** Whether to use the wide layout, which fits a plan or a file. */
   readonly isWide?: boolean;
   readonly onClose: () => void;
 }
 
 export function Dialog({ title, children, isWide = false, onClose }: DialogProps) {
   const element = useRef<HTMLDialogElement>(null);
-  // At once: keys that somebody goes on typing are meant for it.
+  // Open the dialog synchronously, so that it receives the next keystrokes.
   useLayoutEffect(() => {
     const giveBack = rememberFocus();
     element.current?.showModal();
-    // Nothing below takes the focus before this dialog is gone.
+    // Elements behind the dialog cannot take the focus until it has been removed.
     return () => queueMicrotask(giveBack);
   }, []);
   return (
@@ -29,7 +29,8 @@ export function Dialog({ title, children, isWide = false, onClose }: DialogProps
       aria-label={title}
       onClose={onClose}
       onCancel={(event) => {
-        // At once, too: the browser tells of the end later, when the same key may have opened it again. A choice of files also ends so.
+        // Close synchronously, because the close event fires later, possibly after the dialog was reopened. Ignore
+        // cancel events that bubble up from a file picker.
         if (event.target !== event.currentTarget) return;
         event.preventDefault();
         onClose();

@@ -1,4 +1,7 @@
-/** Edits of people, newest first: from which value to which, and the way back. Asked again after every edit. */
+/**
+ * Lists configuration changes, newest first, with their old and new values and an Undo button. The list reloads after
+ * every change.
+ */
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
 import { useAnswer } from '../data/answer.ts';
 import { cluster } from '../data/store.ts';
@@ -11,7 +14,7 @@ const editsShown = 20;
 const changesShown = 3;
 
 interface EditsProps {
-  /** 'service mail'; absent: all. */
+  /** The object whose changes to list, such as 'service mail'. Omit it to list all changes. */
   readonly object?: string;
   readonly max?: number;
 }

@@ -1,4 +1,4 @@
-/** One field that narrows a list down; what it says is in the address. */
+/** A text field that filters a list. Its value is stored in the URL. */
 import { route, setQuery } from '../route.ts';
 
 export function Filter({ label, hint }: { readonly label: string; readonly hint: string }) {

@@ -1,16 +1,16 @@
-/** A long list is drawn a part at a time, so that the page answers to keys and clicks while it grows. */
+/** Renders a long list in batches, so that the page stays responsive while the list grows. */
 import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 
-/** More than fit on any screen, and few enough for one frame. */
+/** The batch size: enough rows to fill a screen, but few enough to render in one frame. */
 const rowsAtOnce = 80;
 
-/** So many of `count` rows are to be drawn now. */
+/** Returns how many of `count` rows to render in this frame. */
 export function useGradual(count: number): number {
   const drawn = useRef(rowsAtOnce);
   const frames = useSignal(0);
   void frames.value;
-  // A list that was short for a while grows anew.
+  // If the list shrinks, render it in batches again when it grows back.
   drawn.current = Math.min(drawn.current, Math.max(count, rowsAtOnce));
   useEffect(() => {
     if (drawn.current >= count) return undefined;

@@ -1,4 +1,7 @@
-/** Whether a part of the page is still there. Long work goes on when somebody leaves it, and then has to tell its end elsewhere. */
+/**
+ * Tracks whether a component is still mounted. A long request continues after the user leaves, and must then report its
+ * result elsewhere.
+ */
 import { useEffect, useRef } from 'preact/hooks';
 
 export function useIsShown(): { readonly current: boolean } {

@@ -1,4 +1,7 @@
-/** The last line of the try that failed: from red to the reason without a click. Asked again when the finding changes. */
+/**
+ * Shows the last log line of a failing service, so that the cause is visible without a click. It reloads when the
+ * finding changes.
+ */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { ApiError } from '../data/api.ts';
@@ -8,7 +11,7 @@ import { readPast } from '../log/source.ts';
 import { lastWords } from './last-words.ts';
 import { toneOfWork } from './tone.ts';
 
-/** The last line may be empty. */
+/** Fetch several lines, because the last one may be empty. */
 const linesAsked = 5;
 
 export function LastLine({ service, of }: { readonly service: string; readonly of: string }) {
@@ -23,25 +26,25 @@ export function LastLine({ service, of }: { readonly service: string; readonly o
   return line.value === null ? null : <p class="output">{line.value}</p>;
 }
 
-/** Null: it wrote nothing, or nobody can say. */
+/** Returns the last log line of the failing instance, or null if there is no output or the log is unavailable. */
 async function lastLineOf(service: string, signal: AbortSignal): Promise<string | null> {
   const { marks = [] } = store.services.row(service) ?? {};
   const tones = marks.map(({ condition }) => toneOfWork(condition));
   const ill = marks.find(
     ({ host }, i) => host !== null && ['bad', 'warn'].includes(tones[i] ?? ''),
   );
-  // Lines of others say nothing about one that has no place.
+  // If the failing instance has no host, the output of the healthy instances is irrelevant.
   if (ill === undefined && tones.includes('ok')) return null;
   const choice = { service, instance: ill?.slot ?? null };
   const read = async (attempt: number | null) =>
     (await readPast({ ...choice, attempt }, { tail: linesAsked }, signal)).rows;
   try {
     const newest = await read(null);
-    // One that fails again and again may have said more than that since it was started anew.
+    // An instance in a crash loop may have written more lines since its restart, so read the previous attempt instead.
     const isAnew = ill !== undefined && toneOfWork(ill.condition) === 'bad' && !newest.some(isEnd);
     return (isAnew ? lastWords(await read(1)) : null) ?? lastWords(newest);
   } catch (error) {
-    // The service's own view tells why there is no log.
+    // Ignore API errors here. The service's page explains why the log is unavailable.
     if (signal.aborted || error instanceof ApiError) return null;
     throw error;
   }

@@ -1,11 +1,11 @@
-/** The line that tells why a program fails. */
+/** Picks the log line that most likely explains why a container failed. */
 import { plainOf } from '../log/ink.ts';
 import { byTime, isEnd } from '../log/rows.ts';
 import type { LogRow } from '../log/rows.ts';
 
 /**
- * The last thing that was said before the program ended: the try that has begun since then says nothing of it yet. Where none has ended, the
- * last thing of all. Null: it wrote nothing.
+ * Returns the last non-empty line before the most recent exit, or the last line overall if there was no exit. Returns
+ * null if there is no output.
  */
 export function lastWords(given: readonly LogRow[]): string | null {
   const rows = given.toSorted(byTime);

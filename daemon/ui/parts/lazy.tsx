@@ -1,4 +1,7 @@
-/** A view that comes when it is opened. A host of the next release still has the files of this one. */
+/**
+ * Loads a view on first use. This still works after an upgrade, because hosts keep serving the previous release's
+ * files.
+ */
 import { useSignal } from '@preact/signals';
 import type { ComponentType } from 'preact';
 import { useEffect } from 'preact/hooks';

@@ -1,9 +1,9 @@
-/** A part of a view that an address leads to: '?to=log' brings it into sight, and the keyboard goes on there. */
+/** Lets a URL link to a section of a view. For example, '?to=log' scrolls to the log and focuses it. */
 import type { RefObject } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { route } from '../route.ts';
 
-/** The element needs a `tabIndex`. */
+/** Returns the ref to attach to the section, which must have a `tabIndex`. */
 export function useLedTo(name: string): RefObject<HTMLElement | null> {
   const element = useRef<HTMLElement>(null);
   const isMeant = route.value.query.get('to') === name;
