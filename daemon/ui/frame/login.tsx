@@ -29,7 +29,7 @@ export function Login() {
       if (!(error instanceof ApiError)) throw error;
       const isNameless = error.code === 'INVALID' && name === '';
       problem.value = isNameless
-        ? 'There are several operators: say which one you are'
+        ? 'This cluster has several operators. Enter your operator name.'
         : error.message;
       passphrase.value = '';
     } finally {
@@ -41,7 +41,7 @@ export function Login() {
     <Around>
       <form class="card" onSubmit={(event) => void submit(event)} aria-labelledby="login">
         <h1 id="login">{hasEnded.value ? 'Session ended' : `Log in to ${location.hostname}`}</h1>
-        {hasEnded.value && <p>All that was typed is still there.</p>}
+        {hasEnded.value && <p>Log in again to continue. Your unsaved input has been kept.</p>}
         <Problem text={problem.value ?? refusal.value} />
         <label>
           Operator
@@ -50,7 +50,7 @@ export function Login() {
             autocomplete="username"
             autocapitalize="none"
             spellcheck={false}
-            placeholder="needed if there are several"
+            placeholder="Optional if there is only one"
             value={operator}
             onInput={(event) => (operator.value = event.currentTarget.value)}
           />
@@ -70,8 +70,7 @@ export function Login() {
           {isBusy.value || isArriving.value ? 'Logging in…' : 'Log in'}
         </button>
         <p class="muted">
-          Without a passphrase at hand: <code>trellis ui</code> on any host prints an address that
-          logs in once.
+          No passphrase? Run <code>trellis ui</code> on any host to get a one-time login link.
         </p>
       </form>
     </Around>

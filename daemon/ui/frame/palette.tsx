@@ -19,7 +19,7 @@ export function followPaletteKey(): void {
     event.preventDefault();
     isOpen.value = !isOpen.value;
   });
-  addKeys([{ keys: '/', word: 'Find or do', act: () => (isOpen.value = true) }]);
+  addKeys([{ keys: '/', word: 'Search', act: () => (isOpen.value = true) }]);
 }
 
 export function Palette() {
@@ -59,10 +59,10 @@ function Open() {
     event.preventDefault();
   };
   return (
-    <Dialog title="Find or do" onClose={() => (isOpen.value = false)}>
+    <Dialog title="Search" onClose={() => (isOpen.value = false)}>
       <input
         role="combobox"
-        aria-label="Name of a service, a host or a deed"
+        aria-label="Search for a service, host or action"
         aria-expanded="true"
         aria-controls="found"
         aria-activedescendant={found.length > 0 ? `found-${index}` : undefined}
@@ -89,7 +89,7 @@ function Open() {
           </li>
         ))}
       </ul>
-      {found.length === 0 && <p class="muted">Nothing has that name.</p>}
+      {found.length === 0 && <p class="muted">No results.</p>}
     </Dialog>
   );
 }

@@ -57,14 +57,14 @@ export function LogBar(props: LogBarProps) {
       {children}
       <span class="narrow-only">
         <Menu
-          label="More about the log"
+          label="Log options"
           entries={[
             {
-              word: isWrapped.value ? 'Leave long lines long' : 'Wrap long lines',
+              word: isWrapped.value ? 'Do not wrap lines' : 'Wrap lines',
               act: () => (isWrapped.value = !isWrapped.value),
             },
             {
-              word: areTimesShown.value ? 'Hide times' : 'Show times',
+              word: areTimesShown.value ? 'Hide timestamps' : 'Show timestamps',
               act: () => (areTimesShown.value = !areTimesShown.value),
             },
             { word: 'Download', act: saving.save },
@@ -106,7 +106,7 @@ function Choices({
           onChoose({ ...choice, attempt: value === '' ? null : Number(value) });
         }}
       >
-        <option value="">All tries</option>
+        <option value="">All attempts</option>
         {Array.from({ length: triesShown }, (_, i) => (
           <option key={i} value={String(i)}>
             {tryWords(i)}
@@ -118,8 +118,8 @@ function Choices({
 }
 
 function tryWords(attempt: number): string {
-  if (attempt === 0) return 'This try';
-  return attempt === 1 ? 'The try before' : `${attempt} tries before`;
+  if (attempt === 0) return 'Current attempt';
+  return attempt === 1 ? 'Previous attempt' : `${attempt} attempts ago`;
 }
 
 interface CheckProps {

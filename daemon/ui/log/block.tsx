@@ -112,7 +112,7 @@ function Line({ row, isMany, find }: LineProps) {
           ),
         )}
         {row.leftOutBytes !== undefined && (
-          <span class="muted"> {row.leftOutBytes} more bytes in this line</span>
+          <span class="muted"> {row.leftOutBytes} more bytes truncated</span>
         )}
       </span>
     </>

@@ -25,7 +25,7 @@ export function FindBar({ feed, text, current }: FindBarProps) {
     <span class="log-find">
       <input
         type="search"
-        aria-label="Find in the log"
+        aria-label="Search logs"
         placeholder="Find"
         value={text.value}
         onInput={(event) => {
@@ -50,10 +50,10 @@ export function FindBar({ feed, text, current }: FindBarProps) {
               Stop
             </button>
           )}
-          <button type="button" aria-label="Found before this one" onClick={() => void jump(true)}>
+          <button type="button" aria-label="Previous match" onClick={() => void jump(true)}>
             <Icon shapes={arrowUp} />
           </button>
-          <button type="button" aria-label="Found after this one" onClick={() => void jump(false)}>
+          <button type="button" aria-label="Next match" onClick={() => void jump(false)}>
             <Icon shapes={arrowDown} />
           </button>
         </>
@@ -94,7 +94,7 @@ function useSearch({ feed, text, current }: FindBarProps): Searching {
       isUp,
       onPage: (count, at) => {
         lines += count;
-        looking.value = `${lines.toLocaleString('en-GB')} older lines, back to ${secondOf(at)}…`;
+        looking.value = `Searched ${lines.toLocaleString('en-GB')} older lines, back to ${secondOf(at)}…`;
       },
       signal: own.signal,
     });
@@ -103,7 +103,11 @@ function useSearch({ feed, text, current }: FindBarProps): Searching {
     if (next !== null) current.value = next;
     else if (feed.turnTrouble.peek() === null) {
       const isAll = isUp ? feed.state.peek() !== 'past' : !feed.hasOlder.peek();
-      nowhere.value = isAll ? 'in the log' : isUp ? 'here or before' : 'here or after';
+      nowhere.value = isAll
+        ? 'in the log'
+        : isUp
+          ? 'in these or older lines'
+          : 'in these or newer lines';
     }
   };
   return { looking: looking.value, nowhere: nowhere.value, jump, stop };
@@ -111,7 +115,8 @@ function useSearch({ feed, text, current }: FindBarProps): Searching {
 
 function wordsOf(state: { nowhere: string | null; here: number; count: number }): string {
   const { nowhere, here, count } = state;
-  if (count === 0) return `not ${nowhere ?? 'in these lines; Enter looks further back'}`;
+  if (count === 0)
+    return `No matches ${nowhere ?? 'in the loaded lines; press Enter to search older ones'}`;
   const lines = count === 1 ? '1 line' : `${count} lines`;
   return here < 0 ? lines : `${here + 1} of ${lines}`;
 }

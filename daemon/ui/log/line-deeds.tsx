@@ -26,7 +26,7 @@ export function LineDeeds({ row, look }: { readonly row: LogRow; readonly look: 
         {isCopied.value ? 'Link copied' : 'Copy link'}
       </button>
       <button type="button" onClick={() => look.onThen(row.at)}>
-        What else then?
+        Show activity
       </button>
     </span>
   );

@@ -45,7 +45,7 @@ export function LogLines({ feed, look }: { readonly feed: LogFeed; readonly look
         ref={element}
         class={classes.join(' ')}
         role="region"
-        aria-label={`Output of ${look.instance ?? look.service}; up and down choose a line`}
+        aria-label={`Logs of ${look.instance ?? look.service}; use the arrow keys to select a line`}
         tabIndex={0}
         onScroll={onScroll}
         onPointerOver={point}
@@ -57,10 +57,10 @@ export function LogLines({ feed, look }: { readonly feed: LogFeed; readonly look
         <div ref={content}>
           {feed.state.value !== 'opening' &&
             blocks.length === 0 &&
-            feed.missing.value.length === 0 && <p class="muted">It has written nothing yet.</p>}
+            feed.missing.value.length === 0 && <p class="muted">No log output yet.</p>}
           {blocks.length > 0 && (
             <p class="muted">
-              {feed.hasOlder.value ? 'Reading older lines…' : 'Nothing older is kept.'}
+              {feed.hasOlder.value ? 'Loading older lines…' : 'No older lines are available.'}
             </p>
           )}
           {blocks.map((block, i) => (
@@ -95,7 +95,7 @@ function EndButton({ feed }: { readonly feed: LogFeed }) {
 }
 
 function unseenWords(unseen: number, isPast: boolean): string {
-  if (unseen === 0) return 'Newest lines';
+  if (unseen === 0) return 'Jump to latest';
   const lines = unseen === 1 ? '1 new line' : `${unseen.toLocaleString('en-GB')} new lines`;
   return isPast ? `More than ${lines}` : lines;
 }

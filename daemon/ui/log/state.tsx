@@ -3,9 +3,9 @@ import { Sign } from '../parts/sign.tsx';
 import type { FeedState, LogFeed } from './feed.ts';
 
 const words: Readonly<Record<FeedState, string>> = {
-  opening: 'Reading the log…',
+  opening: 'Loading logs…',
   live: '',
-  quiet: 'Nothing runs that could write more now. What comes next appears here.',
+  quiet: 'No instance is running. New output will appear here.',
   past: '',
   over: '',
 };
@@ -14,7 +14,7 @@ export function LogState({ feed }: { readonly feed: LogFeed }) {
   const trouble = feed.trouble.value ?? feed.turnTrouble.value;
   const missing = feed.missing.value;
   const isBehind = feed.state.value === 'past' && feed.isFollowing.value;
-  const state = isBehind ? 'Reading the newest lines…' : words[feed.state.value];
+  const state = isBehind ? 'Loading the latest lines…' : words[feed.state.value];
   return (
     <div class="log-state" role="status">
       {trouble !== null && (
@@ -22,8 +22,8 @@ export function LogState({ feed }: { readonly feed: LogFeed }) {
           <Sign tone="warn" word="Warning" />
           <span>
             {feed.trouble.value === null
-              ? `Other lines did not come: ${trouble}`
-              : `The log stands still: ${trouble}. Trying again.`}
+              ? `Could not load more lines: ${trouble}`
+              : `The log stream was interrupted: ${trouble}. Retrying…`}
           </span>
         </p>
       )}
@@ -32,7 +32,7 @@ export function LogState({ feed }: { readonly feed: LogFeed }) {
         <p key={`${host}/${instance}`} class="warning">
           <Sign tone="unknown" word="Missing" />
           <span>
-            Not here: {instance} on {host}, {reason}
+            Logs are unavailable for {instance} on {host}, {reason}
           </span>
         </p>
       ))}

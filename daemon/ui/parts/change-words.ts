@@ -25,7 +25,7 @@ function wordsOf(change: HistoryChange): string {
   const { from, to, isHidden, isFromLost } = inFileWords(change);
   const what = fieldName(change);
   if (isHidden === true) return `${what}: changed`;
-  return `${what}: ${isFromLost === true ? 'no longer known' : short(from)} → ${short(to)}`;
+  return `${what}: ${isFromLost === true ? 'unknown' : short(from)} → ${short(to)}`;
 }
 
 function short(value: HistoryChange['from']): string {

@@ -21,7 +21,7 @@ export function Choice({ name, all, choices }: ChoiceProps) {
   const shown = isKnown ? choices : [...choices, same(value)];
   return (
     <select
-      aria-label={`Only of one ${name}`}
+      aria-label={`Filter by ${name}`}
       value={value}
       onChange={(event) => setQuery({ [name]: event.currentTarget.value })}
     >

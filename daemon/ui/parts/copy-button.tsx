@@ -6,7 +6,7 @@ import { Icon } from './icon.tsx';
 export function CopyButton({ text }: { readonly text: string }) {
   const said = useSignal('Copy');
   const take = async (): Promise<void> => {
-    said.value = (await copyText(text)) ? 'Copied' : 'Select it and copy it yourself';
+    said.value = (await copyText(text)) ? 'Copied' : 'Copy failed; select the text manually';
   };
   return (
     <button type="button" class="main" onClick={() => void take()}>

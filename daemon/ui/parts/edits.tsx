@@ -24,8 +24,8 @@ export function Edits({ object, max = editsShown }: EditsProps) {
   const newest = cluster()?.newestEdit ?? null;
   const { answer: rows, problem } = useAnswer<readonly HistoryRow[]>('history/ls', asked, newest);
   if (problem.value !== null) return <Problem text={problem.value} />;
-  if (rows.value === null) return <p class="muted">Reading…</p>;
-  if (rows.value.length === 0) return <p class="muted">Nobody has changed anything yet.</p>;
+  if (rows.value === null) return <p class="muted">Loading…</p>;
+  if (rows.value.length === 0) return <p class="muted">No changes yet.</p>;
   return (
     <ul class="edits">
       {rows.value.map((row) => (

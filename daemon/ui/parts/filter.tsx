@@ -7,7 +7,7 @@ export function Filter({ label, hint }: { readonly label: string; readonly hint:
       type="search"
       class="filter"
       aria-label={label}
-      placeholder={`Filter: ${hint}`}
+      placeholder={`Filter by ${hint}`}
       value={route.value.query.get('find') ?? ''}
       onInput={(event) => setQuery({ find: event.currentTarget.value })}
     />

@@ -19,8 +19,7 @@ export function lazy(load: () => Promise<ComponentType>): ComponentType {
           loaded = view;
           View.value = view;
         },
-        () =>
-          (problem.value = 'This part of the page did not arrive. Reload the page to try again.'),
+        () => (problem.value = 'This view could not be loaded. Reload the page to try again.'),
       );
     }, []);
     if (View.value !== null) return <View.value />;
