@@ -1,9 +1,9 @@
-/** Which view is open, from the address. Every view, filter and log line has one, and it works on any peer. */
+/** Client-side routing. Every view, filter and log line has a URL whose path works on any host. */
 import { signal } from '@preact/signals';
 import { page as base } from './data/place.ts';
 
 export interface Route {
-  /** Parts of the path: ['services', 'mail']. Empty: the overview. */
+  /** The path segments, such as ['services', 'mail']. Empty for the overview. */
   readonly path: readonly string[];
   readonly query: URLSearchParams;
 }
@@ -20,12 +20,12 @@ function decoded(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {
-    // An address that somebody typed by hand: nothing has such a name.
+    // Keep a malformed segment, such as one typed by hand, as it is. It will not match any name.
     return part;
   }
 }
 
-/** Address of a view. Names of users are parts of it and stay text. */
+/** Builds the URL of a view. Path segments are escaped, because they can contain user-defined names. */
 export function at(path: readonly string[], query: Readonly<Record<string, string>> = {}): string {
   const search = new URLSearchParams(query).toString();
   return base + path.map(encodeURIComponent).join('/') + (search === '' ? '' : `?${search}`);
@@ -37,7 +37,7 @@ export function go(address: string, { isReplaced = false } = {}): void {
   route.value = routeOf(location.href);
 }
 
-/** Changes a part of the query, such as a filter, in place. */
+/** Updates query parameters, such as a filter, without adding a history entry. */
 export function setQuery(changes: Readonly<Record<string, string | null>>): void {
   const { path, query } = route.peek();
   const next = new URLSearchParams(query);
@@ -48,7 +48,7 @@ export function setQuery(changes: Readonly<Record<string, string | null>>): void
   go(at(path, Object.fromEntries(next)), { isReplaced: true });
 }
 
-/** Links within the page load nothing: what was typed and what is known stay. */
+/** Handles internal links without a page load, so that form input and loaded data are preserved. */
 export function followLinks(): void {
   addEventListener('popstate', () => (route.value = routeOf(location.href)));
   document.addEventListener('click', (event) => {
@@ -56,7 +56,7 @@ export function followLinks(): void {
     const isOrdinary = event.button === 0 && !event.ctrlKey && !event.metaKey && !event.shiftKey;
     if (link === null || !isOrdinary || link.target !== '' || link.hasAttribute('download')) return;
     if (link.origin !== location.origin || !link.pathname.startsWith(base)) return;
-    // To a place in this very view, such as its content: the browser moves the focus there.
+    // Let the browser handle links to an anchor in the current view, such as the skip link.
     if (link.hash !== '') return;
     event.preventDefault();
     go(link.href);

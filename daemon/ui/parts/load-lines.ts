@@ -1,4 +1,4 @@
-/** Answers about load as lines for `Load`. */
+/** Converts resource usage responses into sparkline data for `Load`. */
 import type {
   HostLoadAnswer,
   LoadSeries,
@@ -16,7 +16,7 @@ export function hostLines(answer: unknown): readonly LoadLine[] {
   ];
 }
 
-/** All instances together; the highest value of the hour is the top of its line. */
+/** Returns the combined usage of all instances of a service. Each sparkline is scaled to its peak in the last hour. */
 export function serviceLines(answer: unknown): readonly LoadLine[] {
   const { instances } = answer as ServiceLoadAnswer;
   const cores = sumOf(instances.map((one) => one.cores));
@@ -48,7 +48,7 @@ function peakLine(word: string, values: LoadSeries, wordsOf: (value: number) => 
   };
 }
 
-/** Series of different hosts end at nearly the same moment: they are added up from there backwards. */
+/** Adds up series from different hosts. They end at nearly the same time, so they are aligned at their last value. */
 function sumOf(series: readonly LoadSeries[]): LoadSeries {
   const length = Math.max(0, ...series.map((one) => one.length));
   return Array.from({ length }, (_, i) => {

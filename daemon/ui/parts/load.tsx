@@ -1,4 +1,4 @@
-/** The last hour as small lines, each with its present value in words. */
+/** Shows resource usage over the last hour as sparklines, each with its current value. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { ApiError, call } from '../data/api.ts';
@@ -8,16 +8,18 @@ const againMs = 30_000;
 const [width, height] = [120, 24];
 
 export interface LoadLine {
-  /** 'CPU'. */
+  /** The name of the resource, such as 'CPU'. */
   readonly word: string;
-  /** '91 %'. */
+  /** The formatted current value, such as '91%'. */
   readonly now: string;
-  /** Shares of the highest possible value, oldest first; null: not measured. */
+  /** The samples as fractions of the maximum, oldest first. Null means that no sample was taken. */
   readonly shares: readonly (number | null)[];
 }
 
 interface LoadProps {
-  /** '<group>/<command>' with its parameters as JSON, so that another object is another question. */
+  /**
+   * The API operation, as '<group>/<command>'. `params` is a JSON string so that it can be compared between renders.
+   */
   readonly ask: string;
   readonly params: string;
   readonly linesOf: (answer: unknown) => readonly LoadLine[];
@@ -30,14 +32,14 @@ export function Load({ ask, params, linesOf }: LoadProps) {
     if (!isSeen) return;
     let ending = new AbortController();
     const look = async (): Promise<void> => {
-      // A host that hangs is asked once, not once more every time.
+      // Cancel the previous request, so that requests to an unresponsive host do not pile up.
       ending.abort();
       ending = new AbortController();
       const { signal } = ending;
       try {
         lines.value = linesOf(await call(ask, JSON.parse(params) as object, { signal }));
       } catch (error) {
-        // Without figures the page is as useful as before: a host of an earlier release has none.
+        // Ignore API errors. The view works without usage data, and older hosts do not provide it.
         if (!signal.aborted && !(error instanceof ApiError)) throw error;
       }
     };

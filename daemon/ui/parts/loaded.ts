@@ -1,14 +1,14 @@
-/** A value that a view asks the host for once, and why it does not come. */
+/** A hook that loads a value once and reports any error. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 
 interface Loaded<T> {
-  /** Null: it has not come yet. */
+  /** The value, or null until it has loaded. */
   readonly value: T | null;
   readonly problem: string | null;
 }
 
-/** `of`: asks again when it changes. `load` resolves with null where there is no such thing, which `missing` says. */
+/** Loads a value, and reloads it when `of` changes. If `load` resolves to null, `missing` is reported as the error. */
 export function useLoaded<T>(
   of: string,
   missing: string,

@@ -1,6 +1,6 @@
 /**
- * Output of a service or of one instance. It follows what comes until somebody scrolls up, goes back as far as hosts remember, and says so
- * when nothing comes because something is broken.
+ * The log viewer for a service or instance. It follows new output until the user scrolls up, loads older lines on
+ * demand, and warns when the stream is interrupted.
  */
 import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
@@ -16,12 +16,12 @@ import { useFeed } from '../log/use-feed.ts';
 
 interface LogProps {
   readonly choice: LogChoice;
-  /** All that there are. */
+  /** The names of all instances of the service. */
   readonly instances: readonly string[];
-  /** Exact moment of a line that the address leads to. */
+  /** The exact timestamp of the line that the URL links to, or null. */
   readonly at: string | null;
   readonly onChoose: (choice: LogChoice) => void;
-  /** Further buttons above it. */
+  /** Additional buttons for the toolbar. */
   readonly children?: ComponentChildren;
 }
 

@@ -1,8 +1,8 @@
-/** Equipment of a machine, as far as its host has told. */
+/** Formats the hardware of a host. */
 import type { LiveHost } from '../../live/topics.ts';
 import { size } from '../data/size.ts';
 
-/** ['8 cores', '32 GB']. */
+/** Returns the CPU count and memory size if the host has reported them, such as ['8 cores', '32 GB']. */
 export function machineOf({
   cores,
   memoryBytes,

@@ -1,14 +1,17 @@
-/** One mark for each wanted instance of a service, or for each host; a bar where they would not fit. */
+/**
+ * Shows one small status marker per instance, service or host. If there are too many, it shows a proportional bar
+ * instead.
+ */
 import type { Tone } from './tone.ts';
 
 export interface Mark {
   readonly id: string;
   readonly tone: Tone;
-  /** 'mail-1 on h2: failing'. */
+  /** The tooltip, such as 'mail-1 on h2: failing'. */
   readonly text: string;
 }
 
-/** Beyond it single marks say less than their share does. */
+/** With more markers than this, a proportional bar is easier to read. */
 const marksMaxDefault = 24;
 const order: readonly Tone[] = ['ok', 'idle', 'busy', 'unknown', 'warn', 'bad'];
 

@@ -1,4 +1,4 @@
-/** Every word that somebody typed is part of one of them. */
+/** Whether every word of the search text occurs in at least one of the given strings, ignoring case. */
 export function matches(typed: string, words: readonly string[]): boolean {
   const text = words.join('\n').toLowerCase();
   return typed

@@ -1,19 +1,19 @@
-/** Deeds that are needed seldom, or of which one is chosen, behind one button. */
+/** A drop-down menu for rarely used actions or for a choice between several targets. */
 import ellipsis from 'icon:ellipsis';
 import { useRef } from 'preact/hooks';
 import { Icon } from './icon.tsx';
 
 export interface MenuEntry {
   readonly word: string;
-  /** Why it cannot be done now; it is shown beside the word. */
+  /** If set, the entry is disabled and this reason is shown below its label. */
   readonly not?: string | undefined;
   readonly act: () => void;
 }
 
 interface MenuProps {
-  /** Names its subject, for people who do not see where it stands. */
+  /** The accessible name of the menu button, which tells screen reader users what the menu applies to. */
   readonly label: string;
-  /** On the button; absent: three dots. */
+  /** The button text. Defaults to an ellipsis icon. */
   readonly word?: string;
   readonly entries: readonly MenuEntry[];
 }
@@ -45,7 +45,7 @@ export function Menu({ label, word: shown, entries }: MenuProps) {
               disabled={not !== undefined}
               onClick={() => {
                 close();
-                // A dialog that opens now gives the focus back to what can still be seen.
+                // Focus the menu button, so that a dialog opened by this entry returns the focus to a visible element.
                 element.current?.querySelector('summary')?.focus();
                 act();
               }}

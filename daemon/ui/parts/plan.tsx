@@ -1,6 +1,6 @@
 /**
- * A plan as people read it: one sentence, what to look out for, then a line for each service, as the command line has it. Each step with its
- * reason is folded below.
+ * Shows a plan in the same layout as the CLI: a summary, warnings and one row per service. The individual steps are in
+ * a collapsed section.
  */
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
 import { stepVerb } from '../../operations/planning/step-words.ts';
@@ -16,7 +16,7 @@ interface PlanProps {
   readonly plan: PlanAnswer;
 }
 
-/** `effects`: what happens beside its steps. */
+/** `effects` lists consequences of the action that are not steps of the plan. */
 export function Plan({ plan, effects = [] }: PlanProps & { readonly effects?: readonly string[] }) {
   const { steps, warnings, unplaceable, summary, powers = [] } = plan;
   return (
@@ -57,7 +57,7 @@ export function Plan({ plan, effects = [] }: PlanProps & { readonly effects?: re
 
 function Changed({ plan: { steps, services, unchanged = 0, interrupts } }: PlanProps) {
   if (steps.length + (services?.length ?? 0) === 0) return null;
-  // A host that has gone back one release tells the steps alone.
+  // Older hosts return only the steps, without the summary for each service.
   if (services === undefined) return <Steps steps={steps} />;
   const still = new Set(interrupts.flatMap((one) => (one.standsStill ? one.service : [])));
   return (
@@ -155,7 +155,7 @@ function placeOf({ from, host, lease }: Step): string {
   return from === undefined ? host : `${from} → ${host}`;
 }
 
-/** '4 steps'. */
+/** Formats the number of steps in a plan, such as '4 steps'. */
 export function stepsOf({ steps }: Pick<PlanAnswer, 'steps'>): string {
   return steps.length === 1 ? '1 step' : `${steps.length} steps`;
 }

@@ -1,4 +1,4 @@
-/** An error in the words of the host that reported it: what happened, what is still true, what to do. */
+/** Shows an error message, such as one returned by the API. */
 import { Sign } from './sign.tsx';
 
 export function Problem({ text }: { readonly text: string | null }) {

@@ -1,4 +1,4 @@
-/** A button for those who may: for others it is disabled, and says why. */
+/** A button that requires the operator permission. For other users it is disabled, with a tooltip that explains why. */
 import type { ButtonHTMLAttributes } from 'preact';
 import { whyNot } from '../data/rights.ts';
 

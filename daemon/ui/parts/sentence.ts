@@ -1,4 +1,6 @@
-/** Words of the API as a sentence. `names`: one of them may come first, and stays as it is. */
+/**
+ * Capitalizes an API message and adds a final period. If the message starts with one of `names`, its case is preserved.
+ */
 export function sentence(text: string, names: readonly string[] = []): string {
   const isName = names.some((name) => text.startsWith(`${name} `));
   return `${isName ? text : `${text.charAt(0).toUpperCase()}${text.slice(1)}`}.`;

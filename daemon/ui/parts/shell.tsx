@@ -1,4 +1,7 @@
-/** A shell in an instance. It lives as long as this part of the page and the login; the keyboard has a way out of it. */
+/**
+ * An interactive shell in a container. It closes when the user leaves the view or the session ends, and a keyboard
+ * shortcut moves the focus out of it.
+ */
 import { useSignal } from '@preact/signals';
 import type { Signal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
@@ -12,14 +15,14 @@ import { copyText } from './copy-text.ts';
 import { Problem } from './problem.tsx';
 
 const shellCommand = ['/bin/sh', '-c', 'command -v bash >/dev/null && exec bash; exec sh'];
-/** Output that the terminal has not drawn yet; beyond it the program waits. */
+/** The maximum amount of output that the terminal may buffer before the stream is paused. */
 const heldBytesMax = 256 << 10;
 
 interface ShellProps {
   readonly service: string;
-  /** Names of the ones that run. */
+  /** The names of the running instances. */
   readonly instances: readonly string[];
-  /** Null: whichever the host takes. */
+  /** The instance to connect to, or null to let the host choose one. */
   readonly instance: string | null;
   readonly onClose: () => void;
 }
@@ -126,7 +129,7 @@ interface Surroundings {
   readonly onLeave: () => void;
 }
 
-/** Resolves with how it ended, for people. */
+/** Runs a shell session and resolves with a message that describes how it ended. */
 async function runShell(
   which: { readonly service: string; readonly instance: string | null },
   open: OpenTerminal,
@@ -203,7 +206,7 @@ function attach(
       if (event.type === 'keydown') onLeave();
       return false;
     }
-    // The browser pastes by itself, and would open its tools instead of copying.
+    // Handle Ctrl+Shift+C here, because the browser would open its developer tools. Pasting is left to the browser.
     if (event.code === 'KeyC' && terminal.hasSelection()) {
       event.preventDefault();
       if (event.type === 'keydown') void copyText(terminal.getSelection());

@@ -1,4 +1,4 @@
-/** State as a shape in its colour, beside the word that says it. */
+/** A colored status icon. Each status also has its own shape. */
 import circleCheck from 'icon:circle-check';
 import circlePause from 'icon:circle-pause';
 import circleQuestionMark from 'icon:circle-question-mark';
@@ -17,7 +17,7 @@ const shapes: Readonly<Record<Tone, string>> = {
   idle: circlePause,
 };
 
-/** `word`: for those who do not see the shape, where no word stands beside it. */
+/** `word` is the label for screen readers. Set it when no visible text accompanies the icon. */
 export function Sign({ tone, word }: { readonly tone: Tone; readonly word?: string }) {
   return (
     <span class={`sign tone-${tone}`}>

@@ -1,8 +1,14 @@
-/** How states look: a colour and a shape for each, so that none rests on its colour alone. */
+/**
+ * Maps states to tones and labels. Each tone has both a color and an icon shape, so that no state is shown by color
+ * alone.
+ */
 import type { HostState } from '../../operations/hosts/host-answers.ts';
 import type { WorkState } from '../../operations/services/service-answers.ts';
 
-/** `idle`: so on purpose. `unknown`: nobody can say. */
+/**
+ * The visual category of a state. `idle` means intentionally inactive, and `unknown` means that the state cannot be
+ * determined.
+ */
 export type Tone = 'ok' | 'busy' | 'warn' | 'bad' | 'unknown' | 'idle';
 
 const work: Readonly<Record<WorkState, Tone>> = {
@@ -30,7 +36,7 @@ const hosts: Readonly<Record<HostState, Tone>> = {
   left: 'idle',
 };
 
-/** A later release of the host may have words that this page does not know. */
+/** Returns the tone for a service or instance. A newer host may report conditions that this web UI does not know. */
 export function toneOfWork(condition: string): Tone {
   return work[condition as WorkState] ?? 'unknown';
 }

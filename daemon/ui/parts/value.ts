@@ -1,11 +1,14 @@
-/** Strong letters of scripts that run from right to left, Hebrew to Arabic, and their forms for printing. */
+/** Matches characters of right-to-left scripts, from Hebrew to Arabic, including their presentation forms. */
 const fromRight = /[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc]/;
-/** Between these a browser orders a text by itself, whatever stands around it. */
+/**
+ * Unicode isolate characters. The browser determines the direction of the text between them independently of its
+ * surroundings.
+ */
 const [isolate, isolateEnd] = ['\u2068', '\u2069'];
 
 /**
- * A value of the desired state as text: what is no text stands as JSON, what is not set says so. It keeps its place in a line, also where
- * it runs from right to left: without that, `old → new` would turn round.
+ * Formats a desired-state value for display, using JSON for anything but strings. Right-to-left text is isolated,
+ * because it would otherwise reverse the order of `old → new`.
  */
 export function textOf(value: unknown, charsMax = Infinity): string {
   const text = plainTextOf(value);

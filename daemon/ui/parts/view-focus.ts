@@ -1,15 +1,17 @@
 /**
- * Where the keyboard goes on after a dialog, or after a view was opened without a click: at the place before, else at the heading of the
- * view, which a screen reader then says.
+ * Manages keyboard focus after a dialog closes or a view is opened from the keyboard. The focus returns to the previous
+ * element, or else moves to the view's heading so that screen readers announce it.
  */
 
-/** A view may have to come from the host first. */
+/** How long to wait for a lazily loaded view to render its heading. */
 const waitMsMax = 5_000;
 
-/** Below all dialogs: one may open another and be gone before that. */
+/** The last focused element outside any dialog. One dialog can open another and close before it. */
 let origin: HTMLElement | null = null;
 
-/** Returns what gives the focus back, unless somebody has it by then. */
+/**
+ * Remembers the focused element, and returns a function that refocuses it unless another element has the focus by then.
+ */
 export function rememberFocus(): () => void {
   const { activeElement: before } = document;
   if (before instanceof HTMLElement && before.closest('dialog') === null) origin = before;
@@ -23,11 +25,11 @@ export function rememberFocus(): () => void {
 }
 
 export function focusHeading(): void {
-  // The view before is still there until the next drawing.
+  // Wait for the next frame, because the previous view is still rendered.
   requestAnimationFrame(() => {
     const main = document.getElementById('main');
     if (main === null || document.querySelector('dialog[open]') !== null) return;
-    // The search has given the focus back to where it was, which the new view has nothing to do with.
+    // The command palette restored the focus to an element that is unrelated to the new view.
     if (document.activeElement instanceof HTMLElement) document.activeElement.blur();
     if (take(main)) return;
     const watch = new MutationObserver(() => {
@@ -42,7 +44,9 @@ export function focusHeading(): void {
   });
 }
 
-/** Somebody who has gone on meanwhile keeps his place. */
+/**
+ * Focuses the view's heading, unless the user has already moved the focus. Returns false if there is no heading yet.
+ */
 function take(main: HTMLElement): boolean {
   const { activeElement } = document;
   const isElsewhere = activeElement !== null && activeElement !== document.body;

@@ -1,4 +1,4 @@
-/** A sentence of the API: what it has between backticks is to be typed. */
+/** Renders an API message, and formats text between backticks as code. */
 export function Words({ text }: { readonly text: string }) {
   return (
     <>{text.split('`').map((part, i) => (i % 2 === 1 ? <code key={i}>{part}</code> : part))}</>

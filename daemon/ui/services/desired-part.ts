@@ -1,4 +1,7 @@
-/** The wanted state of a service, as a text that people change, and that `desired/apply` compares with the one before. */
+/**
+ * Exports the desired state of one service as editable YAML. `desired/apply` later compares the edited text with this
+ * original.
+ */
 import { call } from '../data/api.ts';
 import { store } from '../data/store.ts';
 import { yamlText } from '../add/yaml-text.ts';
@@ -8,10 +11,10 @@ interface Exported {
   readonly services?: Readonly<Record<string, Plain>>;
 }
 
-/** A file with nothing in it. */
+/** An empty desired-state file. */
 export const nothing = 'apiVersion: trellis/v1\n';
 
-/** Null: there is no such service. */
+/** Returns the service's desired state as YAML, or null if the service does not exist. */
 export async function desiredPart(name: string, signal?: AbortSignal): Promise<string | null> {
   const hooks = signal === undefined ? {} : { signal };
   const source = store.services.row(name)?.source ?? '';

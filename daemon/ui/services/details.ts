@@ -1,4 +1,4 @@
-/** Details of the one service that is open, which the stream does not tell. */
+/** Loads the details of the open service that the live stream does not include. */
 import type { ReadonlySignal } from '@preact/signals';
 import type { Service } from '../../../crdt/objects.ts';
 import type { LiveService } from '../../live/topics.ts';
@@ -9,7 +9,10 @@ export interface Details extends ServiceDetails {
   readonly spec: Service;
 }
 
-/** Null until it is there. Asked again when `row` says something else of what was wanted. */
+/**
+ * Returns the service's details, or null until they have loaded. They are reloaded when the configuration or status in
+ * `row` changes.
+ */
 export function useDetails(
   name: string,
   row: LiveService | undefined,

@@ -1,4 +1,4 @@
-/** Filters of the list. */
+/** The filter controls of the service list. */
 import { store } from '../data/store.ts';
 import { Choice, choicesOf } from '../parts/choice.tsx';
 import { Filter as Words } from '../parts/filter.tsx';

@@ -1,21 +1,21 @@
-/** Which services the list shows. All of it stands in the address, so that a filtered list can be sent to somebody. */
+/** Filters the service list. All filters are stored in the URL, so that a filtered list can be shared. */
 import type { LiveService } from '../../live/topics.ts';
 import { matches } from '../parts/matches.ts';
 import { isWrong, projectName, projectOf } from './list-order.ts';
 
 export interface Filter {
-  /** Words, each of which stands in the name, role, project, image, state or a host. */
+  /** The search text. Each word must occur in the service's name, role, project, image, status or hosts. */
   readonly find: string;
-  /** A word of the command line such as 'failing', or `wrong`. */
+  /** A service condition such as 'failing', or `wrong` to match any problem. */
   readonly state: string;
   readonly role: string;
   readonly project: string;
   readonly host: string;
 }
 
-/** See `isWrong`. */
+/** The filter value that matches every service with a problem. See `isWrong`. */
 export const wrong = 'wrong';
-/** In the address, for services that belong to no file. */
+/** The URL value for services that do not belong to a project. */
 const noProject = '-';
 
 export const filterNames = ['find', 'state', 'role', 'project', 'host'] as const;

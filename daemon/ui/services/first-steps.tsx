@@ -1,4 +1,4 @@
-/** The list of services before there is any. */
+/** The empty state of the service list, which explains how to add the first service. */
 import plus from 'icon:plus';
 import { Icon } from '../parts/icon.tsx';
 import { at } from '../route.ts';

@@ -1,4 +1,4 @@
-/** Where a service runs, and how it goes there. */
+/** The table of a service's instances, with their hosts and status. */
 import type { InstanceRow } from '../../operations/services/service-answers.ts';
 import { store } from '../data/store.ts';
 import { Age } from '../parts/age.tsx';
@@ -14,7 +14,7 @@ export function Instances({ service }: { readonly service: string }) {
     .filter((row) => row.service === service)
     .toSorted((a, b) => a.instance.localeCompare(b.instance, 'en', { numeric: true }));
   if (rows.length === 0) {
-    // Rows of instances arrive after that of the service, which names their hosts already.
+    // The instance rows arrive after the service row, which already shows whether any instance has a host.
     const isPlaced = store.services.row(service)?.marks.some(({ host }) => host !== null) === true;
     return (
       <p class="muted">

@@ -1,15 +1,21 @@
 /**
- * Order of the list of services: what is wrong first, of all projects together, then each project by name. A row stays where it is
- * while somebody looks, and the list says how many would be elsewhere: a click must never land on what has just slid under the pointer.
+ * Sorts the service list: services with problems first, then each project by name. Rows do not move while the list is
+ * open, so that a click never lands on the wrong service. Instead, the list shows how many rows are out of order.
  */
 import type { LiveService } from '../../live/topics.ts';
 import { toneOfWork } from '../parts/tone.ts';
 import type { Tone } from '../parts/tone.ts';
 
 export interface Group {
-  /** As `LiveService.source`; '' for services that belong to no file; null for what is wrong, where there are several projects. */
+  /**
+   * The project, as in `LiveService.source`. It is '' for services without a project, and null for the group of
+   * services with problems, which exists only if there are several projects.
+   */
   readonly source: string | null;
-  /** Names of services. None of a project: all of them are wrong, and stand above; its heading is still there. */
+  /**
+   * The service names. Empty if all of the project's services are in the problem group, in which case its heading is
+   * still shown.
+   */
   readonly services: readonly string[];
 }
 
@@ -22,17 +28,20 @@ const urgencies: Readonly<Record<Tone, number>> = {
   idle: 4,
 };
 
-/** 'web-2' comes before 'web-10'. */
+/** Compares names in natural order, so that 'web-2' comes before 'web-10'. */
 const { compare } = new Intl.Collator('en', { numeric: true });
 
 type Sorted = Pick<LiveService, 'name' | 'condition' | 'source'>;
 
-/** Services that commands made belong to no file, and have no project of their own. */
+/** Returns a service's project, or '' if the service was created by a CLI command. */
 export function projectOf({ source }: Pick<LiveService, 'source'>): string {
   return source === 'command' ? '' : source;
 }
 
-/** Null: it came from a file of another kind, or from none. Services of a Compose file are called after their project. */
+/**
+ * Returns a service's Compose project, or null if it was not created from a Compose file. The names of Compose services
+ * start with the project name.
+ */
 export function composeProjectOf({
   name,
   source,
@@ -40,7 +49,7 @@ export function composeProjectOf({
   return /^[a-z0-9-]+$/.test(source) && name.startsWith(`${source}-`) ? source : null;
 }
 
-/** 'site.yaml' of a path. */
+/** Returns the display name of a project, such as 'site.yaml' for a file path. */
 export function projectName(source: string): string {
   return source.split('/').findLast((part) => part !== '') ?? 'Without a file';
 }
@@ -73,18 +82,18 @@ function urgencyOf({ condition }: Pick<LiveService, 'condition'>): number {
   return urgencies[toneOfWork(condition)];
 }
 
-/** Work that is under way is neither wrong nor right yet. */
+/** Whether a service has a problem. A service that is starting or stopping does not count. */
 export function isWrong(service: Pick<LiveService, 'condition'>): boolean {
   return urgencyOf(service) < urgencies.busy;
 }
 
 export interface Settled {
   readonly groups: readonly Group[];
-  /** Rows that would be elsewhere, or gone, if the list was sorted again. */
+  /** The number of rows that would move or disappear if the list were sorted again. */
   readonly moved: number;
 }
 
-/** `shown` as it stands, with what is new at the end of its group. */
+/** Keeps the displayed order, and appends new services to the end of their groups. */
 export function settle(shown: readonly Group[], wanted: readonly Group[]): Settled {
   const known = new Set(shown.flatMap(({ services }) => services));
   const fresh = new Map(
@@ -107,9 +116,9 @@ export function settle(shown: readonly Group[], wanted: readonly Group[]): Settl
   return { groups, moved: now.length - longestRise(there) };
 }
 
-/** So many may stay where they are when the others are put in their places. */
+/** Returns the length of the longest increasing subsequence, which is the number of rows that do not need to move. */
 function longestRise(places: readonly number[]): number {
-  // The lowest end of a rise of each length.
+  // For each length, the smallest value that ends an increasing subsequence of that length.
   const ends: number[] = [];
   for (const place of places) {
     let [low, high] = [0, ends.length];

@@ -1,4 +1,4 @@
-/** Ports of a service that people can open in a browser. */
+/** Determines which ports of a service can be opened in a browser. */
 import { bracketed, isHostAddress } from '../../../crdt/addresses/host-address.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { LiveHost } from '../../live/topics.ts';
@@ -10,26 +10,26 @@ function isPublished({ host, protocol, expose }: Port): boolean {
   return host !== null && protocol === 'tcp' && expose === 'public';
 }
 
-/** '8080 → 80': outside and inside. */
+/** Formats a port, such as '8080 → 80' for a host port and its container port. */
 export function portWords({ host, container, protocol }: Port): string {
   const inside = protocol === 'tcp' ? `${container}` : `${container}/${protocol}`;
   return host === null ? inside : `${host} → ${inside}`;
 }
 
-/** Ports that a browser cannot reach, unless it can reach another one. */
+/** Returns the service's TCP ports if none of them is published, and an empty list otherwise. */
 export function portsInside(ports: readonly Port[]): readonly Port[] {
   return ports.some(isPublished) ? [] : ports.filter(({ protocol }) => protocol === 'tcp');
 }
 
 export interface OpenPort {
-  /** 8080 */
+  /** The published port number, such as 8080. */
   readonly port: number;
   readonly address: string;
 }
 
 /**
- * Ports that a browser may open. `here`: the host of the page, which answers for every service whose port reaches all of the
- * cluster; others answer only where they run.
+ * Returns the URLs of a service's published ports. Cluster-wide ports use `here`, the host that serves the web UI;
+ * other ports use a host that runs the service.
  */
 export function openPorts(
   {
@@ -38,7 +38,7 @@ export function openPorts(
   }: { readonly ports: ServiceDetails['ports']; readonly spec: Pick<Service, 'publish'> },
   around: {
     readonly here: string;
-    /** Names of hosts that run it. */
+    /** The names of the hosts that run the service. */
     readonly runs: readonly string[];
     readonly hosts: readonly Pick<LiveHost, 'name' | 'addresses'>[];
   },

@@ -1,8 +1,8 @@
-/** How far a change of a service has come, in words of the page, which has buttons where the command line names commands. */
+/** Formats the progress of a rollout for the web UI, which offers buttons where the CLI suggests commands. */
 import type { ChangeAnswer, ChangedSlot } from '../../operations/services/change-answers.ts';
 import type { Tone } from '../parts/tone.ts';
 
-/** Heading of its part of the page. */
+/** Returns the heading of the rollout section. */
 export function progressTitle(change: ChangeAnswer): string {
   const { state, from, to, slots } = change;
   const named = nameOf(change);
@@ -18,21 +18,24 @@ export function progressTitle(change: ChangeAnswer): string {
   return isThere ? `Back on ${from} by itself` : `Goes back to ${from} by itself`;
 }
 
-/** The host's word for a version whose image has the same name as before. */
+/** The text that the daemon sends as the version name when the image has not changed. */
 const unnamed = 'the new version';
 
-/** The things that change, where no tags tell the versions apart: 'env A'. Null: tags do. */
+/** Describes the changed settings, such as 'env A'. Returns null if the two versions have different image tags. */
 function nameOf({ to, what }: Pick<ChangeAnswer, 'to' | 'what'>): string | null {
   return to !== unnamed ? null : what === '' ? 'its settings' : what;
 }
 
-/** After the end of a change. `image`: the one that the service has now. */
+/** Describes a completed rollout. `image` is the service's current image. */
 export function changedWords({ to, slots }: ChangeAnswer, image: string): string {
   const count = slots.length === 1 ? 'Its instance runs' : `All ${slots.length} instances run`;
   return `${count} ${to === unnamed ? `${image}, as wanted` : to}.`;
 }
 
-/** The effect when a change waits for its window no more. Only a change that costs an outage waits for one. */
+/**
+ * Describes the effect of starting a rollout before its maintenance window. Only rollouts that cause downtime wait for
+ * a window.
+ */
 export function hurriedWords({ service, state, what, slots }: ChangeAnswer): readonly string[] {
   const left = slots.filter((slot) => slot.state !== 'there');
   if (left.length === 0 || (state !== 'waiting' && state !== 'going')) return [];
@@ -45,7 +48,10 @@ export function hurriedWords({ service, state, what, slots }: ChangeAnswer): rea
   return [`${which} (${what}). ${outage} until it has started again.`];
 }
 
-/** In lists: ':1 → :2, 1 of 3 there'. Why a change went no further is said in full. */
+/**
+ * Summarizes a rollout for the service list, such as ':1 → :2, 1 of 3 updated'. For a stalled or reverted rollout,
+ * returns the full reason.
+ */
 export function progressMark(change: ChangeAnswer): string | null {
   const { state, from, to, slots, cause } = change;
   if (state !== 'going' && state !== 'waiting') return cause;
@@ -68,7 +74,7 @@ const slotTones: Readonly<Record<ChangedSlot['state'], Tone>> = {
 };
 
 export function slotTone({ state }: Pick<ChangedSlot, 'state'>): Tone {
-  // A later release of the host may have words that this page does not know.
+  // A newer host may report states that this web UI does not know.
   return slotTones[state] ?? 'unknown';
 }
 
@@ -88,7 +94,7 @@ export function slotWords(
   return version === null ? `is replaced now${reason}` : `${runs}, and is replaced now${reason}`;
 }
 
-/** The next step for people; null: the change goes on by itself. */
+/** Returns the suggested next step, or null if the rollout continues automatically. */
 export function nextStep({ state, from }: Pick<ChangeAnswer, 'state' | 'from'>): string | null {
   if (state === 'halted') return `Correct it and apply it again, or go back to ${from}.`;
   return state === 'back'
@@ -96,7 +102,7 @@ export function nextStep({ state, from }: Pick<ChangeAnswer, 'state' | 'from'>):
     : null;
 }
 
-/** The change waits for a maintenance window, and need not. */
+/** Whether the rollout is waiting for something that the user can skip, such as a maintenance window. */
 export function mayHurry({ state, cause }: Pick<ChangeAnswer, 'state' | 'cause'>): boolean {
   return state === 'waiting' && cause?.includes(' --now`') === true;
 }

@@ -1,4 +1,7 @@
-/** A change of a service: from which version to which, how it goes in each place, why it goes no further, and the way back. */
+/**
+ * Shows a service's rollout: the old and new versions, the status of each instance, why it is blocked, and a rollback
+ * button.
+ */
 import type { ChangeAnswer } from '../../operations/services/change-answers.ts';
 import { consider } from '../deeds/deed.ts';
 import { Age } from '../parts/age.tsx';
@@ -86,7 +89,7 @@ function WaysOn({ change }: ProgressProps) {
   );
 }
 
-/** After its end: one line, with the way back. */
+/** Shows a completed rollout as one line with a rollback button. */
 export function Changed({ change, image }: ProgressProps & { readonly image: string }) {
   const { service, from, back } = change;
   return (

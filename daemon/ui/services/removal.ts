@@ -1,4 +1,7 @@
-/** Removes a service, or all that a file made, but not the data: the plan is shown with what stays. */
+/**
+ * The actions that remove a service or a whole project. Data is never deleted, and the confirmation dialog lists what
+ * is kept.
+ */
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import type { VolumeRow } from '../../operations/images/image-answers.ts';
 import type { StorageRow } from '../../operations/storage/storage-answers.ts';
@@ -37,10 +40,11 @@ export async function askToRemove(details: Details): Promise<void> {
   }
 }
 
-/** As `trellis down` does it. */
+/** Asks for confirmation to remove a whole project, like `trellis down`. */
 export async function askToRemoveAll(source: string): Promise<void> {
   const name = projectName(source);
-  // People see what is there now, with all that others have changed since the file was applied.
+  // Overwriting is safe here, because the dialog shows the current state, including changes made since the file was
+  // applied.
   const params = { source, fileName: source, text: nothing, prune: true, overwrite: true };
   try {
     const [{ pruned }, storage, volumes] = await Promise.all([

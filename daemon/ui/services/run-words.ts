@@ -1,4 +1,4 @@
-/** Runs of jobs in words, as `trellis job history` says them. */
+/** Formats job runs for display, like `trellis job history`. */
 import type { JobRow, RunRow } from '../../operations/jobs/job-answers.ts';
 import type { Tone } from '../parts/tone.ts';
 
@@ -11,7 +11,7 @@ const tones: Readonly<Record<RunRow['state'], Tone>> = {
 };
 
 export function toneOfRun({ state }: Pick<RunRow, 'state'>): Tone {
-  // A later release of the host may have words that this page does not know.
+  // A newer host may report states that this web UI does not know.
   return tones[state] ?? 'unknown';
 }
 
@@ -20,7 +20,7 @@ export function resultOf({ state, why, exitCode }: Pick<RunRow, 'state' | 'why' 
   return why ?? (exitCode === null ? state : `exit code ${exitCode}`);
 }
 
-/** 'once for each change', '0 3 * * * (Europe/Berlin)'. */
+/** Formats a job's schedule, such as 'once per deployment' or '0 3 * * * (Europe/Berlin)'. */
 export function scheduleOf({ run, timeZone }: Pick<JobRow, 'run' | 'timeZone'>): string {
   if (run === 'once') return 'once for each change';
   return `${run} (${timeZone})`;

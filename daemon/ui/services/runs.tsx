@@ -1,4 +1,4 @@
-/** Runs of a job: when the next one is, how the last ones went, and a button for one more. */
+/** Shows a job's next scheduled run, its run history and a button that runs it now. */
 import { useSignal } from '@preact/signals';
 import type { JobHistory, RunRow } from '../../operations/jobs/job-answers.ts';
 import { formatSkipped } from '../../operations/jobs/skipped-runs.ts';
@@ -13,7 +13,7 @@ import { Sign } from '../parts/sign.tsx';
 import { resultOf, scheduleOf, toneOfRun } from './run-words.ts';
 import { runNow } from './service-deeds.ts';
 
-/** The stream tells of instances, and the history of a job may be known a moment later. */
+/** How often to reload the run history, which the live stream does not include. */
 const againMs = 5_000;
 
 export function Runs({ job }: { readonly job: string }) {

@@ -1,4 +1,4 @@
-/** How many instances there are to be; the plan of it comes next. */
+/** A dialog that asks for the new number of instances and then shows the plan. */
 import { useSignal } from '@preact/signals';
 import { consider } from '../deeds/deed.ts';
 import { Dialog } from '../parts/dialog.tsx';

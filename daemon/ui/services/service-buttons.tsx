@@ -1,4 +1,4 @@
-/** Buttons for all that can be done with a service. */
+/** The action buttons on a service's page. */
 import externalLink from 'icon:external-link';
 import type { LiveService } from '../../live/topics.ts';
 import { whyNot } from '../data/rights.ts';

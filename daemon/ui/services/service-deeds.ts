@@ -1,4 +1,4 @@
-/** Deeds of people on a service, each with its plan first. */
+/** The service and project actions that the web UI offers. */
 import type { RunRow } from '../../operations/jobs/job-answers.ts';
 import type { Deed, DeedWords } from '../deeds/deed.ts';
 import { hurriedWords } from './progress-words.ts';
@@ -24,7 +24,7 @@ export function restart(service: string): Deed {
   };
 }
 
-/** `to`: the version before, as people know it. */
+/** Rolls a service back. `to` is the display name of the previous version. */
 export function rollback(service: string, to = 'the former version'): Deed {
   return {
     ...backWords(service, to),
@@ -46,7 +46,7 @@ function backWords(service: string, to: string): Required<Omit<DeedWords, 'effec
   };
 }
 
-/** The service has gone back by itself, and the version that did not serve is still wanted. */
+/** Makes an automatic rollback permanent. Until then, the failed version remains the desired state. */
 export function keepFormer(service: string, former: string): Deed {
   return { ...rollback(service, former), ...keepWords(service, former) };
 }
@@ -70,7 +70,7 @@ export function changeNow(service: string): Deed {
   };
 }
 
-/** `before`: the run that is under way. */
+/** Runs a job immediately. `before` is the run that is currently in progress, if any. */
 export function runNow(job: string, before?: Pick<RunRow, 'host'>): Deed {
   return {
     title: `Run ${job} now`,
@@ -114,7 +114,7 @@ const projectDone = {
   start: 'is being started',
 } as const;
 
-/** All services that a file made, in one edit. `name`: as people read it. */
+/** Restarts, stops or starts all services of a project in one change. `name` is the project's display name. */
 export function projectDeed(
   command: keyof typeof projectDone,
   { source, name }: { readonly source: string; readonly name: string },

@@ -1,4 +1,4 @@
-/** One project of the list, which can be folded. This browser remembers which are. */
+/** One collapsible project in the service list. The browser remembers which projects are collapsed. */
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { whyNot } from '../data/rights.ts';
@@ -16,18 +16,21 @@ import { projectDeed } from './service-deeds.ts';
 import { ServiceRow } from './service-row.tsx';
 
 const place = 'trellis.folded';
-/** The oldest are forgotten: projects come and go. */
+/**
+ * The maximum number of collapsed projects to remember. The oldest entries are dropped, since their projects may no
+ * longer exist.
+ */
 const foldedMax = 200;
 
 const folded = signal<readonly string[]>(read());
 
 interface ServiceGroupProps {
-  /** Null: what is wrong, of all projects. */
+  /** The project, or null for the group of services with problems from all projects. */
   readonly source: string | null;
   readonly services: readonly string[];
-  /** There is nothing to tell it apart from. */
+  /** Whether this is the only group in the list. */
   readonly isOnly: boolean;
-  /** Services that a filter found are shown, folded or not. */
+  /** Whether a filter is active. Matching services are shown even if their project is collapsed. */
   readonly isFiltered: boolean;
 }
 
@@ -81,7 +84,10 @@ interface ProjectProps {
   readonly children: ComponentChildren;
 }
 
-/** The menu for all of a project lies beside its heading, not in it: a click there folds the list. */
+/**
+ * Adds the project menu next to the group's heading. It cannot be inside the heading, where a click collapses the
+ * group.
+ */
 function Project({ source, children }: ProjectProps) {
   if (source === '') return <>{children}</>;
   const name = projectName(source);
@@ -109,7 +115,9 @@ function Project({ source, children }: ProjectProps) {
   );
 }
 
-/** Folding hides no problem. */
+/**
+ * Shows the number of services and problems in a project's heading, so that problems stay visible when it is collapsed.
+ */
 function Summary({ services }: Pick<ServiceGroupProps, 'services'>) {
   const rows = services.flatMap((name) => store.services.row(name) ?? []);
   const wrongs = rows.filter(isWrong);

@@ -1,4 +1,4 @@
-/** One service in the list. It draws itself anew when its own row of the stream changes, and its neighbours do not. */
+/** One row of the service list. It re-renders only when its own service changes. */
 import { store } from '../data/store.ts';
 import { Marks } from '../parts/marks.tsx';
 import { Sign } from '../parts/sign.tsx';
@@ -7,12 +7,12 @@ import { at } from '../route.ts';
 import { projectName, projectOf } from './list-order.ts';
 import { stateLine } from './state-words.ts';
 
-/** As many fit into their column. */
+/** The number of instance markers that fit in the column. */
 const marksMax = 10;
 
 interface ServiceRowProps {
   readonly name: string;
-  /** The row does not stand among those of its project. */
+  /** Whether the row is listed outside its project's group. */
   readonly isApart: boolean;
 }
 

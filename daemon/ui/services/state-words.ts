@@ -1,11 +1,11 @@
-/** How services are, in one line: one of them as the list and its own page say it, and all together. */
+/** Formats short status summaries for one service and for a list of services. */
 import type { LiveService } from '../../live/topics.ts';
 import { runText, totalsText, workClass } from '../../operations/services/work-words.ts';
 import { progressMark } from './progress-words.ts';
 
 type Counted = Pick<LiveService, 'condition' | 'desired' | 'running' | 'healthy'>;
 
-/** '1 of 2 run'. */
+/** Formats a service's instance count, such as '1 of 2 running'. */
 export function countsOf(service: Counted): string {
   const { condition, desired, running, healthy } = service;
   if (condition === 'standby') return 'stands by';
@@ -26,12 +26,12 @@ export function stateLine(service: Counted & Pick<LiveService, 'cause' | 'change
   return ['running', 'standby', counts].includes(condition) ? counts : `${counts} · ${condition}`;
 }
 
-/** '6 right, 2 under way, 1 stopped, 4 wrong'. */
+/** Counts services by status, such as '6 healthy, 2 updating, 1 stopped, 4 failing'. */
 export function totalsOf(services: readonly Pick<LiveService, 'condition'>[]): string {
   return totalsText(services.map(({ condition }) => workClass(condition)));
 }
 
-/** Without those that are none. */
+/** Joins counts with their labels, and omits those that are zero. */
 export function counts(...parts: readonly (readonly [count: number, word: string])[]): string {
   return parts.flatMap(([count, word]) => (count > 0 ? `${count} ${word}` : [])).join(', ');
 }

@@ -1,4 +1,4 @@
-/** Things that go with a service that is removed, and things that stay. */
+/** Describes what is deleted and what is kept when a service or project is removed. */
 import type { Service } from '../../../crdt/objects.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { VolumeRow } from '../../operations/images/image-answers.ts';
@@ -30,7 +30,7 @@ export function whatStays(
   ];
 }
 
-/** `gone`: what the file made, as 'service shop-web' and 'storage shop'. */
+/** `gone` lists the objects that will be removed, such as 'service shop-web' and 'storage shop'. */
 export function whatStaysOfProject(
   source: string,
   gone: readonly string[],

@@ -1,19 +1,19 @@
 /**
- * Typed text goes into a call that runs by requests of its own, one at a time and in order. One whose answer was lost is sent again under
- * the same number, and the host takes it once.
+ * Sends terminal input to a running call, one request at a time and in order. A request whose response is lost is
+ * resent with the same sequence number, so the host applies it only once.
  */
 import type { CallInputBody, ClientLine } from '../../operations/wire.ts';
 import { base64 } from '../data/base64.ts';
 
-/** A request has at most 128 KiB. */
+/** Keeps each request below the API's limit of 128 KiB. */
 const requestCharsMax = 90_000;
 const requestLinesMax = 500;
-/** Of text that waits to be sent; a larger paste is refused. */
+/** The maximum amount of unsent input. A larger paste is rejected. */
 const heldCharsMax = 4 << 20;
 const pauseMs = 500;
 
 export interface InputOptions {
-  /** Fails with an error that `isPassing` knows when there was no answer. */
+  /** Sends one request. If there is no response, it rejects with an error for which `isPassing` returns true. */
   readonly send: (body: CallInputBody) => Promise<unknown>;
   readonly isPassing: (error: unknown) => boolean;
   readonly wait: (ms: number) => Promise<void>;
@@ -31,7 +31,7 @@ export class ShellInput {
     this.#options = options;
   }
 
-  /** False: it is too much at once, and nothing of it was taken. */
+  /** Queues text for sending. Returns false, and queues nothing, if the text is too large. */
   type(text: string): boolean {
     const bytes = new TextEncoder().encode(text);
     if (this.#chars + bytes.length * 2 > heldCharsMax) return false;
@@ -41,12 +41,12 @@ export class ShellInput {
   }
 
   resize(columns: number, rows: number): void {
-    // Only the last size counts.
+    // Only the most recent terminal size needs to be sent.
     this.#lines = this.#lines.filter(({ type }) => type !== 'resize');
     this.#push({ type: 'resize', columns, rows });
   }
 
-  /** The call is over; what was not sent has nowhere to go. */
+  /** Discards unsent input after the call has ended. */
   end(): void {
     this.#isOver = true;
     this.#lines = [];
@@ -85,7 +85,7 @@ export class ShellInput {
         await this.#options.send(body);
         return;
       } catch (error) {
-        // The answer of the call itself says how it ended.
+        // Stop on a permanent error. The call's own response reports why it ended.
         if (!this.#options.isPassing(error)) return this.end();
         await this.#options.wait(pauseMs);
       }

@@ -1,10 +1,11 @@
 /**
- * The terminal under the policy of the page, which allows styles only with its nonce. The terminal takes none, nor another document in all of
- * its parts: the nonce is put on `<style>` elements as they are made. Fine colours of single letters it writes as an attribute, which no
- * nonce allows; set as a property they are. Views are made with `createElementNS`, and do not come here.
+ * Makes xterm.js work under the Content Security Policy, which allows only styles that have the page's nonce. xterm.js
+ * has no nonce option, so the nonce is added to `<style>` elements as they are created. It also sets true colors
+ * through `style` attributes, which the policy blocks, so those are set as properties instead. Preact uses
+ * `createElementNS` and is not affected.
  */
 
-/** For the rest of the page's life. */
+/** Patches `document.createElement` until the page is closed. */
 export function obeyPolicy(): void {
   document.createElement = createElement as Document['createElement'];
 }

@@ -1,4 +1,6 @@
-/** The terminal itself, which is large: it is loaded when somebody opens the first shell. */
+/**
+ * Sets up the xterm.js terminal. The library is large, so this module is loaded only when the user first opens a shell.
+ */
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
 import type { ITheme } from '@xterm/xterm';
@@ -12,9 +14,9 @@ obeyPolicy();
 
 export interface OpenTerminal {
   readonly terminal: Terminal;
-  /** As large as its place. */
+  /** Resizes the terminal to fill its container. */
   readonly fit: () => void;
-  /** Colours of the page as it looks now. */
+  /** Applies the colors of the current theme. */
   readonly paint: () => void;
 }
 
@@ -58,7 +60,7 @@ function loadStyles(): Promise<void> {
   return loading;
 }
 
-/** The same as in logs; programs that draw pictures of blocks need all of them to differ no more than that. */
+/** Builds the terminal theme from the same colors that the log view uses. */
 function themeOf(): ITheme {
   const style = getComputedStyle(document.documentElement);
   const colour = (name: string): string => style.getPropertyValue(`--${name}`).trim();
