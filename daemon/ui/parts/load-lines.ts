@@ -35,7 +35,7 @@ export function serviceLines(answer: unknown): readonly LoadLine[] {
 function shareLine(word: string, values: LoadSeries, total: number): LoadLine {
   const shares = values.map((value) => (value === null || total === 0 ? null : value / total));
   const now = lastOf(shares);
-  return { word, shares, now: now === null ? 'not measured yet' : `${Math.round(100 * now)} %` };
+  return { word, shares, now: now === null ? 'No data yet' : `${Math.round(100 * now)} %` };
 }
 
 function peakLine(word: string, values: LoadSeries, wordsOf: (value: number) => string): LoadLine {
@@ -44,7 +44,7 @@ function peakLine(word: string, values: LoadSeries, wordsOf: (value: number) => 
   return {
     word,
     shares: values.map((value) => (value === null || peak === 0 ? null : value / peak)),
-    now: now === null ? 'not measured yet' : wordsOf(now),
+    now: now === null ? 'No data yet' : wordsOf(now),
   };
 }
 

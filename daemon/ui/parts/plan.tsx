@@ -32,7 +32,7 @@ export function Plan({ plan, effects = [] }: PlanProps & { readonly effects?: re
         </p>
       ))}
       {steps.length + effects.length + (plan.services?.length ?? 0) === 0 && (
-        <p>Nothing starts, stops or moves.</p>
+        <p>No instances will be started, stopped or moved.</p>
       )}
       {steps.length > 0 && Boolean(summary) && <p>{summary}.</p>}
       {warnings.map((warning) => (
@@ -43,9 +43,9 @@ export function Plan({ plan, effects = [] }: PlanProps & { readonly effects?: re
       <Changed plan={plan} />
       {unplaceable.map(({ service, slot, perHost }) => (
         <p key={`${service}-${slot}`} class="warning">
-          <Sign tone="bad" word="No room" />{' '}
+          <Sign tone="bad" word="Cannot be placed" />{' '}
           <span>
-            No room for {service}-{slot}
+            No host can run {service}-{slot}
             {perHost.length > 0 &&
               `: ${perHost.map(({ host, reason }) => `${host} ${reason}`).join(' · ')}`}
           </span>
@@ -81,7 +81,7 @@ function Changed({ plan: { steps, services, unchanged = 0, interrupts } }: PlanP
       )}
       {unchanged > 0 && (
         <p class="muted">
-          {unchanged === 1 ? '1 service stays as it is' : `${unchanged} services stay as they are`}.
+          {unchanged === 1 ? '1 service is unchanged' : `${unchanged} services are unchanged`}.
         </p>
       )}
       {steps.length > 0 && (
@@ -151,7 +151,7 @@ function nameOf({ object, service, slot }: Step): string {
 }
 
 function placeOf({ from, host, lease }: Step): string {
-  if (host === '') return lease === undefined ? '' : `whoever takes ${lease}`;
+  if (host === '') return lease === undefined ? '' : `Holder of ${lease}`;
   return from === undefined ? host : `${from} → ${host}`;
 }
 

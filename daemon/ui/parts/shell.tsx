@@ -46,24 +46,24 @@ export function Shell({ service, instances, instance, onClose }: ShellProps) {
       <div class="log-bar">
         <h3>Shell</h3>
         <select
-          aria-label="Instance of the shell"
+          aria-label="Instance to connect to"
           value={chosen.value ?? ''}
           onChange={(event) => (chosen.value = event.currentTarget.value || null)}
         >
-          <option value="">Any that runs</option>
+          <option value="">Any running instance</option>
           {instances.map((name) => (
             <option key={name}>{name}</option>
           ))}
         </select>
         <span class="muted" role="status">
           {value.kind === 'opening' && 'Opening…'}
-          {value.kind === 'open' && `In ${value.where}`}
+          {value.kind === 'open' && `Connected to ${value.where}`}
           {value.kind === 'ended' && value.text}
         </span>
         <div class="buttons">
           {value.kind === 'ended' && (
             <button type="button" class="main" onClick={() => count.value++}>
-              Start anew
+              Reconnect
             </button>
           )}
           <button ref={close} type="button" onClick={onClose}>
@@ -80,7 +80,7 @@ export function Shell({ service, instances, instance, onClose }: ShellProps) {
           onLeave={() => close.current?.focus()}
         />
       ) : (
-        <Problem text={`A shell ${not}`} />
+        <Problem text={`Cannot open a shell. ${not}.`} />
       )}
       <p class="muted keys-line">
         <kbd>Ctrl Shift Enter</kbd> leaves the terminal · <kbd>Ctrl Shift C</kbd> copies ·{' '}
@@ -115,7 +115,10 @@ function Terminal({ service, instance, state, onLeave }: TerminalProps) {
       state.value = { kind: 'ended', text: ended };
     })().catch((error: unknown) => {
       if (signal.aborted) return;
-      state.value = { kind: 'ended', text: 'The terminal did not load. Is this host still there?' };
+      state.value = {
+        kind: 'ended',
+        text: 'The terminal could not be loaded. Check your connection to the host.',
+      };
       throw error;
     });
     return () => ending.abort();
@@ -182,10 +185,10 @@ async function runShell(
         },
       },
     );
-    return exitCode === 0 ? 'The shell has ended.' : `The shell has ended with code ${exitCode}.`;
+    return exitCode === 0 ? 'The shell exited.' : `The shell exited with code ${exitCode}.`;
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    return `The shell has ended: ${error.message}`;
+    return `The shell was disconnected: ${error.message}`;
   } finally {
     input.end();
   }
@@ -196,7 +199,7 @@ function attach(
   { input, signal, onLeave }: { input: ShellInput; signal: AbortSignal; onLeave: () => void },
 ): void {
   terminal.onData((text) => {
-    if (!input.type(text)) terminal.write('\r\n[too much at once: nothing of it was pasted]\r\n');
+    if (!input.type(text)) terminal.write('\r\n[The text is too large and was not pasted]\r\n');
   });
   terminal.onResize(({ cols, rows }) => input.resize(cols, rows));
   terminal.attachCustomKeyEventHandler((event) => {

@@ -12,14 +12,11 @@ export function FilterBar({ filter }: { readonly filter: Filter }) {
   const sources = [...new Set(services.map(projectOf))].toSorted();
   return (
     <search class="filters">
-      <Words label="Find services" hint="name, role, project, host, state" />
+      <Words label="Filter services" hint="name, role, project, host, status" />
       <Choice
         name="state"
-        all="All states"
-        choices={[
-          [wrong, 'All that is wrong'],
-          ...choicesOf(services.map(({ condition }) => condition)),
-        ]}
+        all="All statuses"
+        choices={[[wrong, 'Any problem'], ...choicesOf(services.map(({ condition }) => condition))]}
       />
       <Choice name="role" all="All roles" choices={choicesOf(services.map(({ role }) => role))} />
       <Choice
@@ -37,7 +34,7 @@ export function FilterBar({ filter }: { readonly filter: Filter }) {
           type="button"
           onClick={() => setQuery(Object.fromEntries(filterNames.map((name) => [name, null])))}
         >
-          Show all
+          Clear filters
         </button>
       )}
     </search>

@@ -16,11 +16,7 @@ export function Instances({ service }: { readonly service: string }) {
   if (rows.length === 0) {
     // The instance rows arrive after the service row, which already shows whether any instance has a host.
     const isPlaced = store.services.row(service)?.marks.some(({ host }) => host !== null) === true;
-    return (
-      <p class="muted">
-        {isPlaced ? 'Waiting for news of its instances…' : 'No host has an instance of it.'}
-      </p>
-    );
+    return <p class="muted">{isPlaced ? 'Loading instances…' : 'No instances on any host.'}</p>;
   }
   return (
     <table class="instances">

@@ -51,7 +51,7 @@ export function composeProjectOf({
 
 /** Returns the display name of a project, such as 'site.yaml' for a file path. */
 export function projectName(source: string): string {
-  return source.split('/').findLast((part) => part !== '') ?? 'Without a file';
+  return source.split('/').findLast((part) => part !== '') ?? 'Standalone services';
 }
 
 export function arrange(services: readonly Sorted[]): readonly Group[] {

@@ -7,15 +7,17 @@ export function progressTitle(change: ChangeAnswer): string {
   const { state, from, to, slots } = change;
   const named = nameOf(change);
   if (state === 'waiting')
-    return `The change ${named === null ? `from ${from} to ${to}` : `of ${named}`} waits`;
+    return `Rollout ${named === null ? `from ${from} to ${to}` : `of ${named}`} is waiting`;
   if (state === 'halted')
     return named === null
-      ? `Stands still between ${from} and ${to}`
-      : `The change of ${named} stands still`;
+      ? `Rollout from ${from} to ${to} is stalled`
+      : `Rollout of ${named} is stalled`;
   if (state !== 'back')
-    return named === null ? `Changes from ${from} to ${to}` : `The change of ${named} is under way`;
+    return named === null
+      ? `Rollout from ${from} to ${to} is in progress`
+      : `Rollout of ${named} is in progress`;
   const isThere = slots.every((slot) => slot.state === 'there');
-  return isThere ? `Back on ${from} by itself` : `Goes back to ${from} by itself`;
+  return isThere ? `Automatically rolled back to ${from}` : `Automatically rolling back to ${from}`;
 }
 
 /** The text that the daemon sends as the version name when the image has not changed. */
@@ -23,13 +25,14 @@ const unnamed = 'the new version';
 
 /** Describes the changed settings, such as 'env A'. Returns null if the two versions have different image tags. */
 function nameOf({ to, what }: Pick<ChangeAnswer, 'to' | 'what'>): string | null {
-  return to !== unnamed ? null : what === '' ? 'its settings' : what;
+  return to !== unnamed ? null : what === '' ? 'new settings' : what;
 }
 
 /** Describes a completed rollout. `image` is the service's current image. */
 export function changedWords({ to, slots }: ChangeAnswer, image: string): string {
-  const count = slots.length === 1 ? 'Its instance runs' : `All ${slots.length} instances run`;
-  return `${count} ${to === unnamed ? `${image}, as wanted` : to}.`;
+  const count =
+    slots.length === 1 ? 'The instance is running' : `All ${slots.length} instances are running`;
+  return `${count} ${to === unnamed ? `${image} with the latest settings` : to}.`;
 }
 
 /**
@@ -42,10 +45,13 @@ export function hurriedWords({ service, state, what, slots }: ChangeAnswer): rea
   const [only] = left.length === 1 ? left : [];
   const which =
     only === undefined
-      ? `${left.length} instances are replaced now, all at once`
-      : `${only.instance} on ${only.host} is replaced now`;
-  const outage = left.length === slots.length ? `${service} is away` : 'What is replaced is away';
-  return [`${which} (${what}). ${outage} until it has started again.`];
+      ? `${left.length} instances will be replaced now, all at once`
+      : `${only.instance} on ${only.host} will be replaced now`;
+  const outage =
+    left.length === slots.length
+      ? `${service} will be unavailable`
+      : 'Each replaced instance will be unavailable';
+  return [`${which} (${what}). ${outage} until it has restarted.`];
 }
 
 /**
@@ -56,8 +62,8 @@ export function progressMark(change: ChangeAnswer): string | null {
   const { state, from, to, slots, cause } = change;
   if (state !== 'going' && state !== 'waiting') return cause;
   const there = slots.filter((slot) => slot.state === 'there').length;
-  const far = `${nameOf(change) ?? `${from} → ${to}`}, ${there} of ${slots.length} there`;
-  return state === 'waiting' ? `${far}, waits` : far;
+  const far = `${nameOf(change) ?? `${from} → ${to}`}, ${there} of ${slots.length} updated`;
+  return state === 'waiting' ? `${far}, waiting` : far;
 }
 
 export function progressTone({ state }: Pick<ChangeAnswer, 'state'>): Tone {
@@ -96,9 +102,10 @@ export function slotWords(
 
 /** Returns the suggested next step, or null if the rollout continues automatically. */
 export function nextStep({ state, from }: Pick<ChangeAnswer, 'state' | 'from'>): string | null {
-  if (state === 'halted') return `Correct it and apply it again, or go back to ${from}.`;
+  if (state === 'halted')
+    return `Fix the configuration and apply it again, or roll back to ${from}.`;
   return state === 'back'
-    ? `Correct it and apply it again, or keep ${from}: until then the new version stays what is wanted.`
+    ? `Fix the configuration and apply it again, or keep ${from}. Until then, the new version remains the desired state.`
     : null;
 }
 

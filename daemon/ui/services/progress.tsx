@@ -45,7 +45,7 @@ export function Progress({ change }: ProgressProps) {
         {since !== null && (
           <>
             {' '}
-            · made <Age of={since} /> ago
+            · started <Age of={since} /> ago
           </>
         )}
       </p>
@@ -62,7 +62,7 @@ export function Progress({ change }: ProgressProps) {
       </ul>
       {slots.length > slotsShown && (
         <p class="muted">
-          {slots.length - slotsShown} more; {there} of {slots.length} are there
+          {slots.length - slotsShown} more not shown; {there} of {slots.length} updated
         </p>
       )}
       <WaysOn change={change} />
@@ -76,13 +76,13 @@ function WaysOn({ change }: ProgressProps) {
   return (
     <div class="buttons">
       {mayHurry(change) && (
-        <RightButton onClick={() => consider(changeNow(service))}>Do not wait</RightButton>
+        <RightButton onClick={() => consider(changeNow(service))}>Update now</RightButton>
       )}
       {back !== null && (
         <RightButton
           onClick={() => consider(isBack ? keepFormer(service, from) : rollback(service, from))}
         >
-          {isBack ? `Keep ${from}` : `Go back to ${from}`}
+          {isBack ? `Keep ${from}` : `Roll back to ${from}`}
         </RightButton>
       )}
     </div>
@@ -99,7 +99,7 @@ export function Changed({ change, image }: ProgressProps & { readonly image: str
       </span>
       {back !== null && (
         <RightButton onClick={() => consider(rollback(service, from))}>
-          Go back to {from}
+          Roll back to {from}
         </RightButton>
       )}
     </p>

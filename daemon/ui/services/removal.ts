@@ -22,7 +22,7 @@ export async function askToRemove(details: Details): Promise<void> {
       call<readonly VolumeRow[]>('volume/ls'),
     ]);
     if (was === null) {
-      notice.value = { text: `${name} was removed already`, hash: null };
+      notice.value = { text: `${name} has already been removed`, hash: null };
       return;
     }
     consider({
@@ -32,7 +32,7 @@ export async function askToRemove(details: Details): Promise<void> {
       about: whatStays(details, storage, volumes),
       word: `Remove ${name}`,
       typed: name,
-      done: `${name} is removed; what ran of it is being stopped`,
+      done: `Removed ${name}. Its instances are stopping.`,
       onDone: () => go(at(['services'])),
     });
   } catch (error) {
@@ -53,13 +53,13 @@ export async function askToRemoveAll(source: string): Promise<void> {
       call<readonly VolumeRow[]>('volume/ls'),
     ]);
     consider({
-      title: `Remove all of ${name}`,
+      title: `Remove project ${name}`,
       call: 'desired/apply',
       params,
       about: whatStaysOfProject(source, pruned, storage, volumes),
-      word: `Remove all of ${name}`,
+      word: `Remove project ${name}`,
       typed: name,
-      done: `All of ${name} is removed; what ran of it is being stopped`,
+      done: `Removed project ${name}. Its instances are stopping.`,
     });
   } catch (error) {
     tellOf(name, error);
@@ -68,5 +68,9 @@ export async function askToRemoveAll(source: string): Promise<void> {
 
 function tellOf(name: string, error: unknown): void {
   if (!(error instanceof ApiError)) throw error;
-  notice.value = { text: `${name} is still there: ${error.message}`, hash: null, isProblem: true };
+  notice.value = {
+    text: `Could not remove ${name}: ${error.message}`,
+    hash: null,
+    isProblem: true,
+  };
 }

@@ -22,6 +22,6 @@ export function resultOf({ state, why, exitCode }: Pick<RunRow, 'state' | 'why' 
 
 /** Formats a job's schedule, such as 'once per deployment' or '0 3 * * * (Europe/Berlin)'. */
 export function scheduleOf({ run, timeZone }: Pick<JobRow, 'run' | 'timeZone'>): string {
-  if (run === 'once') return 'once for each change';
+  if (run === 'once') return 'once per deployment';
   return `${run} (${timeZone})`;
 }

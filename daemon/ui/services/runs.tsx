@@ -30,9 +30,9 @@ export function Runs({ job }: { readonly job: string }) {
   };
   return (
     <section class="card about" aria-labelledby="runs">
-      <h2 id="runs">Runs</h2>
+      <h2 id="runs">Job runs</h2>
       <Problem text={problem.value} />
-      {history === null && problem.value === null && <p class="muted">Reading…</p>}
+      {history === null && problem.value === null && <p class="muted">Loading…</p>}
       {history !== null && (
         <>
           <p>
@@ -51,11 +51,11 @@ export function Runs({ job }: { readonly job: string }) {
 }
 
 function Next({ job: { enabled, next } }: { readonly job: JobHistory }) {
-  if (!enabled) return <>It is stopped, and does not run until it is started.</>;
-  if (next === null) return <>No further run is due.</>;
+  if (!enabled) return <>The job is stopped and will not run until you start it.</>;
+  if (next === null) return <>No more runs are scheduled.</>;
   return (
     <>
-      Next: <Clock of={next} /> by this browser’s clock
+      Next run: <Clock of={next} /> (your local time)
     </>
   );
 }

@@ -28,7 +28,7 @@ export function ScaleDialog({ details: { name, spec, desired }, onClose }: Scale
     <Dialog title={`Scale ${name}`} onClose={onClose}>
       <form onSubmit={go}>
         <label>
-          {isPerHost ? `Instances on each host with role ${spec.role}` : 'Instances'}
+          {isPerHost ? `Instances per host with role ${spec.role}` : 'Instances'}
           <input
             type="number"
             min={0}
@@ -39,7 +39,11 @@ export function ScaleDialog({ details: { name, spec, desired }, onClose }: Scale
             onInput={(event) => (count.value = event.currentTarget.value)}
           />
         </label>
-        <p class="muted">{desired === 1 ? '1 is wanted now.' : `${desired} are wanted now.`}</p>
+        <p class="muted">
+          {desired === 1
+            ? 'Currently set to 1 instance.'
+            : `Currently set to ${desired} instances.`}
+        </p>
         <div class="buttons">
           <button type="submit" class="main" disabled={isSame}>
             Show plan

@@ -26,7 +26,8 @@ export function ServiceButtons({ row, details }: ServiceButtonsProps) {
   const project = composeProjectOf(row);
   const isScaling = route.value.query.get('do') === 'scale';
   const not = whyNot('operator');
-  const notScaled = not ?? (exclusive ? 'it is exclusive: one instance at a time' : undefined);
+  const notScaled =
+    not ?? (exclusive ? 'An exclusive service runs only one instance at a time' : undefined);
   return (
     <div class="buttons">
       {details !== null && <OpenLinks row={row} details={details} />}
@@ -41,7 +42,7 @@ export function ServiceButtons({ row, details }: ServiceButtonsProps) {
       <button
         type="button"
         disabled={not !== undefined || !enabled}
-        title={not ?? (enabled ? undefined : 'it is stopped')}
+        title={not ?? (enabled ? undefined : 'The service is stopped')}
         onClick={() => consider(restart(name))}
       >
         Restart
@@ -53,14 +54,14 @@ export function ServiceButtons({ row, details }: ServiceButtonsProps) {
         Edit
       </a>
       <Menu
-        label={`More for ${name}`}
+        label={`More actions for ${name}`}
         entries={[
           enabled
             ? { word: 'Stop', not, act: () => consider(stop(name)) }
             : { word: 'Start', not, act: () => consider(start(name)) },
           {
             word: 'Remove…',
-            not: not ?? (details === null ? 'the host has not told of it yet' : undefined),
+            not: not ?? (details === null ? 'The service details are still loading' : undefined),
             act: () => void (details === null ? undefined : askToRemove(details)),
           },
         ]}

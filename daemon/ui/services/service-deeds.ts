@@ -4,13 +4,13 @@ import type { Deed, DeedWords } from '../deeds/deed.ts';
 import { hurriedWords } from './progress-words.ts';
 
 export function scaleTo(service: string, count: string, isPerHost: boolean): Deed {
-  const where = isPerHost ? ' on each host' : '';
+  const where = isPerHost ? ' per host' : '';
   return {
     title: `Scale ${service} to ${count}${where}`,
     call: 'service/scale',
     params: { service, count, ...(isPerHost ? { perHost: true } : {}) },
     word: `Scale to ${count}${where}`,
-    done: `${service} is to have ${count}${where}`,
+    done: `Scaling ${service} to ${count}${where}`,
   };
 }
 
@@ -20,12 +20,12 @@ export function restart(service: string): Deed {
     call: 'service/restart',
     params: { service },
     word: `Restart ${service}`,
-    done: `${service} is being restarted`,
+    done: `Restarting ${service}`,
   };
 }
 
 /** Rolls a service back. `to` is the display name of the previous version. */
-export function rollback(service: string, to = 'the former version'): Deed {
+export function rollback(service: string, to = 'the previous version'): Deed {
   return {
     ...backWords(service, to),
     call: 'service/rollback',
@@ -40,9 +40,9 @@ export function rollback(service: string, to = 'the former version'): Deed {
 
 function backWords(service: string, to: string): Required<Omit<DeedWords, 'effects'>> {
   return {
-    title: `Take ${service} back to ${to}`,
-    word: `Go back to ${to}`,
-    done: `${service} goes back to ${to}`,
+    title: `Roll back ${service} to ${to}`,
+    word: `Roll back to ${to}`,
+    done: `Rolling back ${service} to ${to}`,
   };
 }
 
@@ -55,18 +55,18 @@ function keepWords(service: string, former: string): DeedWords {
   return {
     title: `Keep ${service} on ${former}`,
     word: `Keep ${former}`,
-    done: `${service} stays on ${former}`,
+    done: `${service} will stay on ${former}`,
   };
 }
 
 export function changeNow(service: string): Deed {
   return {
-    title: `Change ${service} outside its maintenance window`,
+    title: `Update ${service} outside its maintenance window`,
     call: 'service/update',
     params: { service, now: true },
     ofChange: { service, words: (change) => ({ effects: hurriedWords(change) }) },
-    word: 'Do not wait',
-    done: `${service} changes without waiting for its window`,
+    word: 'Update now',
+    done: `Updating ${service} without waiting for its maintenance window`,
   };
 }
 
@@ -77,14 +77,16 @@ export function runNow(job: string, before?: Pick<RunRow, 'host'>): Deed {
     call: 'job/run',
     params: { job },
     about: [
-      'It runs once, beside its schedule, on one host of its role.',
+      'The job will run once on a host with its role, in addition to its scheduled runs.',
       ...(before === undefined
         ? []
-        : [`A run is under way on ${before.host}: this one waits until that has ended.`]),
+        : [
+            `The job is already running on ${before.host}. The new run will start when that one finishes.`,
+          ]),
     ],
     hasNoPlan: true,
     word: `Run ${job}`,
-    done: `${job} has begun to run`,
+    done: `Started ${job}`,
   };
 }
 
@@ -94,7 +96,7 @@ export function stop(service: string): Deed {
     call: 'service/stop',
     params: { service },
     word: `Stop ${service}`,
-    done: `${service} is being stopped; its places are kept`,
+    done: `Stopping ${service}. Its placements are kept.`,
   };
 }
 
@@ -104,7 +106,7 @@ export function start(service: string): Deed {
     call: 'service/start',
     params: { service },
     word: `Start ${service}`,
-    done: `${service} is being started`,
+    done: `Starting ${service}`,
   };
 }
 
@@ -121,10 +123,10 @@ export function projectDeed(
 ): Deed {
   const verb = `${command[0]?.toUpperCase()}${command.slice(1)}`;
   return {
-    title: `${verb} all of ${name}`,
+    title: `${verb} project ${name}`,
     call: `project/${command}`,
     params: { project: source },
-    word: `${verb} all of ${name}`,
-    done: `All of ${name} ${projectDone[command]}`,
+    word: `${verb} project ${name}`,
+    done: `${projectDone[command]} project ${name}`,
   };
 }

@@ -46,7 +46,7 @@ export function ServiceGroup({ source, services, isOnly, isFiltered }: ServiceGr
   if (source === null)
     return (
       <section class="card list" aria-labelledby="wrong">
-        <h2 id="wrong">Not as it should be</h2>
+        <h2 id="wrong">Unhealthy</h2>
         {rows}
       </section>
     );
@@ -55,7 +55,7 @@ export function ServiceGroup({ source, services, isOnly, isFiltered }: ServiceGr
       <Project source={source}>
         <section class="card list" title={source}>
           <h2>{projectName(source)}</h2>
-          <span class="muted">all of it stands above</span>
+          <span class="muted">All services are listed under Unhealthy</span>
         </section>
       </Project>
     );
@@ -102,7 +102,7 @@ function Project({ source, children }: ProjectProps) {
     <div class="project">
       {children}
       <Menu
-        label={`All of ${name}`}
+        label={`Actions for project ${name}`}
         entries={[
           ...(isCompose ? [{ word: 'Edit', act: () => go(at(['projects', source, 'edit'])) }] : []),
           deed('Restart all', 'restart'),
@@ -126,7 +126,7 @@ function Summary({ services }: Pick<ServiceGroupProps, 'services'>) {
     <span class="muted">
       {wrongs.length > 0 && <Sign tone={isBad ? 'bad' : 'warn'} />}{' '}
       {rows.length === 1 ? '1 service' : `${rows.length} services`}
-      {wrongs.length > 0 && `, ${wrongs.length} wrong`}
+      {wrongs.length > 0 && `, ${wrongs.length} unhealthy`}
     </span>
   );
 }

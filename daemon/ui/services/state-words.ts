@@ -8,10 +8,9 @@ type Counted = Pick<LiveService, 'condition' | 'desired' | 'running' | 'healthy'
 /** Formats a service's instance count, such as '1 of 2 running'. */
 export function countsOf(service: Counted): string {
   const { condition, desired, running, healthy } = service;
-  if (condition === 'standby') return 'stands by';
+  if (condition === 'standby') return 'on standby';
   const isUp = condition !== 'stopped' && condition !== 'done' && condition !== 'stopping';
-  if (isUp && running === desired && healthy < running)
-    return `${healthy} of ${running} are healthy`;
+  if (isUp && running === desired && healthy < running) return `${healthy} of ${running} healthy`;
   return runText(service);
 }
 

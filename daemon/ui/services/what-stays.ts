@@ -22,11 +22,13 @@ export function whatStays(
   const kept = volumesKept(volumes, [name]);
   const file = projectOf({ source });
   return [
-    `All instances of ${name} stop, and its settings go.`,
-    ...(path === undefined ? [] : [`Its data stays: storage ${follows} keeps ${path}.`]),
+    `All instances of ${name} will be stopped, and its configuration will be deleted.`,
+    ...(path === undefined ? [] : [`Its data is kept in storage ${follows} at ${path}.`]),
     ...kept,
-    ...(path === undefined && kept.length === 0 ? ['It has no data that is kept.'] : []),
-    ...(file === '' ? [] : [`${file} still has it, and brings it back when it is applied again.`]),
+    ...(path === undefined && kept.length === 0 ? ['The service has no persistent data.'] : []),
+    ...(file === ''
+      ? []
+      : [`${file} still defines this service. Applying that file again will recreate it.`]),
   ];
 }
 
@@ -41,13 +43,14 @@ export function whatStaysOfProject(
   const files = storage
     .filter(({ name }) => gone.includes(`storage ${name}`))
     .map(
-      ({ path, active }) => `Its files stay in ${path}${active === null ? '' : ` on ${active}`}.`,
+      ({ path, active }) =>
+        `Its files are kept in ${path}${active === null ? '' : ` on ${active}`}.`,
     );
   const kept = [...files, ...volumesKept(volumes, services)];
   return [
-    `These go: ${gone.join(', ')}.`,
-    ...(kept.length === 0 ? ['It has no data that is kept.'] : kept),
-    `When ${source} is applied again, it comes back${files.length === 0 ? '' : ' and goes on with its files'}.`,
+    `The following will be removed: ${gone.join(', ')}.`,
+    ...(kept.length === 0 ? ['The project has no persistent data.'] : kept),
+    `Applying ${source} again will recreate the project${files.length === 0 ? '' : ' with its existing files'}.`,
   ];
 }
 
@@ -59,6 +62,6 @@ function volumesKept(
   if (own.length === 0) return [];
   const named = own.map((volume) => `${volume.name} on ${volume.host}`);
   return [
-    `Its data stays in ${firstOf(named, volumesNamedMax)}; \`trellis volume rm\` deletes it.`,
+    `Its data is kept in ${firstOf(named, volumesNamedMax)}. Run \`trellis volume rm\` to delete it.`,
   ];
 }

@@ -53,7 +53,7 @@ function loadStyles(): Promise<void> {
     link.addEventListener('error', () => {
       link.remove();
       loading = null;
-      reject(new Error('the styles of the terminal did not come'));
+      reject(new Error('the terminal stylesheet could not be loaded'));
     });
     document.head.append(link);
   });
