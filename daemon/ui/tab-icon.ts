@@ -1,4 +1,7 @@
-/** Title and icon of the tab tell how many things need a person. Once the page rests, or hears nothing, the icon is grey: nobody knows. */
+/**
+ * Shows the number of open findings in the browser tab's title, and their severity in its icon. The icon is gray while
+ * the live stream is paused or disconnected.
+ */
 import { effect } from '@preact/signals';
 import type { Finding } from '../live/topics.ts';
 import { isAttended } from './data/attention.ts';

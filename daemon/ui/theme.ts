@@ -1,4 +1,4 @@
-/** Light or dark: as the system is set, or as somebody chose here. */
+/** Applies the light or dark theme, following the system setting unless the user has chosen one. */
 import { effect, signal } from '@preact/signals';
 import { keep } from './data/kept.ts';
 

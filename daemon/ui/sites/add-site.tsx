@@ -1,4 +1,7 @@
-/** A domain and what answers there. All else is in the plan that is shown first, with the DNS records to set. */
+/**
+ * The form that adds a site, which routes a domain to a service. The plan shows the remaining details, including the
+ * DNS records to create.
+ */
 import { useSignal } from '@preact/signals';
 import type { Signal } from '@preact/signals';
 import type { SiteAddAnswer } from '../../operations/sites/site-answers.ts';
@@ -23,7 +26,7 @@ const names = [
   'protocol',
 ] as const;
 
-/** Rejects when the user name or the password is invalid. */
+/** Opens the confirmation dialog for the new site. Rejects if the user name or password is invalid. */
 async function look(password: string): Promise<void> {
   const user = draft('site.user').value.trim();
   const hashed =

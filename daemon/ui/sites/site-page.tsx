@@ -1,4 +1,4 @@
-/** One site: its balancers with their requests, its certificates with their age, and the DNS records that lead to it. */
+/** The page of one site, with its load balancers, request counts, certificates and DNS records. */
 import { useComputed } from '@preact/signals';
 import { certificateWords } from '../../operations/sites/certificate-words.ts';
 import { dnsWords } from '../../operations/sites/dns-words.ts';

@@ -1,4 +1,4 @@
-/** How states of sites and certificates look, and how often they are asked for: the stream does not tell of them. */
+/** The tones of site and certificate states, and the polling interval. The live stream does not include sites. */
 import type { Tone } from '../parts/tone.ts';
 
 export const lookEveryMs = 3_000;

@@ -1,4 +1,4 @@
-/** The part of a storage that a host has, in one line, as `trellis storage ls` tells it. */
+/** Describes the status of a storage on one host, like `trellis storage ls`. */
 import type { StorageCopyRow, StorageRow } from '../../operations/storage/storage-answers.ts';
 import { duration } from '../data/duration.ts';
 import { size } from '../data/size.ts';
@@ -47,7 +47,7 @@ function replicaWords({ lagMs, isInSync }: StorageCopyRow): CopyWords {
     : { tone: 'warn', text: `copy, ${lag}: may not take over` };
 }
 
-/** Why nobody can say on which host it begins; undefined: one can. */
+/** Returns why the storage cannot be initialized on a host, or undefined if it can. */
 export function whyNotBegin({ driver, shared, hosts }: Row): string | undefined {
   if (shared) return 'all hosts see the same directory';
   const hasBegun = driver === 'sync' && hosts.some(({ epoch }) => epoch > 0);

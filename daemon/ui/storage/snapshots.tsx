@@ -1,4 +1,4 @@
-/** The snapshots of one storage, with the actions that take, restore and delete them. */
+/** Lists the snapshots of one storage, with buttons to take, restore and delete them. */
 import type { SnapshotRow, SnapshotsAnswer } from '../../operations/storage/storage-answers.ts';
 import { useAnswer } from '../data/answer.ts';
 import { consider } from '../deeds/deed.ts';

@@ -1,4 +1,7 @@
-/** All that happened on all hosts and what people changed, newest first; with a time in the address, that minute alone. */
+/**
+ * The activity view, which lists events and configuration changes from all hosts, newest first. If the URL contains a
+ * time, only that minute is shown.
+ */
 import { effect, useComputed, useSignal } from '@preact/signals';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import { ActivityFeed, happeningsMax } from '../activity/activity-feed.ts';
@@ -34,7 +37,7 @@ function Moment({ at }: { readonly at: string }) {
   const filter = filterIn(query);
   const shown =
     found === null ? null : { ...found, rows: found.rows.filter((row) => passes(row, filter)) };
-  // The filter goes along.
+  // Keep the filters when moving to another minute.
   const step = (minutes: number): string =>
     addressOf(['activity'], {
       ...Object.fromEntries(query),
@@ -113,7 +116,10 @@ function List({ until }: { readonly until: string | null }) {
   );
 }
 
-/** Something has changed that may be news here: an event, the state of a service, or an edit. */
+/**
+ * Calls the callback when there may be new activity: an event, a change in a service's status, or a configuration
+ * change.
+ */
 function useNews(look: () => void): void {
   const latest = useRef(look);
   latest.current = look;
@@ -134,7 +140,7 @@ function useNews(look: () => void): void {
   }, []);
 }
 
-/** All hosts are asked each time. */
+/** The minimum time between refreshes, because each refresh queries every host. */
 const newsMsMin = 3_000;
 
 interface EndProps {
@@ -144,7 +150,7 @@ interface EndProps {
   readonly onMore: () => void;
 }
 
-/** Older ones come when the end of the list is in sight, unless the last try has failed. */
+/** The end of the activity list. It loads older entries when it scrolls into view, unless the last request failed. */
 function End({ feed, count, isFailed, onMore }: EndProps) {
   const element = useRef<HTMLDivElement>(null);
   const isSeen = useSignal(false);
@@ -182,7 +188,7 @@ function End({ feed, count, isFailed, onMore }: EndProps) {
   );
 }
 
-/** There is something, and the filter hides all of it. */
+/** The message to show when the filters hide all entries. */
 const nothingSo = 'Nothing is like that.';
 
 function endWords(all: number, shown: number): string {

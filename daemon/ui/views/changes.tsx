@@ -1,4 +1,7 @@
-/** Changes that wait for a decision: steps that nobody has applied and values that two people set; then the latest edits, with the way back. */
+/**
+ * The Changes view. It shows pending plan steps and conflicting values that need a decision, followed by recent changes
+ * that can be undone.
+ */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { ConflictRow } from '../../operations/history/history-answers.ts';
@@ -14,7 +17,7 @@ import { RightButton } from '../parts/right-button.tsx';
 import { textOf } from '../parts/value.ts';
 import { Recommendations } from './recommendations.tsx';
 
-/** A longer value stands beside its button, not on it. */
+/** Values longer than this are not repeated in the button label. */
 const wordCharsMax = 24;
 
 export function Changes() {
@@ -37,7 +40,10 @@ export function Changes() {
   );
 }
 
-/** `steps`: when their number changes the plan is another one, and is read again before anybody applies it. */
+/**
+ * Shows the pending plan. It is reloaded whenever the number of steps changes, so that the user reviews the current
+ * plan.
+ */
 function Waiting({ steps }: { readonly steps: number }) {
   const plan = useSignal<PlanAnswer | null>(null);
   const problem = useSignal<string | null>(null);
@@ -63,7 +69,7 @@ function Waiting({ steps }: { readonly steps: number }) {
       try {
         await call('plan/apply', { id: plan.value?.id });
       } finally {
-        // Refused, because the cluster has changed meanwhile: what is to be done now is shown, and asked for again.
+        // Reload the plan even on failure. If the cluster has changed, the user must review and confirm the new plan.
         await look();
       }
     });

@@ -1,4 +1,6 @@
-/** Displays on walls: an address for each, which shows the cluster without a login until somebody removes it. */
+/**
+ * Manages wall displays. Each one has a URL that shows the cluster status without a login until the display is removed.
+ */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { DisplayAnswer, DisplayRow } from '../../operations/cluster/cluster-answers.ts';

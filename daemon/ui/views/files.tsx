@@ -1,4 +1,7 @@
-/** Values and files: where each value comes from, which services and hosts have a file, and what a host makes of it. */
+/**
+ * The Files view. It shows configuration values and their sources, which services and hosts use each file, and how a
+ * file is rendered for a host.
+ */
 import { useComputed, useSignal } from '@preact/signals';
 import type { FileDetails, FileRow, ValueRow } from '../../operations/files/files-answers.ts';
 import { useAnswer } from '../data/answer.ts';
@@ -12,7 +15,7 @@ import { matches } from '../parts/matches.ts';
 import { Problem } from '../parts/problem.tsx';
 import { at, route } from '../route.ts';
 
-/** The stream does not tell of edits that others make. */
+/** The polling interval. The live stream does not include values or files. */
 const lookEveryMs = 10_000;
 
 export default function Files() {
@@ -139,7 +142,7 @@ function SetDialog({ row, onClose }: { readonly row: ValueRow; readonly onClose:
       done: `${name} is set`,
     });
   };
-  // A field of one line would drop the line feeds of a value that has some.
+  // Use a text area for multi-line values, because a single-line input would drop the line breaks.
   const Field = value?.includes('\n') === true ? 'textarea' : 'input';
   return (
     <Dialog title={`Set ${name}`} onClose={onClose}>

@@ -1,4 +1,4 @@
-/** One thing that needs a person: what, since when, the last line that tells why, and the next step. */
+/** One row of the findings table: the problem, its age, the last log line and the suggested fix. */
 import { useSignal } from '@preact/signals';
 import type { Finding } from '../../live/topics.ts';
 import { ApiError, call } from '../data/api.ts';
@@ -14,7 +14,8 @@ import { logNames, ServiceLog } from './service-log.tsx';
 export function FindingRow({ finding }: { readonly finding: Finding }) {
   const { severity, subject, text, todo, since, acknowledged, objects } = finding;
   const problem = useSignal<string | null>(null);
-  // Of a host or of voters the log of a service that suffers says nothing.
+  // Offer a log only if the finding is about a service. For host or quorum problems, the logs of affected services do
+  // not help.
   const service = objects[0]?.kind === 'service' ? objects[0] : undefined;
   const isOpen = route.value.query.get('log') === finding.id;
   const place = placeOf(finding);
@@ -75,7 +76,7 @@ export function FindingRow({ finding }: { readonly finding: Finding }) {
   );
 }
 
-/** Where it is dealt with; null: the command that is named is the way. */
+/** Returns a link to the view where a finding can be resolved, or null if it requires the suggested CLI command. */
 function placeOf({
   kind,
   objects,

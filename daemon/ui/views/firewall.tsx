@@ -1,4 +1,7 @@
-/** The firewall of one host: each port, who is let in there, who asked for that, and what was counted. */
+/**
+ * The firewall of one host. For each port, it shows the allowed sources, the reason for the rule and the traffic
+ * counters.
+ */
 import { useComputed } from '@preact/signals';
 import type { FirewallRow } from '../../../plugins/firewall/report-shapes.ts';
 import type { FirewallAnswer } from '../../operations/firewall/firewall-answers.ts';
@@ -24,9 +27,9 @@ import type { Tone } from '../parts/tone.ts';
 import { Words } from '../parts/words.tsx';
 import { route } from '../route.ts';
 
-/** Packets are counted all the time, and the stream does not tell of them. */
+/** The polling interval. The live stream does not include the packet counters. */
 const lookEveryMs = 10_000;
-/** More are found by the filter. */
+/** The maximum number of ports to list. The filter finds the others. */
 const rowsShown = 200;
 
 const tones: Readonly<Record<FirewallAnswer['state'], Tone>> = {

@@ -1,4 +1,7 @@
-/** Steps that a new cluster still lacks. Each ticks itself off, and the list goes when all are done. */
+/**
+ * The setup checklist for a new cluster. Steps are checked off automatically, and the list disappears when all are
+ * done.
+ */
 import { store } from '../data/store.ts';
 import { Sign } from '../parts/sign.tsx';
 import { at } from '../route.ts';

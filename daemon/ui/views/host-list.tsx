@@ -1,4 +1,4 @@
-/** All hosts: those that need somebody first, then by name. */
+/** The host list, with offline hosts first and the rest sorted by name. */
 import type { LiveHost } from '../../live/topics.ts';
 import { store } from '../data/store.ts';
 import { Filter } from '../parts/filter.tsx';

@@ -1,4 +1,6 @@
-/** One host: what it is, what runs there, and what can be done with it. Of a dead one all is as it said it last. */
+/**
+ * The page of one host, with its details, instances and actions. For an offline host, it shows the last reported state.
+ */
 import { useEffect } from 'preact/hooks';
 import type { LiveDrain, LiveHost } from '../../live/topics.ts';
 import type { InstanceRow } from '../../operations/services/service-answers.ts';
@@ -109,7 +111,7 @@ interface DrainedProps {
   readonly drain: LiveDrain;
 }
 
-/** Instances that a drain has left, and when the drain ends. */
+/** Shows the status of a drain and the instances that remain on the host. */
 function Drained({ name, drain: { since, endsWithBoot, left } }: DrainedProps) {
   const isHeld = left.some(({ reason }) => reason.endsWith(hurry));
   return (
@@ -146,7 +148,7 @@ function Drained({ name, drain: { since, endsWithBoot, left } }: DrainedProps) {
   );
 }
 
-/** How the command line says that a drain need not wait; here a button does. */
+/** The suffix that the daemon adds to a reason when `--now` would skip the wait. The web UI shows a button instead. */
 const hurry = ' (--now)';
 
 function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
@@ -202,7 +204,7 @@ function Instances({ host: { silentSince, instances } }: { readonly host: LiveHo
   );
 }
 
-/** Where an instance is now that ran on a host that does not answer. Null: the host answers. */
+/** Describes where an instance from an unreachable host is running now. Returns null if the host is reachable. */
 function placeNow({ service, instance, host, condition }: InstanceRow): string | null {
   if (condition !== 'unknown') return null;
   const marks = store.services.row(service)?.marks ?? [];

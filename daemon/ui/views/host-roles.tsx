@@ -1,4 +1,4 @@
-/** Which roles a host has: they decide what work it gets. */
+/** A dialog that adds and removes a host's roles, which determine the services that it runs. */
 import { useSignal } from '@preact/signals';
 import type { LiveHost } from '../../live/topics.ts';
 import { store } from '../data/store.ts';

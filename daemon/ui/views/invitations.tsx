@@ -1,4 +1,4 @@
-/** Invitations that still work, and a way to withdraw them. */
+/** Lists the active invitations, with a button to revoke each one. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { InviteRow } from '../../operations/cluster/invite-answers.ts';
@@ -8,7 +8,7 @@ import { duration } from '../data/duration.ts';
 import { Problem } from '../parts/problem.tsx';
 import { RightButton } from '../parts/right-button.tsx';
 
-/** `newest`: id of the one that was made last here; the list is read again when there is another. */
+/** `newest` is the ID of the most recently created invitation. The list reloads when it changes. */
 export function Invitations({ newest }: { readonly newest: string | null }) {
   const rows = useSignal<readonly InviteRow[]>([]);
   const problem = useSignal<string | null>(null);

@@ -1,4 +1,4 @@
-/** One line that makes a machine a member, and below it how far that machine has come. */
+/** Creates the command that joins a new host to the cluster, and shows that host's progress. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { RoleRow } from '../../operations/hosts/host-answers.ts';
@@ -120,7 +120,7 @@ function Made({ invitation, onAgain }: MadeProps) {
         const rows = await call<readonly InviteRow[]>('invite/ls');
         progress.value = rows.find((row) => row.id === id)?.progress ?? [];
       } catch (error) {
-        // The line above tells that the host does not answer; what is known stays.
+        // Keep the last known progress. The connection bar already reports that the host is not responding.
         if (!(error instanceof ApiError)) throw error;
       }
     };

@@ -1,4 +1,4 @@
-/** For a display on a wall: what needs somebody, then every host and service, all at once. Nobody touches it, so nothing scrolls. */
+/** The wall display view. It shows the open findings and every host and service on one screen, without scrolling. */
 import type { ComponentChildren } from 'preact';
 import type { LiveService } from '../../live/topics.ts';
 import { nowMs } from '../data/clock.ts';
@@ -12,9 +12,9 @@ import { Sign } from '../parts/sign.tsx';
 import { toneOfHost, toneOfWork } from '../parts/tone.ts';
 import type { Tone } from '../parts/tone.ts';
 
-/** The first ones say what to do; more would push the rest off the wall. */
+/** The maximum number of findings to show, so that the hosts and services still fit on the screen. */
 const findingsShown = 5;
-/** Beyond it those that are as they should be are only counted. */
+/** With more hosts and services than this, the healthy ones are counted rather than listed. */
 const namesMax = 240;
 
 export function Kiosk() {
@@ -92,11 +92,11 @@ interface Thing {
 interface GroupProps {
   readonly title: string;
   readonly things: readonly Thing[];
-  /** There is no room for everything: things that are as they should be are only counted. */
+  /** Whether there are too many items to list, in which case the healthy ones are only counted. */
   readonly isFull: boolean;
 }
 
-/** Things that rest on purpose come last, and in grey. */
+/** Lists hosts or services. Those that are intentionally inactive come last and are grayed out. */
 function Group({ title, things, isFull }: GroupProps) {
   const sorted = things.toSorted((a, b) => Number(a.tone === 'idle') - Number(b.tone === 'idle'));
   const shown = isFull ? sorted.filter(({ tone }) => tone !== 'ok' && tone !== 'idle') : sorted;

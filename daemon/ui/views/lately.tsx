@@ -1,4 +1,4 @@
-/** The newest of what happened and of what people changed. */
+/** The overview's list of recent events and configuration changes. */
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
 import { keyOf } from '../activity/happening.ts';
 import { latelyOf } from '../activity/lately.ts';

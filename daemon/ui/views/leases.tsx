@@ -1,4 +1,7 @@
-/** Leases of all that may run only once: their holders, the hosts that would be next, and what the next loss would do. */
+/**
+ * The Leases view. It shows which host holds the lease of each exclusive service, the failover order and the quorum
+ * status.
+ */
 import type { LiveRows } from '../../live/topics.ts';
 import type {
   CandidateRow,
@@ -29,7 +32,7 @@ export function Leases() {
   const known = store.leases
     .all()
     .filter(({ services, holder }) => services.length > 0 || holder !== null);
-  // Of a cluster in which nothing runs only once it says nothing.
+  // Hide the planner's lease if it is the only one, because the cluster then has no exclusive services.
   const rows = known.every(isPlanner) ? [] : known;
   const opened = route.value.query.get('lease');
   return (
@@ -48,7 +51,7 @@ export function Leases() {
   );
 }
 
-/** The cluster's own lease: its holder plans by itself. */
+/** Whether this is the internal planner lease, whose holder reschedules services automatically. */
 function isPlanner({ name }: Lease): boolean {
   return name.startsWith('planner/');
 }
@@ -180,7 +183,7 @@ function isNews(trouble: string): boolean {
   return trouble !== nobody;
 }
 
-/** Nobody is to hold the lease of what an operator has stopped: that is no trouble. */
+/** Returns the tone of a lease. It is normal for the lease of a stopped service to have no holder. */
 function toneOf({ holder, trouble, state }: Lease): Tone {
   if (holder === null) return trouble.length > 0 ? 'bad' : 'idle';
   if (state !== 'active') return 'busy';
@@ -221,7 +224,7 @@ function HandOver({ row: { title, holder }, others }: HandOverProps) {
   );
 }
 
-/** Asked again whenever the lease changes. */
+/** Shows a lease's history and candidates, and reloads them whenever the lease changes. */
 function Details({ row }: { readonly row: Lease }) {
   const asked = { name: row.title };
   const { answer, problem } = useAnswer<LeaseDetails>('lease/show', asked, JSON.stringify(row));
@@ -270,7 +273,7 @@ function Candidate({
   );
 }
 
-/** Holders one after another, as wide as they held it; short turns keep room for their names. */
+/** A timeline of the lease's holders. Longer terms are wider, but every term is wide enough for its host name. */
 function Turns({ history }: { readonly history: readonly LeaseHistoryRow[] }) {
   const turns = turnsOf(history).slice(-turnsShown);
   if (turns.length === 0) return null;

@@ -1,4 +1,6 @@
-/** The cluster as one picture. Nothing jumps: a host that is gone keeps its place. What is selected shows what it is tied to. */
+/**
+ * The cluster map. Its layout is stable, so an offline host keeps its position. Selecting a box shows its connections.
+ */
 import { computed, useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { MapAnswer, MapBox, MapFile } from '../../map/answer.ts';
@@ -12,7 +14,7 @@ import { store } from '../data/store.ts';
 import { Problem } from '../parts/problem.tsx';
 import { at, go, route, setQuery } from '../route.ts';
 
-/** All that the picture is made of: the map is asked for again when this differs. */
+/** A fingerprint of the data that the map depends on. The map is reloaded when it changes. */
 const seen = computed(() =>
   JSON.stringify([
     store.hosts.all().map(({ id, name, state, roles }) => [id, name, state, roles]),
@@ -75,7 +77,10 @@ export default function ClusterMap() {
   );
 }
 
-/** A printed map says of which cluster it is, and when it was so, in the words of the picture that the API gives. */
+/**
+ * The heading of a printed map, with the cluster name and the time. It uses the same text as the map that the API
+ * exports.
+ */
 function PaperHead({ map }: { readonly map: MapAnswer }) {
   const [name, ...about] = headOf(map).flatMap((shape) =>
     shape.kind === 'text' ? shape.lines : [],
@@ -151,7 +156,7 @@ function Box({ box, isSelected, isAside }: BoxProps) {
   );
 }
 
-/** Null: the box stands for a whole lane. */
+/** Returns the URL that a box opens, or null if the box summarizes a whole lane. */
 function addressOf({ kind, name }: MapBox): string | null {
   if (kind === 'host') return at(['hosts', name]);
   if (kind === 'service') return at(['services', name]);

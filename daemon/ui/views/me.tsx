@@ -1,4 +1,4 @@
-/** Logins on all hosts, with a way to end them, and how this page looks and listens. */
+/** The account page, with the sessions on all hosts, wall displays and browser preferences. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { LoginRow, LoginsAnswer } from '../../operations/operators/operator-answers.ts';
@@ -70,7 +70,9 @@ function ThisPage() {
   );
 }
 
-/** The page forgets everything, also when the host cannot be told any more: its token ends by itself. */
+/**
+ * Logs out and clears the browser's state, even if the host is unreachable. In that case the token expires on its own.
+ */
 async function logOut(): Promise<void> {
   try {
     await call('operator/logout');

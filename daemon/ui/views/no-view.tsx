@@ -1,4 +1,7 @@
-/** In place of a view, which would say that there is nothing: there is no news yet, or this host is out of its cluster. */
+/**
+ * Replaces the current view while no data is available: before the first update arrives, or after this host was removed
+ * from the cluster.
+ */
 import { Problem } from '../parts/problem.tsx';
 
 export function NoView({ why }: { readonly why: string | undefined }) {
