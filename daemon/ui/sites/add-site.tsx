@@ -52,7 +52,7 @@ async function look(password: string): Promise<void> {
     },
     isToldInLines: true,
     word: 'Add site',
-    done: `${domain} is added`,
+    done: `Added ${domain}`,
     onDone: (answer) => {
       discard('site.');
       go(at(['sites'], { site: (answer as SiteAddAnswer).site?.name ?? domain }));
@@ -66,20 +66,29 @@ function RequestFields({ password }: { readonly password: Signal<string> }) {
     <>
       <Field
         label="Aliases"
-        hint="domains that are redirected to it"
+        hint="Other domains that redirect to this site"
         text={draft('site.aliases')}
       />
       <Field
-        label="Let in"
-        hint="networks; empty: everybody"
+        label="Allowed networks"
+        hint="Leave empty to allow all clients"
         placeholder="192.0.2.0/24"
         text={draft('site.allow')}
       />
-      <Field label="User" hint="for basic authentication; empty: none" text={draft('site.user')} />
-      <Field label="Password" hint="only its hash is stored" isPassword text={password} />
+      <Field
+        label="User"
+        hint="For basic authentication; leave empty to disable it"
+        text={draft('site.user')}
+      />
+      <Field
+        label="Password"
+        hint="Only a hash of the password is stored"
+        isPassword
+        text={password}
+      />
       <Field
         label="Protocol"
-        hint="of the service; h2c for gRPC"
+        hint="The protocol that the service uses; choose h2c for gRPC"
         placeholder="http"
         choices={['http', 'https', 'h2c']}
         text={draft('site.protocol')}
@@ -114,32 +123,36 @@ export function AddSite() {
       <section class="card fields">
         <Field
           label="Domain"
-          hint="also with a path, or :5432 for plain TCP"
+          hint="May include a path. Use a port such as :5432 for plain TCP."
           placeholder="shop.example.com"
           text={field('domain')}
         />
         <Field
           label="Service"
-          hint="one that runs, or the name of the new one"
+          hint="An existing service, or a name for a new one"
           choices={store.services.all().map(({ name }) => name)}
           text={field('service')}
         />
         <Field
           label="Image"
-          hint="for a new service"
+          hint="Only needed for a new service"
           placeholder="nginx:1.29"
           isCode
           text={field('image')}
         />
         <Field
           label="Port"
-          hint="on which the program listens, if it has several"
+          hint="The container port, if the service has more than one"
           text={field('port')}
         />
-        <Field label="Role" hint="hosts that run the new service" text={field('role')} />
+        <Field
+          label="Role"
+          hint="The new service runs on hosts that have this role"
+          text={field('role')}
+        />
         <Field
           label="Certificate"
-          hint="acme orders one; off is plain HTTP"
+          hint="Use acme for an automatic certificate, or off for plain HTTP"
           placeholder="acme"
           choices={['acme', 'off']}
           text={field('tls')}

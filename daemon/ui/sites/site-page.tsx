@@ -31,7 +31,7 @@ export function SitePage({ name }: { readonly name: string }) {
         {site !== null && <RightButton onClick={() => remove(site.name)}>Remove</RightButton>}
       </div>
       <Problem text={problem.value} />
-      {site === null && problem.value === null && <p class="muted">Reading…</p>}
+      {site === null && problem.value === null && <p class="muted">Loading…</p>}
       {site !== null && (
         <>
           <About site={site} tone={tone} />
@@ -123,21 +123,21 @@ function remove(site: string): void {
     call: 'site/rm',
     params: { site },
     word: 'Remove site',
-    done: `${site} is removed`,
+    done: `Removed ${site}`,
     onDone: () => go(at(['sites'])),
   });
 }
 
 function renew({ name }: CertificateRow): void {
   consider({
-    title: `Order a certificate for ${name}`,
+    title: `Request a certificate for ${name}`,
     call: 'cert/renew',
     params: { name },
     about: [
-      'Authorities count failed proofs, and issue only a few certificates a week for one name.',
+      'Certificate authorities limit failed validations and issue only a few certificates per domain each week.',
     ],
     hasNoPlan: true,
-    word: 'Order now',
-    done: `${name} has a new certificate`,
+    word: 'Request certificate',
+    done: `Issued a new certificate for ${name}`,
   });
 }

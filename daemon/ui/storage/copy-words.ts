@@ -49,7 +49,9 @@ function replicaWords({ lagMs, isInSync }: StorageCopyRow): CopyWords {
 
 /** Returns why the storage cannot be initialized on a host, or undefined if it can. */
 export function whyNotBegin({ driver, shared, hosts }: Row): string | undefined {
-  if (shared) return 'all hosts see the same directory';
+  if (shared) return 'All hosts share the same directory';
   const hasBegun = driver === 'sync' && hosts.some(({ epoch }) => epoch > 0);
-  return hasBegun ? 'it has begun, and has copies: hand its lease over' : undefined;
+  return hasBegun
+    ? 'The storage is already initialized and replicated; hand over its lease instead'
+    : undefined;
 }

@@ -46,14 +46,14 @@ function Moment({ at }: { readonly at: string }) {
   return (
     <>
       <div class="over-list">
-        <h1>Around {secondOf(at)}</h1>
+        <h1>Activity around {secondOf(at)}</h1>
         <span class="muted">{dayWords(at)}</span>
         <div class="buttons">
           <a class="button" href={step(-1)}>
-            A minute before
+            Previous minute
           </a>
           <a class="button" href={step(1)}>
-            A minute later
+            Next minute
           </a>
           <a class="button" href={addressOf(['activity'])}>
             All activity
@@ -100,10 +100,10 @@ function List({ until }: { readonly until: string | null }) {
         <h1>Activity</h1>
         {until !== null && (
           <span class="muted">
-            until {secondOf(until)}, {dayWords(until)}
+            Up to {secondOf(until)}, {dayWords(until)}
           </span>
         )}
-        {until !== null && <a href={addressOf(['activity'])}>To the newest</a>}
+        {until !== null && <a href={addressOf(['activity'])}>Jump to latest</a>}
       </div>
       <ActivityFilters filter={filter} />
       <section class="card activity">
@@ -171,16 +171,16 @@ function End({ feed, count, isFailed, onMore }: EndProps) {
   const all = feed.rows.value;
   return (
     <div ref={element} class="activity-end muted">
-      {feed.isLoading.value && 'Asking all hosts…'}
+      {feed.isLoading.value && 'Loading activity…'}
       {isFailed && (
         <button type="button" onClick={onMore}>
-          Try again
+          Retry
         </button>
       )}
       {!feed.hasOlder.value && all.length < happeningsMax && endWords(all.length, count)}
       {!feed.hasOlder.value && all.length >= happeningsMax && (
         <a href={addressOf(['activity'], { until: all.at(-1)?.at ?? '' })}>
-          {all.length.toLocaleString('en-GB')} entries are here. Go on from{' '}
+          {all.length.toLocaleString('en-GB')} entries shown. Continue from{' '}
           {secondOf(all.at(-1)?.at ?? '')}
         </a>
       )}
@@ -189,9 +189,9 @@ function End({ feed, count, isFailed, onMore }: EndProps) {
 }
 
 /** The message to show when the filters hide all entries. */
-const nothingSo = 'Nothing is like that.';
+const nothingSo = 'No activity matches the filters.';
 
 function endWords(all: number, shown: number): string {
-  if (all === 0) return 'Nothing has happened yet.';
-  return shown === 0 ? nothingSo : 'Nothing older is known.';
+  if (all === 0) return 'No activity yet.';
+  return shown === 0 ? nothingSo : 'No older activity.';
 }

@@ -30,10 +30,12 @@ export function Changes() {
       {conflicts.map((row) => (
         <Conflict key={row.id} row={row} />
       ))}
-      {steps === 0 && conflicts.length === 0 && <p class="muted">Nothing waits for a decision.</p>}
+      {steps === 0 && conflicts.length === 0 && (
+        <p class="muted">No pending changes or conflicts.</p>
+      )}
       <Recommendations />
       <section class="card" aria-labelledby="edits">
-        <h2 id="edits">Made lately</h2>
+        <h2 id="edits">Recent changes</h2>
         <Edits />
       </section>
     </>
@@ -75,8 +77,8 @@ function Waiting({ steps }: { readonly steps: number }) {
     });
   return (
     <section class="card form-wide" aria-labelledby="waiting">
-      <h2 id="waiting">Not applied yet</h2>
-      {plan.value === null && problem.value === null && <p class="muted">Reading the plan…</p>}
+      <h2 id="waiting">Pending changes</h2>
+      {plan.value === null && problem.value === null && <p class="muted">Loading the plan…</p>}
       {plan.value !== null && <Plan plan={plan.value} />}
       <Problem text={problem.value} />
       <div class="buttons">
@@ -101,7 +103,7 @@ function Conflict({ row }: { readonly row: ConflictRow }) {
       call: 'conflicts/pick',
       params: { id, choice: n },
       word,
-      done: `${subject}, ${field} is ${value}`,
+      done: `Set ${field} of ${subject} to ${value}`,
     });
   return (
     <section class="card" aria-labelledby={`conflict-${id}`}>

@@ -33,9 +33,9 @@ export function Displays() {
   const not = whyNot('operator');
   return (
     <section class="card form" aria-labelledby="displays" ref={useLedTo('displays')} tabIndex={-1}>
-      <h2 id="displays">Displays on walls</h2>
+      <h2 id="displays">Wall displays</h2>
       <p class="muted">
-        Each has an address that shows the cluster without a login and can do nothing.
+        Each display gets a read-only link that shows the cluster status without a login.
       </p>
       <Problem text={problem.value} />
       <ul class="choices">
@@ -65,7 +65,7 @@ export function Displays() {
         }}
       >
         <input
-          aria-label="Name of a new display"
+          aria-label="Name of the new display"
           placeholder="hall"
           required
           value={name}
@@ -82,7 +82,7 @@ export function Displays() {
 function Made({ name, url }: DisplayAnswer) {
   return (
     <div role="status">
-      <p>Open this in the browser of {name}. It is not shown again.</p>
+      <p>Open this link in the browser of the display {name}. It will not be shown again.</p>
       <pre class="line" tabIndex={0}>
         {url}
       </pre>

@@ -38,10 +38,10 @@ export default function Files() {
     <>
       <div class="over-list">
         <h1>Values and files</h1>
-        {count > 0 && <Filter label="Find a value or a file" hint="name, service, path" />}
+        {count > 0 && <Filter label="Filter values and files" hint="name, service, path" />}
       </div>
       <Problem text={problem} />
-      {!isRead && problem === null && <p class="muted">Reading…</p>}
+      {!isRead && problem === null && <p class="muted">Loading…</p>}
       {isRead && count === 0 && <None />}
       {shownValues.length > 0 && (
         <section class="card" aria-labelledby="values">
@@ -57,7 +57,7 @@ export default function Files() {
         <File key={row.name} row={row} turn={turn.value} />
       ))}
       {count > 0 && shownValues.length + shownFiles.length === 0 && (
-        <p class="muted">No value and no file is like that.</p>
+        <p class="muted">No values or files match the filter.</p>
       )}
     </>
   );
@@ -66,21 +66,21 @@ export default function Files() {
 function None() {
   return (
     <section class="card empty">
-      <h2>No values and no files yet</h2>
+      <h2>No values or files yet</h2>
       <p>
-        A desired-state file declares values under <code>config</code>, and files under{' '}
-        <code>files</code>. Each environment sets its own values, and services get the files filled
-        in.
+        Declare values under <code>config</code> and files under <code>files</code> in a
+        desired-state file. Each environment can set its own values, which are substituted into the
+        files that services receive.
       </p>
     </section>
   );
 }
 
 const origins = {
-  environment: "this environment's own",
-  default: 'the default',
-  missing: 'required, and not set',
-  unset: 'optional, and not set',
+  environment: 'Environment',
+  default: 'Default',
+  missing: 'Not set (required)',
+  unset: 'Not set (optional)',
 } as const;
 
 function Value({ row }: { readonly row: ValueRow }) {
@@ -89,11 +89,11 @@ function Value({ row }: { readonly row: ValueRow }) {
   const not = whyNot('operator');
   const unset = (): void =>
     consider({
-      title: `Give ${name} its default`,
+      title: `Reset ${name} to its default`,
       call: 'config/unset',
       params: { name },
-      word: 'Use default',
-      done: `${name} has its default`,
+      word: 'Reset to default',
+      done: `Reset ${name} to its default`,
     });
   return (
     <li>
@@ -139,7 +139,7 @@ function SetDialog({ row, onClose }: { readonly row: ValueRow; readonly onClose:
       call: 'config/set',
       params: { name, text: text.value },
       word: 'Set value',
-      done: `${name} is set`,
+      done: `Updated ${name}`,
     });
   };
   // Use a text area for multi-line values, because a single-line input would drop the line breaks.
@@ -155,7 +155,7 @@ function SetDialog({ row, onClose }: { readonly row: ValueRow; readonly onClose:
             onInput={(event: Event) => (text.value = (event.target as HTMLInputElement).value)}
           />
         </label>
-        <p class="muted">Every host and every viewer can read it.</p>
+        <p class="muted">Values are not secret: every host and every viewer can read them.</p>
         <div class="buttons">
           <button type="submit" class="main">
             Show plan
@@ -167,9 +167,9 @@ function SetDialog({ row, onClose }: { readonly row: ValueRow; readonly onClose:
 }
 
 const changes = {
-  restart: 'a change makes new containers',
-  reload: 'a change is reloaded',
-  none: 'programs are not told of a change',
+  restart: 'Changes recreate the containers',
+  reload: 'Changes trigger a reload',
+  none: 'Services are not notified of changes',
 } as const;
 
 function File({ row, turn }: { readonly row: FileRow; readonly turn: string }) {
@@ -181,7 +181,7 @@ function File({ row, turn }: { readonly row: FileRow; readonly turn: string }) {
       <div class="over-list">
         <h2 id={heading}>{name}</h2>
         <span class="muted">
-          mode {mode} · owner {owner} · {changes[onChange]}
+          Mode {mode} · Owner {owner} · {changes[onChange]}
         </span>
       </div>
       <ul>
@@ -195,10 +195,12 @@ function File({ row, turn }: { readonly row: FileRow; readonly turn: string }) {
             <code>{onHosts.path}</code> on hosts of role {onHosts.role}
           </li>
         )}
-        {mounts.length === 0 && onHosts === null && <li class="muted">Nothing uses it.</li>}
+        {mounts.length === 0 && onHosts === null && (
+          <li class="muted">Not used by any service or host.</li>
+        )}
       </ul>
       <details onToggle={(event) => (isOpen.value = event.currentTarget.open)}>
-        <summary>Text of {name}</summary>
+        <summary>Contents of {name}</summary>
         {isOpen.value && <Texts name={name} turn={turn} />}
       </details>
     </section>
@@ -214,9 +216,9 @@ function Texts({ name, turn }: { readonly name: string; readonly turn: string })
   return (
     <>
       <label>
-        Shown{' '}
+        Show{' '}
         <select value={host} onChange={(event) => (host.value = event.currentTarget.value)}>
-          <option value="">as it is written</option>
+          <option value="">Template source</option>
           {store.hosts.all().map((one) => (
             <option key={one.name} value={one.name}>
               as {one.name} gets it
@@ -228,7 +230,11 @@ function Texts({ name, turn }: { readonly name: string; readonly turn: string })
       {shown.map(({ when, text }, index) => (
         <div key={index}>
           {shown.length > 1 && <p class="muted">{hostWords(when)}</p>}
-          {text === null ? <p>Large, or no text.</p> : <pre tabIndex={0}>{text}</pre>}
+          {text === null ? (
+            <p>The file is binary or too large to display.</p>
+          ) : (
+            <pre tabIndex={0}>{text}</pre>
+          )}
         </div>
       ))}
     </>

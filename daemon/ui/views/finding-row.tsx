@@ -82,7 +82,7 @@ function placeOf({
   objects,
 }: Finding): { readonly word: string; readonly address: string } | null {
   if (kind === 'conflict') return { word: 'Choose', address: at(['changes']) };
-  if (kind === 'plan') return { word: 'See plan', address: at(['changes']) };
+  if (kind === 'plan') return { word: 'Review plan', address: at(['changes']) };
   const [first] = objects;
   if (first?.kind === 'host') return { word: 'Open', address: at(['hosts', first.name]) };
   return first?.kind === 'service' ? { word: 'Open', address: at(['services', first.name]) } : null;

@@ -59,10 +59,10 @@ export default function Firewall() {
           all="This host"
           choices={choicesOf(store.hosts.all().map(({ name }) => name))}
         />
-        <Filter label="Find a port" hint="port, service, network" />
+        <Filter label="Filter ports" hint="port, service, network" />
       </div>
       <Problem text={problem.value} />
-      {data === null && problem.value === null && <p class="muted">Reading…</p>}
+      {data === null && problem.value === null && <p class="muted">Loading…</p>}
       {data !== null && <State data={data} isStale={problem.value !== null} />}
       {data !== null && data.rows.length > 0 && <Ports data={data} />}
     </>
@@ -94,14 +94,14 @@ function State({ data, isStale }: { readonly data: FirewallAnswer; readonly isSt
       <div class="buttons">
         {(state === 'trial' || state === 'taken-back') && (
           <RightButton onClick={() => consider(keep(host, state === 'trial'))}>
-            {state === 'trial' ? 'Keep the rules' : 'Try the rules again'}
+            {state === 'trial' ? 'Confirm rules' : 'Retry rules'}
           </RightButton>
         )}
         {Object.entries(policies).map(
           ([other, about]) =>
             other !== policy && (
               <RightButton key={other} onClick={() => consider(setPolicy(other, about))}>
-                Set to {other}
+                Set policy to {other}
               </RightButton>
             ),
         )}

@@ -14,31 +14,31 @@ export function FirstSteps() {
       word: 'Add a service',
       path: ['services', 'new'],
       command: 'trellis apply -f compose.yaml',
-      why: 'from its image, or from the Compose file that you have',
+      why: 'from an image or an existing Compose file',
     },
     {
       isDone: hosts.length > 1,
       word: 'Invite a host',
       path: ['hosts', 'invite'],
       command: 'trellis invite',
-      why: 'so that work goes on when one dies',
+      why: 'so that services can fail over',
     },
     {
       isDone: hosts.length > 1 && hosts.every(({ roles }) => roles.length > 0),
-      word: 'Give every host a role',
+      word: 'Assign a role to every host',
       path: ['hosts'],
       command: 'trellis role add ROLE --host HOST',
-      why: 'it decides what work a host gets',
+      why: 'to choose which services run on it',
     },
   ];
   if (steps.every(({ isDone }) => isDone)) return null;
   return (
     <section class="card" aria-labelledby="first-steps">
-      <h2 id="first-steps">First steps</h2>
+      <h2 id="first-steps">Getting started</h2>
       <ol class="new-cluster">
         {steps.map(({ isDone, word, path, command, why }) => (
           <li key={word}>
-            <Sign tone={isDone ? 'ok' : 'idle'} word={isDone ? 'Done' : 'Still to do'} />
+            <Sign tone={isDone ? 'ok' : 'idle'} word={isDone ? 'Done' : 'To do'} />
             <span>
               <span>
                 {isDone ? word : <a href={at(path)}>{word}</a>}, {why}

@@ -17,7 +17,7 @@ export function HostList() {
     <>
       <div class="over-list">
         <h1>Hosts</h1>
-        <Filter label="Filter hosts" hint="name, state, role, address" />
+        <Filter label="Filter hosts" hint="name, status, role, address" />
         <a class="button main" href={at(['hosts', 'invite'])}>
           Invite host
         </a>
@@ -66,16 +66,16 @@ function HostRow({ id }: { readonly id: string }) {
 function Alone() {
   return (
     <section class="card empty">
-      <h2>One host alone</h2>
+      <h2>This cluster has only one host</h2>
       <p>
-        A second one takes over what may run anywhere when this one dies. With three, work that must
-        never run twice survives the loss of one as well.
+        With a second host, stateless services can fail over. With three hosts, exclusive services
+        such as databases can fail over too.
       </p>
       <p>
         <a class="button" href={at(['hosts', 'invite'])}>
           Invite host
         </a>{' '}
-        or <code>trellis invite</code>
+        or run <code>trellis invite</code>
       </p>
     </section>
   );

@@ -33,8 +33,8 @@ export function HostPage({ name }: { readonly name: string }) {
   if (host === undefined)
     return (
       <section class="card empty">
-        <h1>No host is named {name}</h1>
-        <p>It may have been renamed or removed.</p>
+        <h1>Host not found: {name}</h1>
+        <p>The host may have been renamed or removed.</p>
         <a href={at(['hosts'])}>All hosts</a>
       </section>
     );
@@ -62,7 +62,7 @@ function Known({ host }: { readonly host: LiveHost }) {
         <div class="buttons">
           <RightButton onClick={() => setQuery({ do: 'roles' })}>Roles</RightButton>
           <DrainButton host={host} />
-          <Menu label={`More about ${name}`} entries={entriesFor(host)} />
+          <Menu label={`More actions for ${name}`} entries={entriesFor(host)} />
         </div>
       </div>
       <section class="card about">
@@ -70,7 +70,11 @@ function Known({ host }: { readonly host: LiveHost }) {
         {silentSince === null && (
           <Load ask="host/load" params={JSON.stringify({ host: name })} linesOf={hostLines} />
         )}
-        <p>{roles.length === 0 ? 'No role: it gets no work.' : `Roles: ${roles.join(', ')}`}</p>
+        <p>
+          {roles.length === 0
+            ? 'This host has no roles, so it runs no services.'
+            : `Roles: ${roles.join(', ')}`}
+        </p>
         {Object.keys(meta).length > 0 && (
           <p class="facts muted">
             {Object.entries(meta).map(([key, value]) => (
@@ -85,9 +89,9 @@ function Known({ host }: { readonly host: LiveHost }) {
             <Sign tone="warn" />
             <span>
               {state === 'dead'
-                ? 'Look at its power and its cable. What may run elsewhere moves there; when it answers again, its work comes back by itself.'
-                : 'It may only be slow: its work stays where it is until the host is dead.'}{' '}
-              All below is as {name} said it <Age of={silentSince} /> ago.
+                ? 'Check the host’s power and network connection. Services that can run elsewhere move to other hosts, and return automatically when this host is back online.'
+                : 'The host may just be slow. Its services are not moved until it is considered offline.'}{' '}
+              The data below was last reported by {name} {''} <Age of={silentSince} /> ago.
             </span>
           </p>
         )}
@@ -156,18 +160,18 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
   const isDrained = state === 'draining' || state === 'drained';
   const notSelf =
     store.hosts.all().length === 1
-      ? 'it is the only host'
-      : 'this page comes from it: open another host';
-  const notDrained = isDrained ? 'it is drained already' : undefined;
+      ? 'This is the only host'
+      : 'You are connected to this host; open the web UI on another host';
+  const notDrained = isDrained ? 'The host is already drained' : undefined;
   return [
     {
-      word: 'Drain until it has started again',
-      not: whyNot('operator') ?? (isAway ? 'it does not answer' : notDrained),
+      word: 'Drain until next reboot',
+      not: whyNot('operator') ?? (isAway ? 'The host is offline' : notDrained),
       act: () => consider(drainUntilBoot(name)),
     },
     {
       word: 'Reconnect at a new address…',
-      not: whyNot('operator') ?? (isAway ? undefined : 'the host is online'),
+      not: whyNot('operator') ?? (isAway ? undefined : 'The host is online'),
       act: () => setQuery({ do: 'reconnect' }),
     },
     {
@@ -175,12 +179,12 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
       not: whyNot('operator') ?? (isSelf ? notSelf : undefined),
       act: () =>
         consider({
-          title: `Remove ${name} for good`,
+          title: `Permanently remove ${name}`,
           call: 'host/remove',
           params: { host: name, ...(isAway ? {} : { force: true }) },
           word: `Remove ${name}`,
           typed: name,
-          done: `${name} is removed`,
+          done: `Removed ${name}`,
           onDone: () => go(at(['hosts'])),
         }),
     },
@@ -210,10 +214,10 @@ function placeNow({ service, instance, host, condition }: InstanceRow): string |
   const marks = store.services.row(service)?.marks ?? [];
   const now = marks.find(({ slot }) => slot === instance);
   const isElsewhere = now !== undefined && now.host !== null && now.host !== host;
-  if (isElsewhere && up.has(now.condition)) return `now on ${now.host}`;
+  if (isElsewhere && up.has(now.condition)) return `Now running on ${now.host}`;
   return isElsewhere && now.condition === 'starting'
-    ? `starts on ${now.host}`
-    : 'nobody can say whether it runs';
+    ? `Starting on ${now.host}`
+    : 'The host is unreachable, so the status is unknown';
 }
 
 const up: ReadonlySet<string> = new Set(['running', 'done', 'unhealthy', 'outdated']);

@@ -51,16 +51,16 @@ export function HostRoles({ host, onClose }: HostRolesProps) {
         }}
       >
         <label>
-          Another role
+          New role
           <input
             value={added}
             required
             pattern="[a-z0-9][a-z0-9\-]*"
-            title="small letters, digits and dashes"
+            title="Lowercase letters, digits and hyphens"
             onInput={(event) => (added.value = event.currentTarget.value)}
           />
         </label>
-        <button type="submit">Give</button>
+        <button type="submit">Add</button>
       </form>
     </Dialog>
   );

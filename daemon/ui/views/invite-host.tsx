@@ -72,19 +72,19 @@ function Choose({ onMade }: { readonly onMade: (invitation: Invitation) => void 
   };
   return (
     <form class="card form" onSubmit={(event) => void make(event)}>
-      <p>A bare Debian 12 or 13 is enough. What is missing there is installed.</p>
+      <p>The new host needs Debian 12 or 13. Missing packages are installed automatically.</p>
       <Field
-        label="Roles it gets"
+        label="Roles"
         hint={
           known.join() === firstRole
-            ? `empty: ${firstRole}, as all hosts have it`
-            : `${known.length === 0 ? '' : `of ${known.join(', ')}; `}empty: none, and no work until you give it one`
+            ? `Leave empty to use ${firstRole}, like all other hosts`
+            : `${known.length === 0 ? '' : `Existing roles: ${known.join(', ')}. `}A host without a role runs no services.`
         }
         choices={known}
         text={roles}
       />
       <label>
-        For how many hosts
+        Number of hosts
         <input
           type="number"
           min="1"
@@ -97,7 +97,7 @@ function Choose({ onMade }: { readonly onMade: (invitation: Invitation) => void 
       <Problem text={problem.value} />
       <div class="buttons">
         <RightButton type="submit" class="main" disabled={isBusy.value}>
-          {isBusy.value ? 'Making the line…' : 'Show the line'}
+          {isBusy.value ? 'Creating…' : 'Create join command'}
         </RightButton>
       </div>
     </form>
@@ -132,17 +132,20 @@ function Made({ invitation, onAgain }: MadeProps) {
   return (
     <section class="card form">
       {leftMs > 0 ? (
-        <p>Paste this into a root shell on the new host. It works for {duration(leftMs)} more.</p>
+        <p>Run this command as root on the new host. It expires in {duration(leftMs)} more.</p>
       ) : (
         <p class="warning">
-          <Sign tone="warn" word="Warning" /> <span>This line works no longer. Take another.</span>
+          <Sign tone="warn" word="Warning" />{' '}
+          <span>This join command has expired. Create a new one.</span>
         </p>
       )}
       <pre class="line" tabIndex={0}>
         {command}
       </pre>
       <p class="muted">
-        {roles.length === 0 ? 'It gets no role yet.' : `It gets role ${roles.join(', ')}.`}
+        {roles.length === 0
+          ? 'The host will join without a role.'
+          : `Roles of the new host: ${roles.join(', ')}`}
       </p>
       {notes.map((note) => (
         <p key={note} class="warning">
@@ -151,14 +154,14 @@ function Made({ invitation, onAgain }: MadeProps) {
       ))}
       <div class="buttons">
         <button type="button" onClick={onAgain}>
-          Another line
+          Create another
         </button>
         <CopyButton text={command} />
       </div>
       <ul aria-live="polite" class="progress">
         {progress.value.length === 0 && (
           <li>
-            <Sign tone="busy" /> <span>Waiting for the new host</span>
+            <Sign tone="busy" /> <span>Waiting for the new host…</span>
           </li>
         )}
         {progress.value.map((host) => (

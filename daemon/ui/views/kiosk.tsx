@@ -38,7 +38,7 @@ export function Kiosk() {
       <ul class="urgent">
         {findings.length === 0 && known !== undefined && (
           <li class="tone-ok">
-            <Sign tone="ok" /> <b>Nothing needs anybody</b>
+            <Sign tone="ok" /> <b>No problems</b>
           </li>
         )}
         {findings.slice(0, findingsShown).map(({ id, severity, subject, text, since }) => (
@@ -78,7 +78,7 @@ function Everything() {
 }
 
 function shortState({ condition, running, desired }: LiveService): string {
-  if (condition === 'standby') return 'stands by';
+  if (condition === 'standby') return 'Standby';
   return condition === 'stopped' || condition === 'done' ? condition : `${running} of ${desired}`;
 }
 
@@ -110,7 +110,7 @@ function Group({ title, things, isFull }: GroupProps) {
             <Sign tone={tone} /> <b>{name}</b> {state}
           </li>
         ))}
-        {isFull && <li>{things.length - shown.length} others are as they should be</li>}
+        {isFull && <li>{things.length - shown.length} others have no problems</li>}
       </ul>
     </section>
   );

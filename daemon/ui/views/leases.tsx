@@ -67,11 +67,11 @@ function byTrouble(a: Lease, b: Lease): number {
 function None() {
   return (
     <section class="card empty">
-      <h2>Nothing here must run only once</h2>
+      <h2>No exclusive services</h2>
       <p>
-        A service with <code>exclusive: true</code>, such as a database, runs on one host at a time:
-        the one that holds its lease. When that host dies, another takes over within seconds, and
-        never before the first has stopped.
+        A service with <code>exclusive: true</code>, such as a database, runs only on the host that
+        holds its lease. If that host fails, another host takes over within seconds, but never
+        before the first one has stopped the service.
       </p>
     </section>
   );
@@ -168,11 +168,11 @@ function entriesFor({ title, holder }: Lease): readonly MenuEntry[] {
       not: whyNot('operator') ?? (holder === null ? nobody : undefined),
       act: () =>
         consider({
-          title: `Release ${title}`,
+          title: `Release the lease of ${title}`,
           call: 'lease/release',
           params: { name: title },
-          word: 'Release it',
-          done: `${title} is released`,
+          word: 'Release lease',
+          done: `Released the lease of ${title}`,
         }),
     },
   ];
@@ -198,7 +198,7 @@ interface HandOverProps {
 function HandOver({ row: { title, holder }, others }: HandOverProps) {
   const not =
     whyNot('operator') ??
-    (holder === null ? nobody : others.length === 0 ? 'no other host can take it' : undefined);
+    (holder === null ? nobody : others.length === 0 ? 'No other host can take over' : undefined);
   if (not !== undefined)
     return (
       <button type="button" disabled title={not}>
@@ -213,11 +213,11 @@ function HandOver({ row: { title, holder }, others }: HandOverProps) {
         word: `To ${to}`,
         act: () =>
           consider({
-            title: `Hand ${title} over to ${to}`,
+            title: `Hand over ${title} to ${to}`,
             call: 'lease/switch',
             params: { name: title, to },
             word: `Hand over to ${to}`,
-            done: `${title} is on ${to}`,
+            done: `Handed over ${title} to ${to}`,
           }),
       }))}
     />
@@ -278,7 +278,7 @@ function Turns({ history }: { readonly history: readonly LeaseHistoryRow[] }) {
   const turns = turnsOf(history).slice(-turnsShown);
   if (turns.length === 0) return null;
   return (
-    <ol class="turns" aria-label="Who held it, one after another">
+    <ol class="turns" aria-label="Lease history">
       {turns.map(({ epoch, host, from, untilMs }) => (
         <li
           key={epoch}
@@ -289,7 +289,7 @@ function Turns({ history }: { readonly history: readonly LeaseHistoryRow[] }) {
           <b>{host}</b>
           <small>
             <Clock of={from} />
-            {untilMs === null ? ' until now' : `, ${duration(untilMs - Date.parse(from))}`}
+            {untilMs === null ? ' to now' : `, ${duration(untilMs - Date.parse(from))}`}
           </small>
         </li>
       ))}

@@ -53,25 +53,25 @@ export default function ClusterMap() {
         <div class="buttons">
           {lane !== null && (
             <button type="button" onClick={() => setQuery({ lane: null, box: null })}>
-              Whole map
+              Show full map
             </button>
           )}
           <button type="button" onClick={() => print()}>
             Print
           </button>
           <button type="button" onClick={savePdf}>
-            PDF
+            Download PDF
           </button>
         </div>
       </div>
       <Problem text={problem.value} />
       {map.value === null ? (
-        <p class="muted">Drawing…</p>
+        <p class="muted">Loading…</p>
       ) : (
         <Picture map={map.value} selected={selected} />
       )}
       <p class="muted on-screen">
-        Choose a box to see what it is tied to; choose it again to open it.
+        Click a box to show its connections. Click it again to open its page.
       </p>
     </>
   );

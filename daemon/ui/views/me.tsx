@@ -15,7 +15,7 @@ import type { Theme } from '../theme.ts';
 import { Displays } from './displays.tsx';
 
 const themes: Readonly<Record<Theme, string>> = {
-  system: 'as the system',
+  system: 'System default',
   light: 'light',
   dark: 'dark',
 };
@@ -28,7 +28,7 @@ export function Me() {
       <div class="over-list">
         <h1>{own.operator}</h1>
         <span class="muted">
-          this login ends in {duration(Date.parse(own.expiresAt) - nowMs.value)}
+          Session expires in {duration(Date.parse(own.expiresAt) - nowMs.value)}
         </span>
         <button type="button" onClick={() => void logOut()}>
           Log out
@@ -44,9 +44,9 @@ export function Me() {
 function ThisPage() {
   return (
     <section class="card form" aria-labelledby="look" ref={useLedTo('look')} tabIndex={-1}>
-      <h2 id="look">This page</h2>
+      <h2 id="look">Preferences</h2>
       <label>
-        Colours
+        Theme
         <select
           value={theme}
           onChange={(event) => (theme.value = event.currentTarget.value as Theme)}
@@ -64,7 +64,7 @@ function ThisPage() {
           checked={areKeysOn.value}
           onChange={(event) => (areKeysOn.value = event.currentTarget.checked)}
         />
-        Single keys work; <kbd>?</kbd> lists them
+        Enable single-key shortcuts (press <kbd>?</kbd> to list them)
       </label>
     </section>
   );
@@ -99,10 +99,10 @@ function Logins() {
   const { logins = [], unheard = [] } = answer.value ?? {};
   return (
     <section class="card" aria-labelledby="logins">
-      <h2 id="logins">Logins on all hosts</h2>
-      <p class="muted">Ending one ends its shells and streams as well.</p>
+      <h2 id="logins">Active sessions</h2>
+      <p class="muted">Revoking a session also closes its shells and log streams.</p>
       <Problem text={problem.value} />
-      {answer.value === null && problem.value === null && <p class="muted">Asking all hosts…</p>}
+      {answer.value === null && problem.value === null && <p class="muted">Loading…</p>}
       <ul class="choices">
         {logins
           .toSorted((a, b) => Number(isThisPage(b)) - Number(isThisPage(a)))
@@ -116,7 +116,7 @@ function Logins() {
       </ul>
       {unheard.map(({ host, reason }) => (
         <p key={host} class="muted">
-          {host} {reason}: logins there may be missing.
+          {host} {reason}, so its sessions may not be listed.
         </p>
       ))}
     </section>

@@ -5,12 +5,12 @@
 import { Problem } from '../parts/problem.tsx';
 
 export function NoView({ why }: { readonly why: string | undefined }) {
-  if (why === undefined) return <p class="muted">Waiting for the first news…</p>;
+  if (why === undefined) return <p class="muted">Loading…</p>;
   return (
     <section class="card empty">
-      <h1>This host is out of the cluster</h1>
+      <h1>This host is no longer in the cluster</h1>
       <Problem text={why} />
-      <p>The page of any other host shows the cluster as it is.</p>
+      <p>Open the web UI on another host to see the cluster.</p>
     </section>
   );
 }

@@ -3,9 +3,9 @@ import { at } from '../route.ts';
 export function Nowhere() {
   return (
     <section class="card empty">
-      <h1>Nothing has this address</h1>
-      <p>It may be of a later release than this host has.</p>
-      <a href={at([])}>Overview</a>
+      <h1>Page not found</h1>
+      <p>Check the URL. The page may require a newer version of Trellis than this host runs.</p>
+      <a href={at([])}>Go to the overview</a>
     </section>
   );
 }
