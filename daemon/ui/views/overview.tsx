@@ -1,4 +1,7 @@
-/** In this order: does something need me, would the next loss hurt, what changed lately. Everything else is one click further. */
+/**
+ * The overview: a cluster summary, the problems that need attention, the resource usage of the hosts, and recent
+ * activity.
+ */
 import { useSignal } from '@preact/signals';
 import type { Finding } from '../../live/topics.ts';
 import { cluster, store } from '../data/store.ts';

@@ -1,4 +1,7 @@
-/** A project as the Compose file that it is by now. What people change in it is written, and nothing else. */
+/**
+ * Edits a project as a Compose file that is generated from its current configuration. Only the fields that the user
+ * changes are written.
+ */
 import { projectText } from '../../compose/compose-export.ts';
 import { bringChanged } from '../add/bring-file.ts';
 import { EditedText } from '../add/edited-text.tsx';

@@ -1,4 +1,7 @@
-/** Recommendations: moves that give everything a place, and hosts that are not needed, each with a button that shows its plan. */
+/**
+ * Lists recommendations, such as moves that would let every instance be placed and hosts that are not needed. Each has
+ * a button that shows its plan.
+ */
 import { useSignal } from '@preact/signals';
 import type { Answer } from '../client/api.ts';
 import { ApiError, call } from '../data/api.ts';
@@ -11,7 +14,10 @@ import { at } from '../route.ts';
 
 type Recommendation = Answer<'plan/advise'>['recommendations'][number];
 
-/** Asked for by people alone: the host plans some thirty clusters for an answer, which takes a while where there are many services. */
+/**
+ * Loads recommendations only on request, because the host evaluates about 30 alternative plans, which is slow in a
+ * large cluster.
+ */
 export function Recommendations() {
   const found = useSignal<readonly Recommendation[] | null>(null);
   const progress = useSignal<string | null>(null);
@@ -28,7 +34,7 @@ export function Recommendations() {
     }
     progress.value = null;
   };
-  // Every recommendation was made for the cluster as it was before.
+  // Reload all recommendations after one is applied, because they were computed for the previous cluster state.
   const renew = (): void => {
     found.value = null;
     void look();

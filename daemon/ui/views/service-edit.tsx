@@ -1,4 +1,4 @@
-/** The wanted state of one service, in the format of Trellis. */
+/** Edits the desired state of one service in the Trellis file format. */
 import { EditedText } from '../add/edited-text.tsx';
 import { pastedIntoFile } from '../add/pasted.ts';
 import { store } from '../data/store.ts';
@@ -37,7 +37,7 @@ export function ServiceEdit() {
   );
 }
 
-/** The text of a file elsewhere stays as it is, and would take the change back. */
+/** Warns that the service was created from a file, which this edit does not update. */
 function Origin({ name }: { readonly name: string }) {
   const row = store.services.row(name);
   const source = row === undefined ? '' : projectOf(row);

@@ -1,4 +1,7 @@
-/** The log of a service, with what is chosen of it in the address, and a shell beside it. */
+/**
+ * The log of a service, with a button that opens a shell. The selected instance, attempt and line are stored in the
+ * URL.
+ */
 import squareTerminal from 'icon:square-terminal';
 import { useSignal } from '@preact/signals';
 import { store } from '../data/store.ts';
@@ -9,12 +12,12 @@ import { RightButton } from '../parts/right-button.tsx';
 import { Shell } from '../parts/shell.tsx';
 import { route, setQuery } from '../route.ts';
 
-/** The parts of an address that choose from a log, as they are for another service. */
+/** The URL parameters of a log view, set to null. Used to reset them when another log is opened. */
 export const logNames = { instance: null, try: null, at: null } as const;
 
 interface ServiceLogProps {
   readonly service: string;
-  /** Chosen at first; the address goes before it. */
+  /** The initially selected instance. An instance in the URL takes precedence. */
   readonly instance?: string;
 }
 

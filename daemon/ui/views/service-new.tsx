@@ -1,4 +1,4 @@
-/** A new service: by its image and a few fields, or from a file that somebody has. Either way the plan comes first. */
+/** The page that adds a service, either from an image or from a file. Both methods show a plan before applying it. */
 import { at, route } from '../route.ts';
 import { AddByFile } from '../add/add-by-file.tsx';
 import { AddByForm } from '../add/add-by-form.tsx';

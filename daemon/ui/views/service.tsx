@@ -1,4 +1,4 @@
-/** One service: how it is and why, what to do about it, where it runs, and what it wrote last. */
+/** The page of one service, with its status, actions, instances and logs. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { open } from '../data/live.ts';
@@ -30,7 +30,7 @@ export function Service({ name }: { readonly name: string }) {
   }, [name]);
   if (row === undefined) return <Gone name={name} />;
   const { condition, todo, image, role, change } = row;
-  // Words of a change stand with that change.
+  // If the cause comes from a rollout, it is shown in the rollout section instead.
   const cause = row.cause === change?.cause ? null : row.cause;
   const last = change === undefined ? details?.change : undefined;
   return (
@@ -98,7 +98,7 @@ interface InsideProps {
   readonly ports: ReturnType<typeof portsInside>;
 }
 
-/** Why there is no button that opens it. */
+/** Explains why a service with only unpublished ports has no Open button. */
 function Inside({ name, ports }: InsideProps) {
   if (ports.length === 0) return null;
   const numbers = ports.map(({ container }) => container).join(', ');
@@ -120,7 +120,7 @@ function LogPlace({ service }: { readonly service: string }) {
   );
 }
 
-/** News of what has just been added may take this long. */
+/** How long to wait for a newly added service to appear in the live stream before reporting it as not found. */
 const newsMsMax = 2_000;
 
 function Gone({ name }: { readonly name: string }) {
@@ -139,7 +139,7 @@ function Gone({ name }: { readonly name: string }) {
   );
 }
 
-/** 'mail.prod.internal:25'; several ports: all of them. */
+/** Formats a service's internal address with all of its ports, such as 'mail.prod.internal:25'. */
 function insideOf({
   address,
   ports,

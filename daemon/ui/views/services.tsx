@@ -1,4 +1,6 @@
-/** All services: what is wrong first, one mark for each wanted instance, and the log one key away. */
+/**
+ * The service list, with unhealthy services first. Each row shows the status of every instance and links to the logs.
+ */
 import plus from 'icon:plus';
 import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
@@ -57,7 +59,9 @@ function List() {
 
 interface GroupsProps {
   readonly wanted: readonly Group[];
-  /** The filter. Another one gives another list, in its best order; rows that are in both are not drawn anew. */
+  /**
+   * A key for the current filter. When it changes, the list is sorted again, and rows that remain are not re-rendered.
+   */
   readonly of: string;
   readonly isFiltered: boolean;
 }
@@ -108,7 +112,7 @@ const rowKeys = [
   { keys: 'l', word: 'Log of the service', act: () => openLog() },
 ];
 
-/** Links of the rows that can be seen; those of a folded project cannot. */
+/** Returns the links of the visible service rows, excluding those in collapsed projects. */
 function links(): HTMLElement[] {
   return [...document.querySelectorAll<HTMLElement>('.service-row .name')].filter(
     (link) => link.closest('details:not([open])') === null,

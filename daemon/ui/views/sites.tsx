@@ -1,4 +1,4 @@
-/** Sites: where visitors are led, by which balancers, and how old each certificate is. */
+/** The site list, with each site's status, service, load balancers and certificate. */
 import { useComputed } from '@preact/signals';
 import { certificateWords } from '../../operations/sites/certificate-words.ts';
 import type { SiteRow } from '../../operations/sites/site-answers.ts';

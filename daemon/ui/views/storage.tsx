@@ -1,4 +1,4 @@
-/** Directories that outlive the programs that use them: which host has the files, how far copies are, and what was set aside. */
+/** The Storage view. For each storage, it shows the primary host, the replication lag and any quarantined data. */
 import { useComputed } from '@preact/signals';
 import type {
   AsideRow,
@@ -23,11 +23,11 @@ import { at, route } from '../route.ts';
 import { copyWords, whyNotBegin } from '../storage/copy-words.ts';
 import { Snapshots } from '../storage/snapshots.tsx';
 
-/** Copies go on all the time, and the stream does not tell of them. */
+/** The polling interval. The live stream does not include the replication status. */
 const lookEveryMs = 10_000;
 
 export default function Storage() {
-  // A finished action sets the notice.
+  // Also refresh after an action completes, which changes the notification.
   const turn = useComputed(() => `${Math.floor(nowMs.value / lookEveryMs)} ${notice.value?.text}`);
   const { answer, problem } = useAnswer<readonly StorageRow[]>('storage/ls', {}, turn.value);
   const rows = answer.value;
