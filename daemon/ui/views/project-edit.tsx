@@ -12,7 +12,7 @@ import { at, route } from '../route.ts';
 
 export default function ProjectEdit() {
   const name = route.value.path[1] ?? '';
-  const missing = `${name} is no project of a Compose file: its services are changed one by one`;
+  const missing = `${name} is not a Compose project; edit its services individually`;
   const { value: was, problem } = useLoaded(name, missing, () => projectText({ call }, name));
   return (
     <>
@@ -31,8 +31,8 @@ export default function ProjectEdit() {
           next={at(['services'])}
         >
           <p class="muted">
-            This is {name} as it is wanted now, with the values that its variables had. The file
-            that it came from stays as it is: change it there as well.
+            This is the current configuration of {name} with its variables substituted. The original
+            Compose file is not updated, so make the same change there.
           </p>
         </EditedText>
       )}

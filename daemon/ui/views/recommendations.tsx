@@ -43,9 +43,14 @@ export function Recommendations() {
     <section class="card about" aria-labelledby="recommended">
       <h2 id="recommended">Recommendations</h2>
       {found.value === null && (
-        <p class="muted">What would give everything a place, and which hosts are not needed.</p>
+        <p class="muted">
+          Check for moves that would make room for unplaced instances, and for hosts that are not
+          needed.
+        </p>
       )}
-      {found.value?.length === 0 && <p>Nothing: everything has its place, and no host is spare.</p>}
+      {found.value?.length === 0 && (
+        <p>No recommendations. All instances are placed, and every host is needed.</p>
+      )}
       <ul class="choices">
         {found.value?.map((one) => (
           <One key={one.command} recommendation={one} onDone={renew} />
@@ -55,7 +60,7 @@ export function Recommendations() {
       <div class="buttons">
         <span role="status">{progress.value}</span>
         <button type="button" disabled={progress.value !== null} onClick={() => void look()}>
-          {found.value === null ? 'Look for some' : 'Look again'}
+          {found.value === null ? 'Get recommendations' : 'Refresh'}
         </button>
       </div>
     </section>

@@ -10,7 +10,7 @@ import { composeProjectOf, projectOf } from '../services/list-order.ts';
 
 export function ServiceEdit() {
   const name = route.value.path[1] ?? '';
-  const { value: was, problem } = useLoaded(name, `there is no service ${name}`, (signal) =>
+  const { value: was, problem } = useLoaded(name, `Service not found: ${name}`, (signal) =>
     desiredPart(name, signal),
   );
   return (
@@ -45,12 +45,12 @@ function Origin({ name }: { readonly name: string }) {
   const project = composeProjectOf(row);
   return (
     <p class="muted">
-      {name} came from <code>{source}</code>. Change it there as well: the next apply of that file
-      is refused until it says the same, or is told to overwrite this.
+      {name} was created from <code>{source}</code>. Make the same change in that file, or its next
+      apply will be rejected unless you choose to overwrite this change.
       {project !== null && (
         <>
           {' '}
-          <a href={at(['projects', project, 'edit'])}>All of {project} as a Compose file</a>
+          <a href={at(['projects', project, 'edit'])}>Edit project {project} as a Compose file</a>
         </>
       )}
     </p>

@@ -4,7 +4,7 @@ import { AddByFile } from '../add/add-by-file.tsx';
 import { AddByForm } from '../add/add-by-form.tsx';
 
 const ways = [
-  { by: 'image', word: 'By its image' },
+  { by: 'image', word: 'From an image' },
   { by: 'file', word: 'From a file' },
 ] as const;
 
@@ -16,7 +16,7 @@ export function ServiceNew() {
         <h1>
           <a href={at(['services'])}>Services</a> / Add service
         </h1>
-        <div class="ways" role="group" aria-label="Ways to add a service">
+        <div class="ways" role="group" aria-label="How to add the service">
           {ways.map((way) => (
             <a
               key={way.by}

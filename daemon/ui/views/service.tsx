@@ -46,7 +46,7 @@ export function Service({ name }: { readonly name: string }) {
       </div>
       {change !== undefined && <Progress change={change} />}
       {details?.job !== undefined && <Runs job={name} />}
-      <section class="card about" aria-label="How it is">
+      <section class="card about" aria-label="Service details">
         {cause !== null && (
           <p>
             <Words text={`${cause}.`} />
@@ -60,12 +60,12 @@ export function Service({ name }: { readonly name: string }) {
         )}
         <p class="facts muted">
           <span>
-            image <code>{image}</code>
+            Image <code>{image}</code>
           </span>
-          <span>role {role}</span>
+          <span>Role {role}</span>
           {details !== null && (
             <span>
-              inside the cluster <code>{insideOf(details)}</code>
+              Internal address <code>{insideOf(details)}</code>
             </span>
           )}
           {details !== null && details.ports.length > 0 && (
@@ -83,7 +83,7 @@ export function Service({ name }: { readonly name: string }) {
           linesOf={serviceLines}
         />
         <div>
-          <h2>Changed last</h2>
+          <h2>Last change</h2>
           <Edits object={`service ${name}`} max={1} />
           {last?.state === 'done' && <Changed change={last} image={image} />}
         </div>
@@ -104,9 +104,9 @@ function Inside({ name, ports }: InsideProps) {
   const numbers = ports.map(({ container }) => container).join(', ');
   return (
     <p class="muted">
-      {ports.length === 1 ? `Port ${numbers} is` : `Ports ${numbers} are`} not published: only
-      services in the cluster reach {ports.length === 1 ? 'it' : 'them'}. For a browser,{' '}
-      <a href={at(['services', name, 'edit'])}>edit {name}</a> and add to the port{' '}
+      {ports.length === 1 ? `Port ${numbers} is` : `Ports ${numbers} are`} not published, so only
+      services in the cluster can reach {ports.length === 1 ? 'it' : 'them'}. To allow browser
+      access, <a href={at(['services', name, 'edit'])}>edit {name}</a> and add these port settings:{' '}
       <code>host: 8080, expose: public, reach: cluster</code>.
     </p>
   );
@@ -129,11 +129,11 @@ function Gone({ name }: { readonly name: string }) {
     const timer = setTimeout(() => (isSure.value = true), newsMsMax);
     return () => clearTimeout(timer);
   }, []);
-  if (!isSure.value) return <p class="muted">Waiting for news of {name}…</p>;
+  if (!isSure.value) return <p class="muted">Loading {name}…</p>;
   return (
     <section class="card empty">
-      <h1>There is no service {name}</h1>
-      <p>It was removed, or never there under this name.</p>
+      <h1>Service not found: {name}</h1>
+      <p>The service may have been removed.</p>
       <a href={at(['services'])}>All services</a>
     </section>
   );

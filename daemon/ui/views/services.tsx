@@ -40,7 +40,7 @@ function List() {
       <div class="over-list">
         <h1>Services</h1>
         <span class="muted">
-          {all.length} in all: {totalsOf(all)}
+          {all.length} total: {totalsOf(all)}
         </span>
         <a class="button main" href={at(['services', 'new'])}>
           <Icon shapes={plus} />
@@ -80,13 +80,13 @@ function Groups({ wanted, of, isFiltered }: GroupsProps) {
     sorted.value++;
   };
   const shownGroups = groups.filter(({ services }) => !isFiltered || services.length > 0);
-  if (shownGroups.length === 0) return <p class="muted">No service is like that.</p>;
+  if (shownGroups.length === 0) return <p class="muted">No services match the filters.</p>;
   return (
     <>
       <p class="moved" role="status">
         {moved > 0 && (
           <>
-            {moved === 1 ? '1 row has' : `${moved} rows have`} another place now.{' '}
+            {moved === 1 ? '1 row is' : `${moved} rows are`} out of order.{' '}
             <button type="button" onClick={sort}>
               Sort again
             </button>
@@ -108,8 +108,8 @@ function Groups({ wanted, of, isFiltered }: GroupsProps) {
 
 const rowKeys = [
   { keys: 'j', word: 'Next service', act: () => step(1) },
-  { keys: 'k', word: 'Service before', act: () => step(-1) },
-  { keys: 'l', word: 'Log of the service', act: () => openLog() },
+  { keys: 'k', word: 'Previous service', act: () => step(-1) },
+  { keys: 'l', word: 'Open the logs of the selected service', act: () => openLog() },
 ];
 
 /** Returns the links of the visible service rows, excluding those in collapsed projects. */

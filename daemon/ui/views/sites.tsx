@@ -36,19 +36,20 @@ function List() {
       <div class="over-list">
         <h1>Sites</h1>
         {rows !== null && rows.length > 0 && (
-          <Filter label="Find sites" hint="name, service, host" />
+          <Filter label="Filter sites" hint="name, service, host" />
         )}
         <a class="button main" href={at(['sites', 'new'])}>
           Add site
         </a>
       </div>
       <Problem text={problem.value} />
-      {rows === null && problem.value === null && <p class="muted">Reading…</p>}
+      {rows === null && problem.value === null && <p class="muted">Loading…</p>}
       {rows?.length === 0 && (
         <section class="card empty">
-          <h2>There is no site yet</h2>
+          <h2>No sites yet</h2>
           <p>
-            Name a domain and a service or an image: balancers and certificate follow by themselves.
+            Enter a domain and a service or image. Trellis sets up load balancing and a TLS
+            certificate automatically.
           </p>
         </section>
       )}
@@ -56,10 +57,10 @@ function List() {
         <Card key={row.name} row={row} isKnown={problem.value === null} />
       ))}
       {found.length > shownMax && (
-        <p class="muted">{found.length - shownMax} more: find them by name.</p>
+        <p class="muted">{found.length - shownMax} more not shown. Use the filter to find them.</p>
       )}
       {rows !== null && rows.length > 0 && found.length === 0 && (
-        <p class="muted">No site is like that.</p>
+        <p class="muted">No sites match the filter.</p>
       )}
     </>
   );

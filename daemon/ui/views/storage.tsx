@@ -38,17 +38,17 @@ export default function Storage() {
       <div class="over-list">
         <h1>Storage</h1>
         {rows !== null && rows.length > 0 && (
-          <Filter label="Find storage" hint="name, path, host, service" />
+          <Filter label="Filter storage" hint="name, path, host, service" />
         )}
       </div>
       <Problem text={problem.value} />
-      {rows === null && problem.value === null && <p class="muted">Reading…</p>}
+      {rows === null && problem.value === null && <p class="muted">Loading…</p>}
       {rows?.length === 0 && <None />}
       {shown.map((row) => (
         <Card key={row.id === '' ? row.path : row.id} row={row} refresh={turn.value} />
       ))}
       {rows !== null && rows.length > 0 && shown.length === 0 && (
-        <p class="muted">No storage is like that.</p>
+        <p class="muted">No storage matches the filter.</p>
       )}
     </>
   );
@@ -61,11 +61,10 @@ function wordsOf({ name, path, role, services, hosts }: StorageRow): readonly st
 function None() {
   return (
     <section class="card empty">
-      <h2>No service keeps files now</h2>
+      <h2>No storage yet</h2>
       <p>
-        Storage is a directory that outlives the program that writes into it, and can move with it
-        to another host. A Compose file with volumes has one; so has a service that is added with
-        data.
+        Storage is a persistent directory that can move with its service to another host. It is
+        created when you add a service or a Compose project that has volumes.
       </p>
       <a class="button" href={at(['services', 'new'])}>
         Add service
@@ -85,11 +84,11 @@ function Card({ row, refresh }: { readonly row: StorageRow; readonly refresh: st
         <span class="muted">
           {isWanted ? (
             <>
-              <code>{path}</code> · role {role}
-              {method !== undefined && ` · replicated with ${method}`}
+              <code>{path}</code> · Role {role}
+              {method !== undefined && ` · Replicated with ${method}`}
             </>
           ) : (
-            'is wanted no more'
+            'No longer in the configuration'
           )}
         </span>
         {isWanted && <Deeds row={row} />}
@@ -114,7 +113,7 @@ function Card({ row, refresh }: { readonly row: StorageRow; readonly refresh: st
 }
 
 function UsedBy({ services }: Pick<StorageRow, 'services'>) {
-  if (services.length === 0) return <p class="muted">No service uses it.</p>;
+  if (services.length === 0) return <p class="muted">Not used by any service.</p>;
   return (
     <p>
       Used by{' '}
@@ -137,29 +136,29 @@ function Deeds({ row }: { readonly row: StorageRow }) {
     <div class="buttons">
       {held !== undefined && (
         <a class="button" href={at(['leases'], { lease: held.name })}>
-          Lease
+          View lease
         </a>
       )}
       {row.method !== undefined && <Convert name={name} method={row.method} />}
       {not === undefined && hosts.length > 0 ? (
         <Menu
-          label={`Begin ${name} on a host`}
-          word="Begin on"
+          label={`Initialize on a host: ${name}`}
+          word="Initialize on"
           entries={hosts.map(({ name: on }) => ({
             word: on,
             act: () =>
               consider({
-                title: `Begin ${name} on ${on}`,
+                title: `Initialize ${name} from the files on ${on}`,
                 call: 'storage/begin',
                 params: { name, on },
-                word: `Begin on ${on}`,
-                done: `${name} begins on ${on}`,
+                word: `Initialize on ${on}`,
+                done: `Initialized ${name} on ${on}`,
               }),
           }))}
         />
       ) : (
-        <button type="button" disabled title={not ?? `no host has role ${role}`}>
-          Begin on
+        <button type="button" disabled title={not ?? `No host has the role ${role}`}>
+          Initialize on
         </button>
       )}
     </div>
@@ -221,20 +220,20 @@ interface AsideProps {
 function Aside({ of, host, aside: { name, at: since, bytes } }: AsideProps) {
   const ask = (): void =>
     consider({
-      title: `Delete ${name} of ${of} from ${host} for good`,
+      title: `Permanently delete the quarantined data ${name} of ${of} from ${host}`,
       call: 'storage/discard',
       params: { name: of, aside: name, host },
       word: `Delete ${name}`,
       typed: name,
-      done: `${name} of ${of} is deleted from ${host}`,
+      done: `Deleted ${name} of ${of} from ${host}`,
     });
   const restore = (): void =>
     consider({
-      title: `Go on with ${name} of ${of} on ${host}`,
+      title: `Restore ${of} from the quarantined data ${name} on ${host}`,
       call: 'storage/restore',
       params: { name: of, aside: name, host },
       word: `Restore ${name}`,
-      done: `${of} goes on with ${name} on ${host}`,
+      done: `Restored ${of} from ${name} on ${host}`,
     });
   return (
     <li>
