@@ -1,18 +1,20 @@
 /**
- * Failover of work that may run twice: no plan, no majority, no message.
+ * Failover for services that may safely run twice. It needs no new plan, no quorum and no messages.
  *
- * Every host looks at the committed plan and at who is alive, and decides for itself alone. When the owner of a slot has
- * died, the hosts that could run it rank themselves by the same hash; rank r starts the slot after the hold-down plus
- * r steps, if by then it sees no instance of it anywhere and can reach somebody else (so that a host that was cut off
- * does not start the world). When the owner is back and its instance has been healthy for a while, the successor stops.
- * Two may run at once: for as long as a partition lasts, plus the hand-back. Nothing exclusive may ever pass through here.
+ * Each host decides independently from the committed plan and host liveness. When a slot's owner dies, the eligible
+ * hosts rank themselves by the same hash. The host with rank r starts the slot after the hold-down time plus r steps,
+ * provided that it sees no instance of the slot anywhere and can reach another host (so that an isolated host does not
+ * start everything). Once the owner is back and its instance has been healthy for a while, the substitute stops. Two
+ * instances may run at once for the duration of a partition plus the hand-back time, so exclusive services must never
+ * use this code.
  *
- * Brakes: when more than a third of the others (and more than one) vanish together, it is more likely us or the network,
- * and every slot that is vacant then waits five times as long; a slot moves at most a few times an hour. Slots that are vacant
- * when a daemon starts wait as long, until it has seen their host alive: daemons that were all restarted come one by one.
+ * Safeguards: if more than a third of the other hosts (and more than one) disappear together, this host or the network
+ * is the likelier cause, and every slot that is vacant at that time waits five times as long. A slot moves at most a
+ * few times per hour. Slots that are vacant when the daemon starts also get the longer delay until their host has been
+ * seen alive, because restarted daemons come back one at a time.
  *
- * Time is passed in; what must be remembered between calls is in this object and dies with the process: after a restart
- * a death is counted from when this process noticed it, which is late and therefore safe.
+ * The caller passes in the time. State is kept only in memory, so after a restart a host's death is timed from when
+ * this process noticed it, which is later and therefore safe.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { claimsWith } from '../../crdt/addresses/host-claims.ts';
@@ -38,35 +40,38 @@ export interface FailoverEvent {
 }
 
 export interface FailoverOutcome {
-  /** Placements that this host must run now, besides exclusive ones. */
+  /** The non-exclusive placements that this host must run now. */
   readonly own: readonly Placement[];
-  /** The part of `own` that the plan gives to other hosts. */
+  /** The placements in `own` that were taken over from other hosts. */
   readonly taken: readonly Placement[];
   readonly events: readonly FailoverEvent[];
-  /** Time of the next look, even if nothing happens; infinite when nothing is pending. */
+  /** When to evaluate again even if nothing changes, or infinity if nothing is pending. */
   readonly nextDeadlineMs: number;
 }
 
 interface SlotMemory {
-  /** Since when the owner is gone and no instance is seen; null while there is one. */
+  /** When the slot became vacant (owner gone and no instance seen), or null if it is not vacant. */
   vacantSinceMs: number | null;
-  /** Too many hosts vanished together while it was vacant. Kept, so that ranks stay apart when the alarm is over. */
+  /**
+   * Whether too many hosts disappeared at once while the slot was vacant. The flag outlasts the alarm so that hosts of
+   * different rank still start at different times.
+   */
   isBraked: boolean;
   isTaken: boolean;
-  /** Since when the owner's instance has been healthy while we hold the slot. */
+  /** When the owner's instance became healthy while this host was running the slot. */
   ownerHealthySinceMs: number | null;
-  /** Times at which the slot was seen to move, newest last. */
+  /** The times at which the slot was seen to move, oldest first. */
   moves: number[];
   lastSeenOn: HostId | null;
   wasOwnerAlive: boolean;
-  /** The owner of the slot has died since the last move. */
+  /** Whether the slot's owner has died since the last move. */
   isVacated: boolean;
   isLimitSaid: boolean;
 }
 
 const hourMs = 3_600_000;
 
-/** Too many hosts have vanished to have died at once: it may be this host that is cut off. */
+/** Whether so many hosts disappeared at once that this host is probably the one that is cut off. */
 export function areTooMany(vanished: number, others: number): boolean {
   return vanished > Math.max(1, others / 3);
 }
@@ -75,10 +80,10 @@ export class Failover {
   readonly #config: Config;
   readonly #slots = new Map<string, SlotMemory>();
   readonly #alive = new Set<HostId>();
-  /** Hosts that were alive at any time since this process was started. */
+  /** Hosts that have been seen alive since this process started. */
   readonly #met = new Set<HostId>();
   #firstMs: number | null = null;
-  /** When others were noticed to have vanished, newest last. */
+  /** When other hosts were seen to disappear, oldest first. */
   #vanished: { host: HostId; atMs: number }[] = [];
   #isBraking = false;
   #aloneSinceMs: number | null = null;
@@ -95,8 +100,8 @@ export class Failover {
     const hosts = new Map(input.hosts.map((host) => [host.id, host]));
     const claimsOf = claimsWith(input.images, input.hosts);
     const reserved = reservations(input, claimsOf);
-    // Ranks are computed from committed placements, the same for everybody; room on this host also counts slots that it has
-    // taken.
+    // Ranks use only committed placements so that all hosts agree. The capacity of this host also accounts for slots
+    // that it has taken over.
     const here = this.#reservedHere(input, reserved.get(input.self), claimsOf);
     let nextDeadlineMs = Number.POSITIVE_INFINITY;
     const wake = (atMs: number): void => {
@@ -134,7 +139,7 @@ export class Failover {
     return here;
   }
 
-  /** Deaths since the last look, and whether they are too many to be believed. */
+  /** Records host deaths since the last evaluation, and slows failover down if there are implausibly many. */
   #noteHosts(input: FailoverInput, events: FailoverEvent[]): void {
     const others = input.hosts.filter((host) => host.id !== input.self);
     for (const host of others) {
@@ -148,7 +153,7 @@ export class Failover {
     this.#vanished = this.#vanished
       .filter(({ atMs }) => input.nowMs - atMs < this.#config.brakeWindowMs)
       .slice(-1_000);
-    // A host that comes and goes is one host.
+    // Count a flapping host only once.
     const vanished = new Set(this.#vanished.map(({ host }) => host)).size;
     const isBraking = areTooMany(vanished, others.length);
     if (isBraking && !this.#isBraking) {
@@ -156,10 +161,11 @@ export class Failover {
       events.push({ kind: 'failover.brake', severity: 'alarm', text });
     }
     this.#isBraking = isBraking;
-    // Of two hosts one is always without a peer when the other dies; then the gateway tells who is cut off.
+    // In a two-host cluster the survivor never has a live peer, so gateway reachability decides which host is isolated.
     const isAlone = others.length > 0 && !mayAct(input);
     if (!isAlone) this.#isIsolationSaid = false;
-    // The others return one by one: those that are not heard yet are no longer dead than the first one is back.
+    // After isolation, hosts reappear one at a time. Restart the vacancy timers so that hosts not yet heard from are
+    // not treated as long dead.
     if (!isAlone && this.#aloneSinceMs !== null && input.hasLivePeer) {
       for (const memory of this.#slots.values())
         if (memory.vacantSinceMs !== null) memory.vacantSinceMs = input.nowMs;
@@ -167,7 +173,7 @@ export class Failover {
     this.#aloneSinceMs = isAlone ? (this.#aloneSinceMs ?? input.nowMs) : null;
   }
 
-  /** Should this host run a slot that the plan gives to another? */
+  /** Whether this host should run a slot that the plan assigns to another host. */
   #holds(placement: Placement, service: Service, look: Look): boolean {
     const { input, hosts, here, claimsOf, events, wake } = look;
     const key = slotKey(placement.service, placement.slot);
@@ -214,7 +220,10 @@ export class Failover {
     return true;
   }
 
-  /** A slot we hold goes back once its owner's instance has been well for long enough. */
+  /**
+   * Whether to keep a slot that this host took over. The slot is handed back once the owner's instance has been healthy
+   * for long enough.
+   */
   #keeps(
     placement: Placement,
     memory: SlotMemory,
@@ -229,7 +238,7 @@ export class Failover {
       seen.some((instance) => instance.host === placement.host && instance.isHealthy);
     if (!isOwnerHealthy) {
       memory.ownerHealthySinceMs = null;
-      // Two successors met after a partition: the lower host id stays.
+      // If two hosts took over the slot during a partition, the one with the lower host ID keeps it.
       const rival = seen.some(
         (instance) =>
           instance.host !== placement.host &&
@@ -260,7 +269,10 @@ export class Failover {
     return false;
   }
 
-  /** A service that must not run where nobody can see it. Others keep running: isolation is no reason to stop work. */
+  /**
+   * Returns false for a service with `onIsolation: stop` once this host has been isolated for the hold-down time. Other
+   * services keep running on an isolated host.
+   */
   #mayRun(
     placement: Placement,
     input: FailoverInput,
@@ -308,8 +320,8 @@ export class Failover {
   }
 
   /**
-   * Moves by other hosts count, too: the limit is per slot, not per host. A return to the owner is no move, and neither is a
-   * program that ends and is started again on its host, nor an instance that a new plan has yet to remove.
+   * Records moves of a slot, including takeovers by other hosts, because the limit applies per slot. These do not count
+   * as moves: a return to the owner, a restart on the same host, and an instance that a new plan has yet to remove.
    */
   #noteMove(
     memory: SlotMemory,
@@ -326,7 +338,8 @@ export class Failover {
     const others = now.seen.filter((instance) => instance.host !== now.placement.host);
     const elsewhere = others.find(({ host }) => host === memory.lastSeenOn) ?? others[0];
     if (elsewhere === undefined) {
-      // An owner that flaps may be gone again before its successor is: whoever takes the slot then has moved it once more.
+      // A flapping owner may fail again before its substitute has stopped. The next takeover then counts as another
+      // move.
       if (memory.isVacated) memory.lastSeenOn = null;
     } else if (elsewhere.host !== memory.lastSeenOn) {
       if (!memory.isTaken && (!isOwnerAlive || memory.isVacated)) memory.moves.push(now.nowMs);
@@ -355,7 +368,7 @@ export class Failover {
     return memory;
   }
 
-  /** Drops the memory of slots that the plan no longer has. */
+  /** Discards the state of slots that are no longer in the plan. */
   #forget(input: FailoverInput): void {
     if (this.#slots.size <= input.placements.length) return;
     const known = new Set(
@@ -366,20 +379,20 @@ export class Failover {
 }
 
 /**
- * False for slots bound to a host (per-host counts), for services that say no, and for exclusive work, which only its lease
- * moves.
+ * Whether the service's instances can fail over. False for per-host services, for `relocatable: no`, and for exclusive
+ * services, which move only with their lease.
  */
 export function mayFailOver(service: Service): boolean {
   if (service.isExclusive === true) return false;
   return service.count.perRole !== undefined && service.relocatable !== 'no' && service.isEnabled;
 }
 
-/** One look at everything, shared by all slots. */
+/** The state of one evaluation, shared by all slots. */
 interface Look {
   readonly input: FailoverInput;
   readonly hosts: ReadonlyMap<HostId, FailoverHost>;
   readonly reserved: ReadonlyMap<HostId, Reserved>;
-  /** Room and ports in use on this host; grows as it takes slots. */
+  /** The capacity and ports in use on this host, updated as it takes over slots. */
   readonly here: Reserved;
   readonly claimsOf: ClaimsOf;
   readonly events: FailoverEvent[];

@@ -1,9 +1,9 @@
 /**
- * The fate of each instance when a plan is carried out. Pure.
+ * Predicts what happens to each instance when a plan is applied. Pure.
  *
- * An instance that moves runs on until the other host serves, unless its files are on one host. Work under
- * a lease is handed over, which ends it here before it begins there. A container is made anew when its hash changes, see
- * `container-hash.ts`.
+ * A moving instance keeps running until its replacement is ready, unless its files exist on only one host. A service
+ * under a lease is handed over, so it stops on one host before it starts on the other. A container is recreated when
+ * its hash changes; see `container-hash.ts`.
  */
 import type { ClusterId, HostId, ObjectId } from '../../crdt/ids.ts';
 import type { ImageEntry } from '../../crdt/model.ts';
@@ -29,25 +29,31 @@ export interface Planned {
 }
 
 export interface Carrying {
-  /** Null: nothing was ever committed, and nothing of ours runs. */
+  /** The active plan, or null if none was ever committed and no managed containers are running. */
   readonly before: Planned | null;
   readonly after: Planned;
-  /** Steps from one plan to the other: reasons are taken from them. */
+  /** The steps between the two plans, which supply the reasons. */
   readonly steps: readonly PlanStep[];
   readonly clusterId: ClusterId;
   readonly sha256: (bytes: Uint8Array) => Uint8Array;
-  /** Revision that an instance runs by the word of its host, which a change may never have reached. Absent: nobody has said. */
+  /**
+   * Returns the revision that an instance's host reports, which may be outdated if a rollout never reached it.
+   * Undefined if it was not reported.
+   */
   readonly revisionOf?: (instance: PlacedInstance) => string | undefined;
 }
 
 export interface PlacedInstance {
-  /** Name of the service. */
+  /** The service name. */
   readonly service: string;
   readonly slot: Slot;
   readonly host: HostId;
 }
 
-/** `moves`: the instance runs on until another host serves. `handed-over`: it ends before it begins on another host. */
+/**
+ * The planned action for an instance. With `moves`, it keeps running until its replacement is ready. With
+ * `handed-over`, it stops before it starts on another host.
+ */
 type Fate = 'stays' | 'moves' | 'anew' | 'handed-over' | 'ends';
 
 export interface Judged<T extends PlacedInstance = PlacedInstance> {
@@ -57,9 +63,14 @@ export interface Judged<T extends PlacedInstance = PlacedInstance> {
 }
 
 export interface Judge {
-  /** False: all instances of the service with this name stay, and it has no verdicts. */
+  /**
+   * Whether the plan may affect the named service. If not, all its instances stay as they are and `verdicts` omits it.
+   */
   concerns(service: string): boolean;
-  /** By name of the service. Instances that the plan before does not want are left out: they end with or without this plan. */
+  /**
+   * Returns the planned actions by service name. Instances that are not in the previous plan are omitted, because they
+   * stop regardless of this plan.
+   */
   verdicts<T extends PlacedInstance>(
     instances: readonly T[],
   ): ReadonlyMap<string, readonly Judged<T>[]>;
@@ -87,7 +98,7 @@ export function judgeOf(carrying: Carrying): Judge {
   };
 }
 
-/** Names of services whose change was under way, or waited, and is now to happen at once. */
+/** Returns the names of services whose running or waiting rollout has just been made immediate. */
 function hurriedIn(before: PlanInputs, { changes = [], services }: PlanInputs): readonly string[] {
   const isNow = changes.filter((one) => one.isNow === true && one.isDone !== true);
   if (isNow.length === 0) return [];
@@ -96,7 +107,7 @@ function hurriedIn(before: PlanInputs, { changes = [], services }: PlanInputs): 
   return services.flatMap(({ id, name }) => (ids.has(id) ? name : []));
 }
 
-/** Names of services to which the plan may do something: of thousands mostly a few. */
+/** Returns the names of the services that the plan may affect, usually a few out of thousands. */
 function concernedIn(before: Planned, { after, steps }: Carrying): ReadonlySet<string> {
   const names = new Set(steps.map(({ service }) => service));
   const isSameAround = isSameValue(around(before.inputs), around(after.inputs));
@@ -115,7 +126,9 @@ function concernedIn(before: Planned, { after, steps }: Carrying): ReadonlySet<s
   return names;
 }
 
-/** Null: the plan before does not want the instance. */
+/**
+ * Returns a function that predicts the action for one instance, or null if the instance is not in the previous plan.
+ */
 function judgeOne(
   before: Planned,
   carrying: Carrying,
@@ -149,9 +162,9 @@ function judgeOne(
     const lease = leaseNameOfService(service.id, after.inputs);
     if (lease !== null && stayed(lease, instance.host) && !stays(lease, instance.host))
       return said('handed-over', whyLeft(after.inputs, instance.host));
-    // A host that runs a slot in place of a dead one does as the dead host would.
+    // An instance that was taken over from a dead host gets the same action as it would on that host.
     const isMoved = lease === null && home !== instance.host && home !== planned;
-    // A host that is removed ends its instances at once, and waits for no successor.
+    // A removed host stops its instances immediately, without waiting for replacements.
     if (isMoved && !members.has(instance.host)) return said('handed-over', hostIsGone);
     if (isMoved) return said(bound.has(service.id) ? 'anew' : 'moves', 'it moves');
     return isRemade(service, instance)
@@ -167,8 +180,8 @@ function whyLeft({ hosts }: PlanInputs, id: HostId): string {
 }
 
 /**
- * May the holder keep the lease, because no reason speaks against it or no other host could have it? The placement in the plan
- * does not matter: votes decide.
+ * Returns a test for whether a holder can keep its lease, because it is still eligible or no other host could take
+ * over. The planned placement is irrelevant, since votes decide who holds a lease.
  */
 function holdersOf({ inputs, plan }: Planned): (lease: LeaseName, holder: HostId) => boolean {
   let committed: PlanInputs | null = null;
@@ -199,7 +212,10 @@ function servicesOf({ inputs }: Planned, names: ReadonlySet<string>): ReadonlyMa
   );
 }
 
-/** Would its host make another container? Hashes are worked out only for services of which anything has changed. */
+/**
+ * Returns a test for whether an instance's container would be recreated. Hashes are computed only for services that
+ * have changed.
+ */
 function remadeBy(
   before: Planned,
   { after, clusterId, sha256, revisionOf: runs }: Carrying,
@@ -228,7 +244,7 @@ function remadeBy(
     const wanted = revisionOf(service, imageOf(service, later), sha256);
     const running = runs?.(instance);
     if (running === wanted && !isOtherAround(service, was)) return false;
-    // The same version is tried again where it had failed.
+    // A retry of the same version recreates the instances where it had failed.
     const isSame = wanted === revisionOf(was, imageOf(was, earlier), sha256);
     const isRetried = isSame && earlier.changeOf(service) !== later.changeOf(service);
     if ((isRetried || hurried.has(service.name)) && running !== undefined) return true;
@@ -243,7 +259,7 @@ function remadeBy(
   };
 }
 
-/** Everything that settings of a service may refer to, except addresses of other services. */
+/** Returns everything that a service's settings can refer to, except the addresses of other services. */
 function around({ numbers, hosts }: PlanInputs): readonly unknown[] {
   return [numbers, hosts.map(({ id, name, meta }) => [id, name, meta])];
 }
@@ -254,7 +270,7 @@ function looksAround({ command, env, files }: Service): boolean {
   return refs.some(({ kind }) => ['service-port', 'host-name', 'host-meta'].includes(kind));
 }
 
-/** Hosts and images of a plan, which are asked for with each instance. */
+/** Indexes a plan's hosts and images, which are looked up for every instance. */
 class Surroundings {
   readonly inputs: PlanInputs;
   readonly hosts: ReadonlyMap<HostId, PlanHost>;
@@ -266,13 +282,16 @@ class Surroundings {
     this.images = new Map(inputs.images?.map((image) => [image.reference, image]));
   }
 
-  /** Number of the last change of the service. */
+  /** Returns the number of the service's latest rollout. */
   changeOf({ id }: Service): number | undefined {
     return this.inputs.changes?.find(({ service }) => service === id)?.number;
   }
 }
 
-/** A service that has the address of another in its settings, and asks for it, is made anew whenever that changes. */
+/**
+ * Marks services for recreation when they refer to the address of a dependency with `onChange: restart` and that
+ * address changes.
+ */
 function withFollowers<T extends PlacedInstance>(
   judged: ReadonlyMap<string, readonly Judged<T>[]>,
   { services }: PlanInputs,
@@ -286,7 +305,7 @@ function withFollowers<T extends PlacedInstance>(
   });
   if (followed.length === 0) return judged;
   const out = new Map(judged);
-  // A change may pass along a chain of services, which is never longer than there are services.
+  // Recreation can propagate along a chain of services, which cannot be longer than the number of services.
   for (let round = 0; round < followed.length; round++) {
     const late = followed.filter(({ name, others }) => {
       const other = others.find(({ service }) => isAddressNew(out.get(service)));
@@ -304,7 +323,7 @@ function withFollowers<T extends PlacedInstance>(
   return out;
 }
 
-/** The address comes from the first instance that is well. */
+/** A service's address is that of its first healthy instance. */
 function isAddressNew(judged: readonly Judged[] = []): boolean {
   const [first] = judged.toSorted((a, b) => compareSlots(a.instance.slot, b.instance.slot));
   return first !== undefined && first.fate !== 'stays';

@@ -1,9 +1,9 @@
-/** Where the instances of services were by the plan before. */
+/** Indexes the hosts on which the previous plan placed each service's instances. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { Placement, Slot } from '../../crdt/plan.ts';
 
 export class FormerPlaces {
-  /** Most services have one instance, and need no map of their own. */
+  /** Stores a single placement directly, because most services have one instance and need no map. */
   readonly #places = new Map<string, Placement | Map<Slot, HostId>>();
 
   constructor(placements: readonly Placement[]) {
@@ -26,7 +26,7 @@ export class FormerPlaces {
     return known?.slot === slot ? known.host : undefined;
   }
 
-  /** Of the first instance that the plan named. */
+  /** Returns the host of the service's first instance in the previous plan. */
   anyHostOf(service: string): HostId | undefined {
     const known = this.#places.get(service);
     return known instanceof Map ? [...known.values()][0] : known?.host;

@@ -1,4 +1,4 @@
-/** Files that some host could not make, found before a host tries. Pure. */
+/** Detects at planning time the config files that a host would fail to render. Pure. */
 import { bodiesOf, hasMeta } from '../../../crdt/files/model.ts';
 import type { FileMaking, Given } from '../../../crdt/files/model.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
@@ -6,10 +6,12 @@ import { madeFor, ownerFault } from './fill-files.ts';
 import { givenToHosts } from './render-files.ts';
 import { workMax } from './template-cost.ts';
 
-/** A viewer can ask for a plan, and the daemon answers nobody meanwhile. */
+/**
+ * Limits total rendering work, because even a viewer can request a plan and the daemon is blocked while computing it.
+ */
 const allWorkMax = 2 * workMax;
 const faultsMax = 5;
-/** Hosts take no plan above 16 MB, and one with changes has up to three copies of a service. */
+/** Hosts reject plans larger than 16 MB, and a plan with rollouts contains up to three copies of each service. */
 const allBytesMax = 3 << 20;
 
 interface Use {
@@ -17,7 +19,10 @@ interface Use {
   readonly hosts: readonly PlanHost[];
 }
 
-/** Sentences for people, each with what is lacking. Every host that may run a service is asked about, since failover needs no plan. */
+/**
+ * Returns a message for each file problem. Every host that may run a service is checked, because failover moves
+ * instances without a new plan.
+ */
 export function fileFaults(inputs: PlanInputs): readonly string[] {
   const { env, services, configFiles = [], lacking = [] } = inputs;
   const hostsOf = (role: string): readonly PlanHost[] =>
@@ -40,8 +45,9 @@ export function fileFaults(inputs: PlanInputs): readonly string[] {
 }
 
 /**
- * The first host that fails, for each file. Every file is rendered for one host first: a host may have to render them all, so that must
- * fit the limit. Further hosts are tried while the limit lasts; beyond it each host finds out for itself.
+ * Returns the error of the first failing host for each file. All files are first rendered for one host each, which must
+ * fit the work limit because a single host may have to render them all. Further hosts are checked until the limit is
+ * reached; the rest find any errors when they render the files themselves.
  */
 function faultsOnHosts(uses: readonly Use[], env: string): readonly string[] {
   const faults: string[] = [];

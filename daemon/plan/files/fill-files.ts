@@ -1,4 +1,6 @@
-/** The content that a file has on one host. It follows from the plan and from that host's name and metadata alone. Pure. */
+/**
+ * Renders a config file for one host. The content depends only on the plan and on the host's name and metadata. Pure.
+ */
 import { bodyFor } from '../../../crdt/files/model.ts';
 import type { Given, GivenFile } from '../../../crdt/files/model.ts';
 import type { Hash } from '../../../crdt/ids.ts';
@@ -12,7 +14,7 @@ export interface FillingHost {
   readonly meta: Readonly<Record<string, string>>;
 }
 
-/** `fault`: a sentence that names file and host. */
+/** A rendered file: its text, a blob hash, or an error message (`fault`) that names the file and the host. */
 export type Content =
   | { readonly text: string }
   | { readonly blob: Hash }
@@ -24,9 +26,9 @@ interface Made {
   readonly work: number;
 }
 
-/** Hosts that are asked about with one copy, before all of them are forgotten. */
+/** The maximum number of cached renderings per `Given`. The cache is cleared when it is full. */
 const keptMax = 1_000;
-/** A copy never changes once it is made, and the view of a host is asked for again and again. */
+/** Caches rendered files. A `Given` is immutable, and a host's view is computed frequently. */
 const known = new WeakMap<Given, Map<string, Made>>();
 
 export function contentOf(file: GivenFile, given: Given, host: FillingHost): Content {
@@ -62,7 +64,7 @@ function make(file: GivenFile, given: Given, host: FillingHost): Made {
 
 type Tree = Record<string, unknown>;
 
-/** Without a prototype, any word is a key like all others. */
+/** Creates an object without a prototype, so that names such as `constructor` are ordinary keys. */
 function bare(pairs: Iterable<readonly [string, unknown]> = []): Tree {
   const tree = Object.create(null) as Tree;
   for (const [key, value] of pairs) tree[key] = value;
@@ -78,7 +80,10 @@ function scopeOf({ values, services }: Given, { env, name, meta }: FillingHost):
   return { config: treeOf(values), services: bare(known), host: { name, meta: bare(sorted) } };
 }
 
-/** 'shop.currency' is `currency` in `shop`. Where a merge has left a value `shop` beside it, the group wins. */
+/**
+ * Nests dotted value names, so that 'shop.currency' becomes `currency` inside `shop`. If a merge left a plain value
+ * named `shop` as well, the group wins.
+ */
 function treeOf(values: Given['values']): Tree {
   const root = bare();
   for (const [name, text] of values) {
@@ -89,13 +94,16 @@ function treeOf(values: Given['values']): Tree {
       if (typeof tree[group] !== 'object' || tree[group] === null) tree[group] = bare();
       tree = tree[group] as Tree;
     }
-    // Liquid takes every text for true.
+    // Liquid treats every string as true, including 'false'.
     tree[last] = text === 'false' ? false : text;
   }
   return root;
 }
 
-/** Containers have users of their own, whose names no host knows. Null: the owner fits. */
+/**
+ * Returns an error if the file's owner is neither numeric nor root, or null if it is valid. The host cannot resolve
+ * user names that are defined inside a container.
+ */
 export function ownerFault({ name, owner }: GivenFile): string | null {
   const strange = owner.split(':').find((part) => !/^(\d+|root)$/.test(part));
   if (strange === undefined) return null;

@@ -1,4 +1,4 @@
-/** Differences of values and files in a few words for people. Pure. */
+/** Summarizes changes to values and config files for display. Pure. */
 import { compareText } from '../../../crdt/codec.ts';
 import type { Given } from '../../../crdt/files/model.ts';
 import { firstOf, withMore } from '../../../crdt/listed.ts';
@@ -7,7 +7,10 @@ import { isSameValue } from '../../../crdt/same-value.ts';
 const linesShownMax = 6;
 const lineCharsMax = 80;
 
-/** 'value shop.currency', 'file shop.ini'. Only of what both copies have: the rest comes with a change of env, command or a file. */
+/**
+ * Lists the values and files that changed, such as 'value shop.currency' or 'file shop.ini'. Additions and removals are
+ * omitted, because they accompany a change to the environment, the command or a file.
+ */
 export function givenNews(before: Given | undefined, after: Given | undefined): readonly string[] {
   if (before === undefined || after === undefined || before === after) return [];
   const news = (word: string, pairsOf: (of: Given) => Iterable<readonly [string, unknown]>) => {
@@ -26,18 +29,21 @@ export function givenNews(before: Given | undefined, after: Given | undefined): 
     values.map(([name]) => name),
     services.map(({ name }) => name),
   ];
-  // A template that goes through a whole group has more or fewer of them now.
+  // A template that iterates over a whole group changes when members are added or removed.
   const isOtherGroup = after.files.length > 0 && !isSameValue(namesOf(before), namesOf(after));
   return all.length === 0 && isOtherGroup ? ['the values and services in its files'] : all;
 }
 
-/** In one line, with nothing that a terminal would act upon. */
+/** Quotes text on a single line, truncated and without terminal control characters. */
 export function quoted(text: string): string {
   const cut = text.length > lineCharsMax ? `${text.slice(0, lineCharsMax)}…` : text;
   return JSON.stringify(cut).replaceAll(/[\p{Cc}\p{Cf}]/gu, '?');
 }
 
-/** '- "a = 1"', '+ "a = 2"': the first lines that only one of the texts has. */
+/**
+ * Returns a short diff of two texts: the first few lines that appear in only one of them, such as '- "a = 1"' and '+ "a
+ * = 2"'.
+ */
 export function lineNews(before: string, after: string): readonly string[] {
   const [was, is] = [before.split('\n'), after.split('\n')];
   const gone = without(was, is).map((line) => `- ${quoted(line)}`);
@@ -47,7 +53,10 @@ export function lineNews(before: string, after: string): readonly string[] {
   return [...withMore(gone, linesShownMax / 2), ...withMore(come, linesShownMax / 2)];
 }
 
-/** A line that is there twice, and once in the other text, counts once. */
+/**
+ * Subtracts `others` from `lines`, respecting duplicates: a line that appears twice in one and once in the other is
+ * returned once.
+ */
 function without(lines: readonly string[], others: readonly string[]): readonly string[] {
   const left = new Map<string, number>();
   for (const line of others) left.set(line, (left.get(line) ?? 0) + 1);

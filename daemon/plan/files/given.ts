@@ -1,4 +1,4 @@
-/** Gives each service of a plan its own copy of the values and files that it uses: see `Given`. Pure. */
+/** Attaches to each service in a plan its own copy of the values and files that it uses; see `Given`. Pure. */
 import { compareText } from '../../../crdt/codec.ts';
 import { valuesIn } from '../../../crdt/file/templates.ts';
 import { bodiesOf, filesLevel, textOfValue } from '../../../crdt/files/model.ts';
@@ -15,14 +15,14 @@ const lackingMax = 100;
 
 type Sources = Pick<PlanInputs, 'values' | 'configFiles' | 'services' | 'numbers'>;
 
-/** `lack`: why nothing can be given, for people. */
+/** The resolved values and files, or a message (`lack`) that explains what is missing. */
 export type Giving = Given | { readonly lack: string };
 
 export class Supply {
   readonly #sources: Sources;
   readonly #values: ReadonlyMap<string, ConfigValue>;
   readonly #files: ReadonlyMap<string, ConfigFile>;
-  /** By file: many services may share one. */
+  /** Caches what each file's templates refer to, since many services may share a file. */
   readonly #uses = new Map<string, Meant>();
   #known: (Known & { readonly numbers: ReadonlyMap<string, number> }) | null = null;
 
@@ -32,7 +32,7 @@ export class Supply {
     this.#files = new Map(sources.configFiles?.map((one) => [one.name, one]));
   }
 
-  /** Null: the service uses neither values nor files. */
+  /** Resolves the values and files that a service uses. Returns null if it uses none. */
   forService({ env, command, update, files = [] }: Service): Giving | null {
     const values = valuesIn([...Object.values(env), ...command, ...(update?.before ?? [])]);
     if (values.length === 0 && files.length === 0) return null;
@@ -69,7 +69,7 @@ export class Supply {
     return { values, services, files };
   }
 
-  /** The values and services that the templates of a file use, or why one cannot be used. */
+  /** Returns the values and services that a file's templates refer to, or an error if a reference is invalid. */
   #usesOf(file: ConfigFile): Meant {
     const [values, services] = [new Set<string>(), new Set<string>()];
     for (const { template } of bodiesOf(file)) {
@@ -93,7 +93,9 @@ export class Supply {
     });
   }
 
-  /** Worked out only where there is a template: there may be 10,000 services. */
+  /**
+   * Builds the index of values and services lazily, because only templates need it and there may be 10,000 services.
+   */
   #everything(): Known & { readonly numbers: ReadonlyMap<string, number> } {
     const { services, numbers } = this.#sources;
     this.#known ??= {
@@ -110,8 +112,8 @@ function sorted(names: readonly string[]): readonly string[] {
 }
 
 /**
- * A service that lacks a value or a file keeps the containers that the plan in force gives it; one that this plan does not have is
- * left out. `lacking` tells people of both.
+ * Attaches values and files to services. A service with a missing value or file keeps its spec from the active plan, or
+ * is omitted if it is new. Both cases are reported in `lacking`.
  */
 export function withGiven(
   sources: Sources,

@@ -1,6 +1,6 @@
 /**
- * Templates of files. A template sees the values that it is handed and nothing else: no file, no clock, no chance and no property that
- * is inherited, so that every host makes the same of it. The command line never loads this.
+ * Renders config file templates with Liquid. A template can access only the values passed to it, with no file system,
+ * clock, randomness or inherited properties, so every host gets the same output. The CLI never loads this module.
  */
 import { Liquid, LiquidError, analyzeSync, defaultOperators } from 'liquidjs';
 import type { TemplateName, TemplateNames } from '../../../crdt/files/references.ts';
@@ -9,12 +9,15 @@ import { MeteredContext, meteredContains, meteredFilter } from './template-cost.
 import { InlineComment, MeteredParser, tooDeep } from './template-parser.ts';
 
 export const outputCharsMax = 1 << 20;
-/** Characters and items that filters may make. */
+/** The maximum number of characters and list items that filters may allocate. */
 const madeMax = 8 << 20;
 const faultCharsMax = 200;
 const namesKeptMax = 2_000;
 
-/** Without `capture`: the engine does not count what it collects, and a few lines would take all memory. */
+/**
+ * The allowed tags. `capture` is excluded because Liquid does not count its output, so a few lines could exhaust
+ * memory.
+ */
 const tags = '# assign break case comment continue cycle echo for if liquid raw unless';
 const filters = `abs append at_least at_most base64_decode base64_encode capitalize ceil compact concat default divided_by downcase
   escape first floor join json last lstrip map minus modulo plus prepend remove remove_first replace replace_first reverse round rstrip
@@ -27,7 +30,7 @@ function engine(): Liquid {
   made = new Liquid({
     strictVariables: true,
     strictFilters: true,
-    // A condition, and `default`, may ask for metadata that a host does not have.
+    // Allows conditions and the `default` filter to refer to metadata that a host does not have.
     lenientIf: true,
     ownPropertyOnly: true,
     operators: {
@@ -36,7 +39,7 @@ function engine(): Liquid {
       '!=': (a: unknown, b: unknown) => !isAlike(a, b),
       contains: meteredContains,
     },
-    // With this the engine has no file system at all.
+    // An empty in-memory template store disables Liquid's file system access.
     templates: {},
     parseLimit: inlineBytesMax,
     memoryLimit: madeMax,
@@ -49,7 +52,7 @@ function engine(): Liquid {
   return made;
 }
 
-/** Values are texts, however they were written: `4` is "4". */
+/** Compares scalars as strings, so that `4` equals "4". Config values are always strings, however they were written. */
 function isAlike(a: unknown, b: unknown): boolean {
   const isPlain = (one: unknown): boolean => ['string', 'number', 'boolean'].includes(typeof one);
   if (isPlain(a) && isPlain(b)) return String(a) === String(b);
@@ -63,7 +66,7 @@ function keepOnly(known: Record<string, unknown>, allowed: string): void {
 
 const knownNames = new Map<string, TemplateNames>();
 
-/** Names that the template takes from outside, or why it cannot be read. */
+/** Returns the external variables that a template uses, or an error if it cannot be parsed. */
 export function namesIn(template: string): TemplateNames {
   const known = knownNames.get(template) ?? readNames(template);
   if (knownNames.size >= namesKeptMax) knownNames.clear();
@@ -90,7 +93,7 @@ function readNames(template: string): TemplateNames {
 
 export interface Filled {
   readonly content: { readonly text: string } | { readonly fault: string };
-  /** In the units of `template-cost.ts`. */
+  /** The cost of rendering, in the units of `template-cost.ts`. */
   readonly work: number;
 }
 

@@ -1,4 +1,7 @@
-/** Values and files in a plan as people read it: one line for each that comes, goes or changes. Pure. */
+/**
+ * Describes the values and config files in a plan for display, with one line for each that is added, removed or
+ * changed. Pure.
+ */
 import { compareText } from '../../../crdt/codec.ts';
 import { mayRead } from '../../../crdt/compose/unreadable-files.ts';
 import { bodiesOf, textOfValue } from '../../../crdt/files/model.ts';
@@ -32,7 +35,10 @@ export function fileWarnings(inputs: PlanInputs): readonly string[] {
   return [...faults, ...missing.filter((words) => !faults.some((one) => one.endsWith(words)))];
 }
 
-/** Only where the service says its user by number: names are those of the image. */
+/**
+ * Warns about files that the service's user cannot read. Only numeric users can be checked, because names are defined
+ * in the image.
+ */
 export function unreadableIn({
   name,
   user = '',
@@ -44,14 +50,14 @@ export function unreadableIn({
   return (given?.files ?? []).flatMap((file) => {
     const [owner = 0, group = 0] = file.owner.split(':').map((part) => Number(part) || 0);
     const rights = { mode: Number.parseInt(file.mode, 8), uid: owner, gid: group };
-    // Without a group of its own a user has that of the image, which is often root's.
+    // If no group is given, the user gets the image's group, which is often root.
     return mayRead(rights, Number(uid), [gid ?? '0', ...groupAdd].map(Number))
       ? []
       : `${name} runs as user ${uid}, who cannot read file ${file.name} with mode ${file.mode}: give it \`owner: "${uid}"\``;
   });
 }
 
-/** Services, and files on hosts as 'file NAME', whose copy has a certain thing. */
+/** Returns the services, and the host files (as 'file NAME'), whose resolved values and files match the predicate. */
 export function usersOf(inputs: PlanInputs, has: (given: Given) => boolean): readonly string[] {
   const services = inputs.services.filter(({ given }) => given !== undefined && has(given));
   const onHosts = [...givenToHosts(inputs)].filter(([, one]) => !('lack' in one) && has(one));

@@ -1,4 +1,7 @@
-/** Files as the plugins of one host get them: those of its containers, and those of its roles. Pure. */
+/**
+ * Renders the config files that one host's plugins receive: files mounted into its containers, and files installed for
+ * its roles. Pure.
+ */
 import { encode } from '../../../crdt/codec.ts';
 import type { Given, GivenFile } from '../../../crdt/files/model.ts';
 import { hex } from '../../../crdt/ids.ts';
@@ -26,7 +29,10 @@ function hashOf(value: unknown, input: Rendering): string {
   return hex(input.sha256(encode(value))).slice(0, hashChars);
 }
 
-/** A text may have a megabyte, and is the same object for as long as its plan is in force. */
+/**
+ * Caches content hashes. A file can be up to a megabyte, and its content object stays the same while the plan is
+ * active.
+ */
 const hashes = new WeakMap<Content, string>();
 
 function desiredFile(file: GivenFile, given: Given, input: Rendering): DesiredFile | string {
@@ -60,7 +66,10 @@ export function containerFiles(service: Service, input: Rendering): InstanceFile
   return { files: { files, hash, reload } };
 }
 
-/** The part of its files that a running container cannot change; nothing for one that has none, whose hash stays what it was. */
+/**
+ * Returns the file settings that cannot change while a container runs, for the container hash. Returns an empty object
+ * if there are no files, so that the hash of such containers is unaffected.
+ */
 export function lastingFiles(of: ContainerFiles | undefined): object {
   if (of === undefined) return {};
   const lasting = of.files.map(({ name, mount, isKept, onChange, hash }) => [
@@ -74,7 +83,7 @@ export function lastingFiles(of: ContainerFiles | undefined): object {
 
 const givings = new WeakMap<PlanInputs, ReadonlyMap<string, Giving>>();
 
-/** By name, for the files that lie on hosts. */
+/** Resolves the values for each file that is installed directly on hosts, by file name. */
 export function givenToHosts(inputs: PlanInputs): ReadonlyMap<string, Giving> {
   const known = givings.get(inputs);
   if (known !== undefined) return known;

@@ -1,17 +1,19 @@
 /**
- * Counts the work of rendering a template, and stops the template at a limit. Work is counted instead of time, so that a template that
- * renders on one host renders on all. One unit stands for handling one character, at most about 25 ns.
+ * Measures the work of rendering a template and aborts at a limit. Counting work instead of time ensures that a
+ * template that renders on one host renders on all. One unit corresponds to processing one character, which takes at
+ * most about 25 ns.
  *
- * Every value is charged by its size where it enters an expression: when a variable is read, a range is built or a filter returns.
- * That covers all operators, tags and filters that run in linear time. The others are charged here and in `template-parser.ts`.
+ * Each value is charged by its size when it enters an expression: when a variable is read, a range is built or a filter
+ * returns. This covers all operators, tags and filters that run in linear time. The others are charged here and in
+ * `template-parser.ts`.
  */
 import { Context, defaultOperators, toValue, toValueSync } from 'liquidjs';
 import type { Drop, FilterImplOptions, Liquid, Operators } from 'liquidjs';
 
 export const workMax = 16_000_000;
-/** Cost of one item of a list, or of one operand. */
+/** The cost of one list item or one operand. */
 export const itemCost = 24;
-/** Tags and texts that one template may pass through. */
+/** The maximum number of tags and text segments that one template may evaluate. */
 const stepsMax = 50_000;
 const entryCost = 2 * itemCost;
 const filterCharCost = 2;
@@ -26,7 +28,7 @@ export class MeteredContext extends Context {
   constructor(liquid: Liquid, scope: object) {
     super(scope, liquid.options, { sync: true }, { liquid });
     let steps = 0;
-    // The engine checks its time limit before each step.
+    // Liquid checks its time limit before each step, so this hook can count steps.
     this.renderLimit.check = () => {
       if (++steps > stepsMax) throw new Error(`it takes more than ${stepsMax} steps`);
       this.charge(itemCost);
@@ -52,7 +54,7 @@ export class MeteredContext extends Context {
   }
 }
 
-/** For the context that the engine hands to filters and operators. */
+/** Charges work to the context that Liquid passes to filters and operators. */
 export function charge(context: Context, units: number): void {
   (context as MeteredContext).charge(units);
 }
@@ -70,7 +72,7 @@ function isRecord(value: unknown): value is object {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** In the worst case a search compares the pattern at every position. */
+/** In the worst case, a string search compares the pattern at every position. */
 function searchCost(input: unknown, pattern: unknown): number {
   return sizeOf(input) * Math.floor(sizeOf(pattern) / 32);
 }
@@ -90,7 +92,7 @@ export function meteredFilter(name: string, filter: FilterImplOptions): FilterHa
     charge(this.context, filterCharCost * sizeOf([input, ...args]));
     if (searchFilters.includes(name)) charge(this.context, searchCost(input, first));
     if (propertyFilters.includes(name)) charge(this.context, propertyCost(name, input, args));
-    // The engine's regular expression takes quadratic time for a long run of blanks.
+    // Collapse whitespace first, because Liquid's regular expression takes quadratic time on long runs of it.
     const splitsWords = name === 'split' && textOf(first) === ' ';
     const given = splitsWords ? textOf(input).replaceAll(/[ \t\n\v\f\r]+/g, ' ') : input;
     const result: unknown = toValueSync(handler.call(this, given, ...args));
@@ -99,13 +101,16 @@ export function meteredFilter(name: string, filter: FilterImplOptions): FilterHa
   };
 }
 
-/** As the engine converts an argument to text. */
+/** Converts a filter argument to a string the same way Liquid does. */
 function textOf(value: unknown): string {
   const plain: unknown = toValue(value);
   return Array.isArray(plain) ? plain.map(textOf).join('') : String((plain ?? '') as string);
 }
 
-/** These filters look up a property in every item. `where` evaluates it as an expression, outside the metered context. */
+/**
+ * Returns the cost of a filter that looks up a property in every item. `where` evaluates the property as an expression
+ * outside the metered context.
+ */
 function propertyCost(name: string, input: unknown, [given, expected]: unknown[]): number {
   const property = textOf(given);
   if (property.length > propertyCharsMax || (name === 'where' && property.includes('(')))

@@ -1,4 +1,6 @@
-/** Parses a template in linear time, and makes each of its tags charge its cost when it is rendered: see `template-cost.ts`. */
+/**
+ * Parses a template in linear time and instruments each tag to charge its cost when rendered; see `template-cost.ts`.
+ */
 import {
   CaseTag,
   Parser,
@@ -13,7 +15,7 @@ import type { Liquid, RangeToken, TagToken, Template, TopLevelToken } from 'liqu
 import { itemCost, sizeOf } from './template-cost.ts';
 import type { MeteredContext } from './template-cost.ts';
 
-/** Far below the depth at which the stack overflows, which differs between hosts. */
+/** The nesting limit, far below the depth at which the stack overflows, because that depth differs between hosts. */
 const depthMax = 50;
 export const tooDeep = `it is nested more than ${depthMax} levels deep`;
 const tagCharCost = 24;
@@ -53,19 +55,21 @@ export class MeteredParser extends Parser {
     return parsed;
   }
 
-  /** Makes the ranges in an expression charge their size. Returns the cost of the expression itself. */
+  /**
+   * Instruments the ranges in an expression to charge for their size, and returns the cost of the expression itself.
+   */
   #meter(node: Value | Token, depth: number): number {
     checkDepth(depth);
     let cost = itemCost + (TypeGuards.isQuotedToken(node) ? node.size() : 0);
     for (const part of partsOf(node))
       cost += part === undefined ? itemCost : this.#meter(part, depth + 1);
-    // The engine takes the value of any token from `content`, if the token has one.
+    // Liquid reads a token's value from `content` if that property exists, so a getter intercepts the evaluation.
     if (TypeGuards.isRangeToken(node))
       Object.defineProperty(node, 'content', { get: () => this.#range(node) });
     return cost;
   }
 
-  /** The engine's own loop never ends beyond 2^53, where adding 1 changes nothing. */
+  /** Builds a range. Liquid's own loop never terminates above 2^53, where adding 1 has no effect. */
   #range({ lhs, rhs }: RangeToken): number[] {
     const bound = (token: Token): number =>
       Math.trunc(Number(toValueSync(evalTokenValue(token, this.#context))));
@@ -75,7 +79,7 @@ export class MeteredParser extends Parser {
     return Array.from({ length }, (_, index) => low + index);
   }
 
-  /** The value of `case` is read once, and compared with every `when`. */
+  /** Charges for a `case` tag, whose value is read once but compared with every `when`. */
   #meterCase({ value, branches }: CaseTag): void {
     const comparisons = branches.flatMap(({ values }) => values).length;
     const evaluate = value.value.bind(value);
@@ -100,7 +104,7 @@ function partsOf(node: Value | Token): readonly (Token | undefined)[] {
   return TypeGuards.isPropertyAccessToken(node) ? [node.variable, ...node.props] : [];
 }
 
-/** Replaces the engine's `#` tag, whose check takes quadratic time for many empty lines. */
+/** Replaces Liquid's `#` tag, whose validation takes quadratic time on many empty lines. */
 export class InlineComment extends Tag {
   constructor(token: TagToken, rest: TopLevelToken[], liquid: Liquid) {
     super(token, rest, liquid);
@@ -114,7 +118,8 @@ export class InlineComment extends Tag {
 
 let indexed = { input: '', lineStarts: [0] };
 
-// The engine counts lines from the start of the template for every variable, which takes quadratic time.
+// Overrides Liquid's position lookup, which counts lines from the start of the template for every variable and so takes
+// quadratic time.
 Token.prototype.getPosition = function (this: Token): number[] {
   const { input, begin } = this;
   if (indexed.input !== input)
@@ -122,7 +127,7 @@ Token.prototype.getPosition = function (this: Token): number[] {
       input,
       lineStarts: [0, ...[...input.matchAll(/\n/g)].map(({ index }) => index + 1)],
     };
-  // Equal texts that are not the same object would be compared character by character.
+  // Keep the identical string object, because equal but distinct strings would be compared character by character.
   indexed.input = input;
   const { lineStarts } = indexed;
   let [low, high] = [0, lineStarts.length - 1];

@@ -1,4 +1,7 @@
-/** Services that may call a port, and the hosts that count for a service: one function for `potential` and `actual`. Pure. */
+/**
+ * Determines which services may connect to a port, and which hosts count as running a service in the `potential` and
+ * `actual` firewall modes. Pure.
+ */
 import { compareText } from '../../../crdt/codec.ts';
 import { joinedServices } from '../../../crdt/containers/shared-namespaces.ts';
 import type { HostId } from '../../../crdt/ids.ts';
@@ -12,8 +15,8 @@ const knownCallers = new WeakMap<PlanInputs, ReadonlyMap<string, readonly string
 const knownHosts = new WeakMap<PlanInputs, ReadonlyMap<string, readonly HostId[]>>();
 
 /**
- * By '<service>/<port>', sorted: the service itself, those that name it in `dependsOn`, and those that share a network with it, which on
- * one host reach it there anyway.
+ * Returns the sorted callers of each port, keyed by '<service>/<port>': the service itself, services that list it in
+ * `dependsOn`, and services that share a network with it (which can reach it on the same host anyway).
  */
 export function callersOf(inputs: PlanInputs): ReadonlyMap<string, readonly string[]> {
   const found = knownCallers.get(inputs);
@@ -35,7 +38,7 @@ export function callersOf(inputs: PlanInputs): ReadonlyMap<string, readonly stri
         ),
         ...networksOf(service).flatMap((name) => sharing.get(name) ?? []),
       ];
-      // A container in the network of another service calls from the address of that one.
+      // A container that shares another service's network connects from that service's address.
       const names = all.flatMap(({ caller: { name, networkMode } }) => [
         name,
         ...joinedServices(networkMode === undefined ? {} : { networkMode }),
@@ -51,7 +54,10 @@ function networksOf({ networks = {} }: Service): readonly string[] {
   return Object.keys(networks);
 }
 
-/** Hosts that have an instance count in both cases: one that may not run a service any more may still do so. */
+/**
+ * Returns a lookup of each service's hosts. Hosts with an instance count in both modes, because a host may still be
+ * running a service for which it is no longer eligible.
+ */
 export function hostsOfServices(world: FirewallWorld): (service: string) => readonly HostId[] {
   const actual = Map.groupBy(world.instances, ({ serviceName }) => serviceName);
   const potential = world.settings.hosts === 'potential' ? potentialHosts(world.inputs) : null;

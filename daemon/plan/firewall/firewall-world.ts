@@ -1,4 +1,4 @@
-/** Everything from which the firewall of one host is made, and the ports of services in it. Pure. */
+/** The inputs for generating one host's firewall, and the service ports that they define. Pure. */
 import { imagePortsOf } from '../../../crdt/containers/image-ports.ts';
 import type { FirewallSettings } from '../../../crdt/firewall-settings.ts';
 import type { ClusterId, HostId } from '../../../crdt/ids.ts';
@@ -14,11 +14,11 @@ export interface FirewallWorld {
   readonly advertise: string;
   readonly settings: FirewallSettings;
   readonly inputs: PlanInputs;
-  /** Places of services' own addresses, see `EnvView`. */
+  /** The index of each service's own address; see `EnvView`. */
   readonly addresses: ReadonlyMap<string, number> | undefined;
-  /** Of the whole cluster. */
+  /** All hosts in the cluster. */
   readonly hosts: readonly HostView[];
-  /** Instances that run, are planned, or are about to start; one may be listed twice. */
+  /** Instances that are running, planned or about to start. May contain duplicates. */
   readonly instances: readonly Pick<Placement, 'serviceName' | 'slot' | 'host'>[];
   readonly facts: (topic: string) => readonly FactEntry[];
 }
@@ -26,14 +26,17 @@ export interface FirewallWorld {
 export interface NumberedPort {
   readonly service: Service;
   readonly port: ServicePort;
-  /** '<service>/<port>'. */
+  /** The port's key, in the form '<service>/<port>'. */
   readonly key: string;
   readonly number: number;
 }
 
 const known = new WeakMap<PlanInputs, readonly NumberedPort[]>();
 
-/** Ports that rules lead to, also those that only an image declares. Sorted by number. */
+/**
+ * Returns the service ports that have forwarding rules, including ports declared only by an image, sorted by port
+ * number.
+ */
 export function numberedPorts(inputs: PlanInputs): readonly NumberedPort[] {
   const found = known.get(inputs);
   if (found !== undefined) return found;
@@ -51,7 +54,10 @@ export function numberedPorts(inputs: PlanInputs): readonly NumberedPort[] {
   return ports;
 }
 
-/** The number is the fixed port that the service chose: people reach it there, so it is not for members alone. */
+/**
+ * Whether the port's cluster-wide number is the fixed port that the service requested. External clients use that port,
+ * so it is not restricted to cluster members.
+ */
 export function isChosen({ service, port, number }: NumberedPort): boolean {
   const reach = service.publish?.[port.name];
   return port.host === number && (reach === undefined || reach === 'cluster');

@@ -1,4 +1,7 @@
-/** One rule for each port that Trellis has opened on a host: fixed ports, those of sites, and the numbers of services. Pure. */
+/**
+ * Generates a firewall rule for each port that Trellis opens on a host: fixed ports, site ports, and the cluster-wide
+ * port numbers of services. Pure.
+ */
 import { firstOf } from '../../../crdt/listed.ts';
 import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
 import { compareText } from '../../../crdt/codec.ts';
@@ -11,7 +14,7 @@ import { callersOf, hostsOfServices } from './callers.ts';
 import { isChosen, numberedPorts } from './firewall-world.ts';
 import type { FirewallWorld, NumberedPort } from './firewall-world.ts';
 
-/** Place of all members among the groups. */
+/** The index of the host group that contains all cluster members. */
 const membersGroup = 0;
 
 export function portRules(
@@ -39,7 +42,10 @@ interface OthersPorts {
   hasFixed(port: NumberedPort): boolean;
 }
 
-/** Ports that this host has left to another program, by its fact `names`: they are not ours to close. */
+/**
+ * Finds ports that another process is using on this host, according to its `names` status fact. Trellis must not close
+ * those ports.
+ */
 function othersPorts({ self, hosts, facts }: FirewallWorld): OthersPorts {
   const node = hosts.find(({ id }) => id === self)?.node;
   const said = fieldsOf(facts('names').find(({ owner }) => owner === node)?.value);
@@ -65,7 +71,8 @@ function siteRules({ inputs, self }: FirewallWorld): readonly DesiredRule[] {
     .filter(({ role }) => roles.includes(role))
     .flatMap((one) => listenedFor(one).map((port) => ({ ...one, listened: port })));
   return [...Map.groupBy(carried, ({ listened }) => listened)].map(([port, sites]) => {
-    // Visitors of a domain share their port with those of others: the balancer tells them apart.
+    // Only TCP sites are filtered by source address here. Domains share a port, so the load balancer filters their
+    // clients.
     const networks = sites.find(({ place }) => place.kind === 'tcp')?.site.allow;
     const names = sites.map(({ site }) => site.name);
     return {
@@ -78,7 +85,10 @@ function siteRules({ inputs, self }: FirewallWorld): readonly DesiredRule[] {
   });
 }
 
-/** A port of a service that runs here comes before the same port of one that every host answers for, as in forwarding. */
+/**
+ * Returns the rules for fixed ports. As in port forwarding, a local service takes precedence over a service that
+ * publishes the same port on every host.
+ */
 function fixedRules(world: FirewallWorld, others: OthersPorts): readonly DesiredRule[] {
   const here = new Set(
     world.instances.filter(({ host }) => host === world.self).map(({ serviceName }) => serviceName),
@@ -135,7 +145,10 @@ function numberRules(
   });
 }
 
-/** Null: every member may have to send on to it. */
+/**
+ * Returns a lookup of the hosts that may connect to a port. The lookup returns null if any member may need to forward
+ * traffic to it.
+ */
 function declaredVisitors(
   { inputs }: FirewallWorld,
   hostsOf: (service: string) => readonly HostId[],

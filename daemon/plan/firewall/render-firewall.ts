@@ -1,4 +1,4 @@
-/** The firewall of one host. Pure. */
+/** Generates the desired firewall configuration for one host. Pure. */
 import { serviceAddressOf } from '../../../crdt/addresses/service-address.ts';
 import { virtualAddressOf } from '../../../crdt/addresses/virtual-address.ts';
 import { compareText } from '../../../crdt/codec.ts';
@@ -66,7 +66,7 @@ function ownAddressOf(
   return place === undefined ? undefined : serviceAddressOf(clusterId, place);
 }
 
-/** Dead hosts too: their containers may run on. */
+/** Includes dead hosts, because their containers may still be running. */
 function membersOf({ hosts, facts }: FirewallWorld): readonly FirewallMember[] {
   const said = new Map(facts('host').map(({ owner, value }) => [owner, value]));
   return hosts
@@ -100,7 +100,10 @@ function insideOf(world: FirewallWorld): DesiredInside {
   return { instances: Object.fromEntries(own), callees };
 }
 
-/** A word on this host comes before one on its roles, and that before one on all hosts. Of two roles the one that allows counts. */
+/**
+ * Resolves the port settings for this host. Host settings override role settings, which override settings for all
+ * hosts. If two roles conflict, the one that allows the port wins.
+ */
 function hostPortsOf({ settings, hosts, self }: FirewallWorld): readonly DesiredHostPort[] {
   const roles = hosts.find(({ id }) => id === self)?.roles ?? [];
   const scopes = new Set(['all', `host ${self}`, ...roles.map((role) => `role ${role}`)]);
