@@ -157,7 +157,7 @@ export class Failover {
     const vanished = new Set(this.#vanished.map(({ host }) => host)).size;
     const isBraking = areTooMany(vanished, others.length);
     if (isBraking && !this.#isBraking) {
-      const text = `${vanished} of ${others.length} other hosts vanished together: failover waits`;
+      const text = `${vanished} of ${others.length} other hosts became unreachable at the same time: failover is delayed`;
       events.push({ kind: 'failover.brake', severity: 'alarm', text });
     }
     this.#isBraking = isBraking;
@@ -215,7 +215,7 @@ export class Failover {
     memory.moves.push(input.nowMs);
     memory.lastSeenOn = input.self;
     memory.isVacated = false;
-    const text = `runs ${placement.serviceName}-${placement.slot} in place of ${owner.name}, which is ${owner.liveness}`;
+    const text = `took over ${placement.serviceName}-${placement.slot} from ${owner.name} (host state: ${owner.liveness})`;
     events.push({ kind: 'failover.started', severity: 'warn', text });
     return true;
   }
@@ -246,7 +246,7 @@ export class Failover {
           compareText(instance.host, input.self) < 0,
       );
       if (!rival) return true;
-      return this.#release(placement, memory, 'another host runs it too', events);
+      return this.#release(placement, memory, 'another host is also running it', events);
     }
     memory.ownerHealthySinceMs ??= input.nowMs;
     const dueMs = memory.ownerHealthySinceMs + this.#config.handBackHealthyMs;
@@ -254,7 +254,7 @@ export class Failover {
       wake(dueMs);
       return true;
     }
-    return this.#release(placement, memory, 'its own host runs it again', events);
+    return this.#release(placement, memory, 'it is running on its original host again', events);
   }
 
   #release(placement: Placement, memory: SlotMemory, why: string, events: FailoverEvent[]): false {
@@ -264,7 +264,7 @@ export class Failover {
     events.push({
       kind: 'failover.ended',
       severity: 'info',
-      text: `stops ${placement.serviceName}-${placement.slot}: ${why}`,
+      text: `stopping ${placement.serviceName}-${placement.slot}: ${why}`,
     });
     return false;
   }
@@ -291,7 +291,7 @@ export class Failover {
       events.push({
         kind: 'failover.isolated',
         severity: 'alarm',
-        text: `no other host answers: services with onIsolation: stop are stopped here`,
+        text: 'no other host is reachable: stopping services with onIsolation: stop on this host',
       });
     }
     return false;
@@ -312,7 +312,7 @@ export class Failover {
     }
     wake(oldest + hourMs);
     if (!memory.isLimitSaid) {
-      const text = `${placement.serviceName}-${placement.slot} moved ${memory.moves.length} times within an hour and stays where it is`;
+      const text = `${placement.serviceName}-${placement.slot} moved ${memory.moves.length} times within an hour, so its failover is paused`;
       events.push({ kind: 'failover.limited', severity: 'alarm', text });
     }
     memory.isLimitSaid = true;

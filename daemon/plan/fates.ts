@@ -21,7 +21,7 @@ import { compareSlots } from './order.ts';
 import { containerSpec } from './render.ts';
 import { revisionOf } from './revisions.ts';
 
-const hostIsGone = 'its host is gone';
+const hostIsGone = 'its host was removed';
 
 export interface Planned {
   readonly plan: Plan;
@@ -152,13 +152,13 @@ function judgeOne(
     const step = own.get(key);
     const said = (fate: Fate, why: string) => ({ fate, why: step?.reason ?? why });
     const service = services.get(instance.service);
-    if (service === undefined) return said('ends', 'the service is gone');
+    if (service === undefined) return said('ends', 'the service is removed');
     if (!service.isEnabled)
       return former.get(service.name)?.isEnabled === true
-        ? said('ends', 'it is stopped')
+        ? said('ends', 'the service is stopped')
         : said('stays', '');
     const home = is.get(key);
-    if (home === undefined) return said('ends', 'fewer instances are wanted');
+    if (home === undefined) return said('ends', 'the service is scaled down');
     const lease = leaseNameOfService(service.id, after.inputs);
     if (lease !== null && stayed(lease, instance.host) && !stays(lease, instance.host))
       return said('handed-over', whyLeft(after.inputs, instance.host));
@@ -166,9 +166,9 @@ function judgeOne(
     const isMoved = lease === null && home !== instance.host && home !== planned;
     // A removed host stops its instances immediately, without waiting for replacements.
     if (isMoved && !members.has(instance.host)) return said('handed-over', hostIsGone);
-    if (isMoved) return said(bound.has(service.id) ? 'anew' : 'moves', 'it moves');
+    if (isMoved) return said(bound.has(service.id) ? 'anew' : 'moves', 'it moves to another host');
     return isRemade(service, instance)
-      ? said('anew', 'what it is made from has changed')
+      ? said('anew', 'its configuration changed')
       : said('stays', '');
   };
 }
@@ -176,7 +176,7 @@ function judgeOne(
 function whyLeft({ hosts }: PlanInputs, id: HostId): string {
   const host = hosts.find((one) => one.id === id);
   if (host === undefined) return hostIsGone;
-  return host.isDrained ? `${host.name} ${isDrainedReason}` : 'its lease goes to another host';
+  return host.isDrained ? `${host.name} ${isDrainedReason}` : 'its lease moves to another host';
 }
 
 /**
@@ -311,7 +311,7 @@ function withFollowers<T extends PlacedInstance>(
       const other = others.find(({ service }) => isAddressNew(out.get(service)));
       const own = out.get(name) ?? [];
       if (other === undefined || !own.some(({ fate }) => fate === 'stays')) return false;
-      const why = `it is made anew with the address of ${other.service}`;
+      const why = `it is recreated with the new address of ${other.service}`;
       out.set(
         name,
         own.map((one) => (one.fate === 'stays' ? { ...one, fate: 'anew', why } : one)),

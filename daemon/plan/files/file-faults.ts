@@ -71,7 +71,7 @@ function faultsOnHosts(uses: readonly Use[], env: string): readonly string[] {
 }
 
 const tooMuchWork =
-  'all templates together exceed the work limit, counted once for each service that uses them: simplify the largest loops, or use `content` for files without variables';
+  'the templates exceed the total rendering limit (each counts once per service that uses it): simplify the largest loops, or use `content` for files without variables';
 
 function sizeFaults({ services, values = [], configFiles = [] }: PlanInputs): readonly string[] {
   const textsOf = (files: readonly FileMaking[]) =>
@@ -89,7 +89,7 @@ function sizeFaults({ services, values = [], configFiles = [] }: PlanInputs): re
     bytes += encoder.encode(text ?? '').length;
     if (bytes > allBytesMax)
       return [
-        `values and files have more than ${allBytesMax >> 20} MB, counted once for each service that uses them: put large texts into the images`,
+        `values and files exceed ${allBytesMax >> 20} MB in total (each counts once per service that uses it): move large files into the images`,
       ];
   }
   return [];

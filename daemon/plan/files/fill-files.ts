@@ -50,7 +50,7 @@ function make(file: GivenFile, given: Given, host: FillingHost): Made {
   const body = bodyFor(file, host.meta);
   if (body === null)
     return plain({
-      fault: `file ${file.name} has no variant for ${host.name}, and no text of its own`,
+      fault: `file ${file.name} has no variant for ${host.name} and no default content`,
     });
   const { template, content = '', blob } = body;
   if (blob !== undefined) return plain({ blob });
@@ -58,7 +58,7 @@ function make(file: GivenFile, given: Given, host: FillingHost): Made {
   const filled = fill(template, scopeOf(given, host));
   const work = filled.work + (given.values.length + given.services.length) * 2 * itemCost;
   if ('text' in filled.content) return { content: filled.content, work };
-  const fault = `file ${file.name} cannot be filled in for ${host.name}, ${filled.content.fault}`;
+  const fault = `file ${file.name} cannot be rendered for ${host.name}, ${filled.content.fault}`;
   return { content: { fault }, work };
 }
 
@@ -107,5 +107,5 @@ function treeOf(values: Given['values']): Tree {
 export function ownerFault({ name, owner }: GivenFile): string | null {
   const strange = owner.split(':').find((part) => !/^(\d+|root)$/.test(part));
   if (strange === undefined) return null;
-  return `file ${name} goes into containers, so its owner must be a number, not ${strange}: \`id ${strange}\` in the image tells it`;
+  return `file ${name} is mounted into containers, so its owner must be a numeric ID, not ${strange}: run \`id ${strange}\` in the image to find it`;
 }

@@ -31,7 +31,7 @@ export function givenNews(before: Given | undefined, after: Given | undefined): 
   ];
   // A template that iterates over a whole group changes when members are added or removed.
   const isOtherGroup = after.files.length > 0 && !isSameValue(namesOf(before), namesOf(after));
-  return all.length === 0 && isOtherGroup ? ['the values and services in its files'] : all;
+  return all.length === 0 && isOtherGroup ? ['the values and services used in its files'] : all;
 }
 
 /** Quotes text on a single line, truncated and without terminal control characters. */
@@ -48,8 +48,7 @@ export function lineNews(before: string, after: string): readonly string[] {
   const [was, is] = [before.split('\n'), after.split('\n')];
   const gone = without(was, is).map((line) => `- ${quoted(line)}`);
   const come = without(is, was).map((line) => `+ ${quoted(line)}`);
-  if (gone.length + come.length === 0)
-    return before === after ? [] : ['its lines in another order'];
+  if (gone.length + come.length === 0) return before === after ? [] : ['lines reordered'];
   return [...withMore(gone, linesShownMax / 2), ...withMore(come, linesShownMax / 2)];
 }
 

@@ -107,7 +107,7 @@ function render(template: string, context: MeteredContext): Filled['content'] {
     const parsed = new MeteredParser(engine(), context).parse(template);
     const text = String(engine().renderSync(parsed, context));
     if (text.length <= outputCharsMax) return { text };
-    return { fault: `it gives more than ${outputCharsMax >> 20} MB` };
+    return { fault: `the output exceeds ${outputCharsMax >> 20} MB` };
   } catch (error) {
     return { fault: faultOf(error) };
   }

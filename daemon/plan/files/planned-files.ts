@@ -53,7 +53,7 @@ export function unreadableIn({
     // If no group is given, the user gets the image's group, which is often root.
     return mayRead(rights, Number(uid), [gid ?? '0', ...groupAdd].map(Number))
       ? []
-      : `${name} runs as user ${uid}, who cannot read file ${file.name} with mode ${file.mode}: give it \`owner: "${uid}"\``;
+      : `${name} runs as user ${uid}, which cannot read file ${file.name} with mode ${file.mode}: set \`owner: "${uid}"\` on the file`;
   });
 }
 
@@ -87,13 +87,13 @@ function valueLine(
 ): Line {
   if (is === undefined) return { what: 'is removed', how: '' };
   const users = usersOf(after, ({ values }) => values.some(([name]) => name === is.name));
-  const how = users.length === 0 ? 'nothing uses it' : `for ${listed(users)}`;
+  const how = users.length === 0 ? 'not used' : `used by ${listed(users)}`;
   if (was === undefined) return { what: valueWords(is), how };
   if (textOfValue(was) !== textOfValue(is))
     return { what: `${valueWords(was)} → ${valueWords(is)}`, how };
   const fields = changedFields(was, is).filter((field) => !['id', 'source'].includes(field));
   if (fields.length === 0) return null;
-  return { what: fieldWords('value', fields), how: `it stays ${valueWords(is)}` };
+  return { what: fieldWords('value', fields), how: `the value is still ${valueWords(is)}` };
 }
 
 function valueWords(value: ConfigValue): string {
@@ -104,7 +104,7 @@ function valueWords(value: ConfigValue): string {
 
 function fileLine(was: ConfigFile | undefined, is: ConfigFile | undefined): Line {
   const placeOf = (file: ConfigFile | undefined): string[] =>
-    file?.path === undefined ? [] : [`${file.path} on hosts of role ${file.role}`];
+    file?.path === undefined ? [] : [`${file.path} on hosts with the role ${file.role}`];
   if (is === undefined) return { what: 'is removed', how: placeOf(was).join() };
   if (was === undefined) return { what: 'is new', how: placeOf(is).join() };
   const fields = changedFields(was, is).filter((field) => !['id', 'source'].includes(field));

@@ -54,7 +54,8 @@ export function containerFiles(service: Service, input: Rendering): InstanceFile
   });
   for (const { file: name, mount } of mounts) {
     const file = given?.files.find((one) => one.name === name);
-    if (given === undefined || file === undefined) return failed(`the plan has no file ${name}`);
+    if (given === undefined || file === undefined)
+      return failed(`the plan does not contain the file ${name}`);
     const made = ownerFault(file) ?? desiredFile(file, given, input);
     if (typeof made === 'string') return failed(made);
     files.push({ ...made, mount, onChange: file.onChange });

@@ -30,7 +30,7 @@ export class MeteredContext extends Context {
     let steps = 0;
     // Liquid checks its time limit before each step, so this hook can count steps.
     this.renderLimit.check = () => {
-      if (++steps > stepsMax) throw new Error(`it takes more than ${stepsMax} steps`);
+      if (++steps > stepsMax) throw new Error(`rendering takes more than ${stepsMax} steps`);
       this.charge(itemCost);
     };
   }
@@ -114,7 +114,7 @@ function textOf(value: unknown): string {
 function propertyCost(name: string, input: unknown, [given, expected]: unknown[]): number {
   const property = textOf(given);
   if (property.length > propertyCharsMax || (name === 'where' && property.includes('(')))
-    throw new Error(`${name} needs a property name of at most ${propertyCharsMax} characters`);
+    throw new Error(`${name} requires a property name of at most ${propertyCharsMax} characters`);
   const items = Array.isArray(input) ? input.length : 1;
   const lookups = name === 'where' ? property.split('[').length + 1 : 0;
   const comparisons = name === 'sort' ? Math.ceil(Math.log2(items + 1) / 4) : 0;
