@@ -1,4 +1,4 @@
-/** Of each service of a plan: the description that its instances are to have, and the other one while a change is under way. Pure. */
+/** Determines the target spec of each service in a plan and, during a rollout, the spec being replaced. Pure. */
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { ObjectId } from '../../crdt/ids.ts';
 import type { ImageEntry } from '../../crdt/model.ts';
@@ -9,16 +9,19 @@ import { describedAs, revisionOf } from './revisions.ts';
 
 export interface Description {
   readonly service: Service;
-  /** The image that the cluster holds for it; null: it holds none. */
+  /** The image that the cluster stores for the service, or null if it stores none. */
   readonly image: ImageEntry | null;
   readonly revision: string;
-  /** As the service was before its last change. */
+  /** Whether this is the spec from before the service's last rollout. */
   readonly isFormer: boolean;
 }
 
 export interface Goal {
   readonly wanted: Description;
-  /** Instances keep this one until their turn comes, and when they have refused the wanted one. Null: no change is under way. */
+  /**
+   * The spec that instances keep until their rollout step, or after rejecting the target spec. Null if no rollout is in
+   * progress.
+   */
   readonly other: Description | null;
   readonly change: ServiceChange | null;
 }
@@ -37,7 +40,7 @@ export class Goals {
     this.#changes = new Map((inputs.changes ?? []).map((change) => [change.service, change]));
   }
 
-  /** Changes that are under way. */
+  /** Yields the goals of services with a rollout in progress. */
   *open(): Generator<Goal> {
     for (const change of this.#changes.values()) {
       const goal = change.isDone === true ? null : this.of(change.service);
@@ -45,7 +48,7 @@ export class Goals {
     }
   }
 
-  /** Null: the plan has no such service. */
+  /** Returns the goal for a service, or null if the service is not in the plan. */
   of(id: ObjectId): Goal | null {
     const known = this.#known.get(id);
     if (known !== undefined) return known;
@@ -70,12 +73,15 @@ export class Goals {
   }
 }
 
-/** Where a lease or a storage comes or goes, the former container could not run any more. */
+/** Whether the previous spec can still run. It cannot once a lease or storage has been added or removed. */
 function isReplaceable(now: Service, former: Service): boolean {
   return now.isExclusive === former.isExclusive && now.follows === former.follows;
 }
 
-/** Did what is wanted now not serve, when this very change was tried? An earlier try says nothing of it. */
+/**
+ * Whether the target revision failed on this instance during the current rollout. Failures in earlier attempts are
+ * ignored.
+ */
 export function hasRefusedIt(
   { refused }: Pick<InstanceFact, 'refused'>,
   {

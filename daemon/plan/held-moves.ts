@@ -1,6 +1,7 @@
 /**
- * Moves that wait: while its maintenance window is closed, an instance of a service that is `relocatable: careful` stays where it
- * serves, whatever place the plan has for it. What is down, or already runs in its new place, waits for nothing. Pure.
+ * Defers moves until a maintenance window opens. While its window is closed, a ready instance of a `relocatable:
+ * careful` service stays on its current host regardless of the plan. Instances that are down or already running on the
+ * new host are not deferred. Pure.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { EnvView } from '../../crdt/model.ts';
@@ -41,7 +42,7 @@ export function placesInWindow(
   });
 }
 
-/** Does the operator who drains this host want all of it to go at once? */
+/** Whether the host is being drained with `--now`, which moves all its instances immediately. */
 export function isHurried({ hosts }: Pick<EnvView, 'hosts'>, host: HostId): boolean {
   const settings = hosts.get(host);
   return settings?.isDrained === true && settings.drain?.isNow === true;

@@ -1,7 +1,7 @@
 /**
- * Tells the holder of a lease, and whether its work may run: from the word of this host's guard and from the facts of all
- * hosts. Both may be old. Of several claims the one of the highest epoch counts, whatever has become of the host that made it.
- * Nothing exclusive is decided here: that is for guards.
+ * Determines who holds a lease and whether its services may run, from the local guard process and the status facts of
+ * all hosts. Both sources may be stale. If several hosts claim a lease, the highest epoch wins, regardless of that
+ * host's state. Only guards enforce exclusivity; this code does not.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { GuardStatus, LeaseState, LeaseStatus } from '../lease/guard-api.ts';
@@ -16,26 +16,26 @@ const heldStates: ReadonlySet<string> = new Set<LeaseState>([
   'parked',
 ]);
 
-/** Takes the state of a lease as its guard tells it, or as its host does in a fact. */
+/** Whether a lease is held, given its state as reported by a guard or in a host's status fact. */
 export function isHeld({ state }: { readonly state: string }): boolean {
   return heldStates.has(state);
 }
 
 /**
- * Does the work go on although the lease is lost, as `onLoss: keep` asks? Clients find it here until another host has the
- * lease.
+ * Whether the service keeps running after losing its lease because of `onLoss: keep`. Clients are routed to it until
+ * another host acquires the lease.
  */
 export function goesOnUnheld(lease: Pick<LeaseStatus, 'state' | 'onLoss' | 'gate'>): boolean {
   return lease.onLoss === 'keep' && lease.gate === 'open' && !isHeld(lease);
 }
 
-/** May the work under the lease run on the host of this guard now? */
+/** Whether the services under the lease may currently run on the guard's host. */
 export function isOpenHere(lease: Pick<LeaseStatus, 'state' | 'onLoss' | 'gate'>): boolean {
   if (lease.gate !== 'open' || lease.state === 'frozen') return false;
   return isHeld(lease) || goesOnUnheld(lease);
 }
 
-/** Holders by the facts of all hosts. */
+/** Returns the holder of each lease according to the status facts of all hosts. */
 export function holdersOf(
   said: readonly {
     readonly host: HostId;
@@ -56,13 +56,16 @@ export function holdersOf(
 
 export interface KnownHolders {
   readonly self: HostId;
-  /** Leases whose work may run here now. */
+  /** The leases whose services may currently run on this host. */
   readonly held: ReadonlyMap<LeaseName, Epoch>;
   /** See `holdersOf`. */
   readonly holders: ReadonlyMap<LeaseName, Holder>;
 }
 
-/** `isOpenHere`: its work may run on this very host. Null: nobody is known to hold it. */
+/**
+ * Returns the holder of a lease, or null if none is known. `isOpenHere` is true if the lease's services may run on this
+ * host.
+ */
 export function holderOf(
   lease: LeaseName,
   { self, held, holders }: KnownHolders,
@@ -75,8 +78,9 @@ export function holderOf(
 }
 
 /**
- * Does the holder that this host's guard has heard of still count? A host without a vote hears of a holder every 6 s at most, and
- * its guard forgets it when there was no word for 10 s. That is all there is where the daemon of the holder is dead.
+ * Whether the holder known to the local guard should still be trusted. A non-voting host receives holder updates at
+ * most every 6 s, and its guard forgets the holder after 10 s without one. When the holder's daemon is dead, this is
+ * the only information available.
  */
 export function isStillSaid(
   { owner, state, remainMs }: NonNullable<LeaseStatus['holder']>,

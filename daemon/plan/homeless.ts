@@ -1,9 +1,12 @@
-/** Services that run nowhere, and of which a plan says nothing: they want an instance on each host of some kind, and there is none. */
+/**
+ * Reports per-host services that run nowhere because no host matches them. The plan itself does not list them as
+ * unplaceable.
+ */
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs, Unplaceable } from '../../crdt/plan.ts';
 import { isDrainedReason, isSilentReason, obstaclesOf } from './eligibility.ts';
 
-/** Hosts named. */
+/** The maximum number of hosts for which a reason is listed. */
 const reasonsMax = 50;
 
 export function homelessWarnings(inputs: PlanInputs, before: PlanInputs | null): readonly string[] {
@@ -23,7 +26,10 @@ function homeless({ services, hosts }: PlanInputs): PlanInputs['services'] {
   );
 }
 
-/** An instance without a place, as a plan says it, of a service to which the plan has given none. Null: none is wanted. */
+/**
+ * Builds an unplaceable entry for a per-host service that has no placements. Returns null if the service needs no
+ * per-host instance.
+ */
 export function placeless(
   service: Service,
   { roles, hosts, images }: Pick<PlanInputs, 'roles' | 'hosts' | 'images'>,

@@ -1,6 +1,7 @@
 /**
- * A plan that a host signed says on which hosts it was made. Which there are, and their roles, drains and metadata, operators
- * decide; with others it could take all work away from somebody, or from everybody, and be computed alike everywhere.
+ * Validates the host list in a plan that was signed by a host. Only operators decide which hosts exist and their roles,
+ * drains and metadata. With a forged host list, a plan could remove all services from some or all hosts and still
+ * recompute identically everywhere.
  */
 import { encode, equalBytes } from '../../crdt/codec.ts';
 import type { Liveness } from '../../crdt/model.ts';
@@ -10,14 +11,17 @@ export interface KnownHost extends PlanHost {
   readonly liveness: Liveness;
 }
 
-/** `here`: all members of the environment. What a host is alive for, and has room for, everybody sees a little otherwise. */
+/**
+ * Whether a plan's host list matches `here`, the environment's members as known locally. Liveness and capacity are not
+ * compared, because every host sees them slightly differently.
+ */
 export function areHostsAsHere(said: readonly PlanHost[], here: readonly KnownHost[]): boolean {
   const left = new Map(said.map((host) => [host.id, host]));
   if (left.size !== said.length) return false;
   for (const host of here) {
     const one = left.get(host.id);
     const isHere = host.liveness === 'alive' || host.liveness === 'suspect';
-    // One that has left, or is leaving, may be known there already.
+    // A host that is dead or has left may be missing, since the planning host may already know that it is gone.
     if (one === undefined && isHere) return false;
     if (one !== undefined && !isAlike(one, host, isHere)) return false;
     left.delete(host.id);
@@ -26,21 +30,27 @@ export function areHostsAsHere(said: readonly PlanHost[], here: readonly KnownHo
 }
 
 /**
- * Was a plan made after a host had been let in, and before it said what it knows? It refuses such a plan, for it says otherwise, and
- * would have none until something else changes: no storage, no part in leases, and nobody would hear which files it has.
+ * Whether the plan was computed after a host joined but before it reported its feature level. That host rejects the
+ * plan as inconsistent. Without a new plan it would have no storage, take no part in leases and never report its files.
  */
 export function hasJoinedSince(planned: readonly PlanHost[], now: readonly PlanHost[]): boolean {
   const silent = new Set(planned.flatMap(({ id, level }) => (level === undefined ? [id] : [])));
   return now.some(({ id, level }) => level !== undefined && silent.has(id));
 }
 
-/** A newcomer refuses an automatic plan that lacks it, also when it has no role and nothing is to move. */
+/**
+ * Whether a live host is missing from the plan. A new host rejects an automatic plan that omits it, even if it has no
+ * role and nothing needs to move.
+ */
 export function lacksHost(planned: readonly PlanHost[], now: readonly PlanHost[]): boolean {
   const known = new Set(planned.map(({ id }) => id));
   return now.some(({ id, isAlive }) => isAlive && !known.has(id));
 }
 
-/** Facts of a dead host are forgotten some time after its death, not by all at once. */
+/**
+ * Compares two records of a host. Drain state and feature level count only for live hosts, because hosts discard a dead
+ * host's status facts at different times.
+ */
 function isAlike(one: PlanHost, other: PlanHost, isHere: boolean): boolean {
   const said = isHere ? [one.isDrained, one.level] : [];
   const known = isHere ? [other.isDrained, other.level] : [];

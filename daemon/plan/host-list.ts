@@ -1,6 +1,6 @@
 /**
- * Hosts that may carry the same services. Sorted by what is promised on them, so that the first host that fits is the best one, and
- * a place for one of ten thousand services is found without a look at every host.
+ * A list of hosts that are eligible for the same services. It is sorted by reserved capacity so that the first host
+ * that fits is the best, which places each of ten thousand services without scanning every host.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { Load, SortedLoads } from './load.ts';
@@ -8,18 +8,18 @@ import { isBetter } from './order.ts';
 import type { Seeker } from './order.ts';
 
 export interface Wanted extends Seeker {
-  /** Instances of the service have a place already. */
+  /** Whether the service already has placed instances. */
   readonly isPlaced: boolean;
   fits(load: Load): boolean;
-  /** Somebody there may have one of its ports: better on another host, if there is one. */
+  /** Whether another service on the host might use one of the same ports. Other hosts are preferred if so. */
   isCrowded(load: Load): boolean;
 }
 
 export class HostList implements SortedLoads {
-  /** Sorted by id. */
+  /** The hosts in this list, sorted by ID. */
   readonly loads: readonly Load[];
   readonly #members: ReadonlySet<Load>;
-  /** Hosts that take something new, least promised first; null: nobody has asked yet. */
+  /** The hosts that accept new instances, least reserved first, or null until the list is sorted. */
   #sorted: Load[] | null = null;
 
   constructor(loads: readonly Load[]) {
@@ -55,7 +55,10 @@ export class HostList implements SortedLoads {
     this.#sorted?.splice(this.#placeOf(load), 0, load);
   }
 
-  /** Hosts that take something new, in the order in which policy `pack` fills them: as they are now. The list is sorted. */
+  /**
+   * Returns a snapshot of the hosts that accept new instances, in the order in which the `pack` policy fills them. The
+   * list must be sorted first.
+   */
   fullestFirst(): readonly Load[] {
     return (this.#sorted ?? []).toSorted(
       (a, b) =>
@@ -66,10 +69,10 @@ export class HostList implements SortedLoads {
     );
   }
 
-  /** The host for one more instance; null: it fits nowhere. The list is sorted. */
+  /** Returns the best host for one more instance, or null if it fits nowhere. The list must be sorted first. */
   best(wanted: Wanted): Load | null {
     const hosts = this.#sorted ?? [];
-    // Where instances are spread, a host without one comes before any that has some.
+    // When spreading, hosts without an instance of the service are preferred over hosts that have one.
     if (wanted.isPack || !wanted.isPlaced) return pick(first(hosts, wanted, isLevel));
     const hasOne = ({ byService }: Load): boolean => byService.has(wanted.id);
     const free = first(
@@ -83,7 +86,7 @@ export class HostList implements SortedLoads {
     return shared.quiet ?? free.crowded ?? shared.crowded;
   }
 
-  /** Index of the first host that comes after it, or of the host itself. */
+  /** Returns the host's index in the sorted list, or the index at which it would be inserted. */
   #placeOf(load: Load): number {
     const sorted = this.#sorted ?? [];
     let [from, to] = [0, sorted.length];
@@ -96,7 +99,7 @@ export class HostList implements SortedLoads {
   }
 }
 
-/** Strict, and of what changes only with what is put on the host. */
+/** A strict ordering of hosts that changes only when instances are added to or removed from a host. */
 function compareLoads(a: Load, b: Load): number {
   return a.reserved - b.reserved || a.instances - b.instances || compareText(a.host.id, b.host.id);
 }
@@ -110,7 +113,10 @@ function pick({ quiet, crowded }: Found): Load | null {
   return quiet ?? crowded;
 }
 
-/** Hosts behind the best one are not looked at, once no more than the hash could speak for them (`mayBeBetter`). */
+/**
+ * Finds the best host that fits. The search stops once `mayBeBetter` shows that the remaining hosts cannot beat the
+ * best one, even on the hash tiebreak.
+ */
 function first(
   hosts: readonly Load[],
   wanted: Wanted,
@@ -118,7 +124,7 @@ function first(
 ): Found {
   let quiet: Load | null = null;
   let crowded: Load | null = null;
-  // Policy `pack` begins with the fullest host.
+  // The `pack` policy starts with the fullest host.
   for (let asked = 0; asked < hosts.length; asked++) {
     const load = hosts[wanted.isPack ? hosts.length - 1 - asked : asked] as Load;
     if (quiet !== null && !mayBeBetter(quiet, load)) break;

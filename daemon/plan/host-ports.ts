@@ -1,6 +1,6 @@
 /**
- * Ports and names that a host has only once, for the planner: which service has them where, and which other service cannot be
- * beside it.
+ * Tracks, for the planner, the ports and names that only one service per host can use, and detects conflicts between
+ * services.
  */
 import { clusterPortClashes } from '../../crdt/addresses/cluster-ports.ts';
 import {
@@ -14,18 +14,15 @@ import type { Claimed, ClaimsOf, HostClaim } from '../../crdt/addresses/host-cla
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 
-/** By key of the claim. */
+/** The claims on one host, grouped by claim key. */
 export type ClaimedThings = Map<string, readonly Claimed[]>;
 
 export class HostPorts {
   readonly #claimsOf: ClaimsOf;
-  /**
-   * Ports that another service has on every host, by the service that wants them too: '<service id> <port>' to the owner's
-   * name.
-   */
+  /** Maps '<service id> <port>' to the name of another service that already publishes that port on every host. */
   readonly #lost: ReadonlyMap<string, string>;
 
-  /** `isPlaced`: the service had a place in the plan before. */
+  /** `isPlaced` tells whether a service had a placement in the previous plan. */
   constructor({ services, images, hosts }: PlanInputs, isPlaced: (service: Service) => boolean) {
     this.#claimsOf = claimsWith(images, hosts);
     const isWide = areNarrowPortsUnknown(hosts);
@@ -36,7 +33,7 @@ export class HostPorts {
     );
   }
 
-  /** Why the service cannot be where these are taken; null: it can. */
+  /** Explains why the service conflicts with a host's existing claims, or returns null if there is no conflict. */
   clash(service: Service, taken: ClaimedThings): string | null {
     for (const claim of this.#claimsOf(service)) {
       const own = { ...claim, service };
@@ -49,7 +46,7 @@ export class HostPorts {
     return null;
   }
 
-  /** Somebody there may have one of its ports: better on another host, if there is one. */
+  /** Whether another service on the host might use one of the same ports. Other hosts are preferred if so. */
   isCrowded(service: Service, taken: ClaimedThings): boolean {
     return this.#claimsOf(service).some(
       (claim) =>
@@ -57,7 +54,7 @@ export class HostPorts {
     );
   }
 
-  /** One instance of the service is gone. */
+  /** Releases the claims of one instance of the service. */
   release(service: Service, taken: ClaimedThings): void {
     for (const { key } of this.#claimsOf(service)) {
       const left = [...(taken.get(key) ?? [])];

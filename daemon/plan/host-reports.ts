@@ -1,4 +1,4 @@
-/** The hosts of this environment and the instances on them, by what they said last, in the forms that planning needs. */
+/** Converts the latest reports about this environment's hosts and instances into the forms that planning needs. */
 import { compareText } from '../../crdt/codec.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
@@ -22,7 +22,7 @@ export interface ReportedInstance {
   readonly isDead: boolean;
 }
 
-/** Instances that will not come by themselves do not stand in for a slot. */
+/** Instances in these states will not recover automatically, so they do not count as filling a slot. */
 const goneStates = new Set(['failed', 'unknown']);
 
 export class HostReports {
@@ -32,7 +32,7 @@ export class HostReports {
     this.#options = options;
   }
 
-  /** Members of this environment; dead ones too. */
+  /** Returns the members of this environment, including dead ones. */
   members(): readonly HostView[] {
     const env = this.#options.env();
     return this.#options.hosts().filter((host) => host.env === env && host.liveness !== 'left');
@@ -50,7 +50,10 @@ export class HostReports {
     return toPlanHost(host, { self, level, needs: this.#options.envView().needs ?? firstLevel });
   }
 
-  /** A host that has been off for long is not heard of any more, and has not become older by that. */
+  /**
+   * Returns a host's feature level from the committed plan. A host that has been offline for long no longer has a
+   * report, but that does not lower its level.
+   */
   #levelBefore(host: HostId): number {
     const committed = this.#options.committed()?.inputs.hosts.find(({ id }) => id === host);
     return committed?.level ?? firstLevel;
@@ -64,7 +67,7 @@ export class HostReports {
     }));
   }
 
-  /** Instances as the hosts that are still members reported them last. The word of a dead host says nothing about now. */
+  /** Returns the instances last reported by current members. Reports from dead hosts may be out of date. */
   instances(): readonly ReportedInstance[] {
     const hosts = new Map(this.members().map((host) => [host.node as string, host]));
     return this.#options.facts().flatMap((fact) => {
@@ -75,11 +78,11 @@ export class HostReports {
     });
   }
 
-  /** Instances that are there, or will be by themselves, by slot. */
+  /** Returns the instances that exist or will start automatically, by slot. */
   seen(): ReadonlyMap<string, readonly SeenInstance[]> {
     const out = new Map<string, SeenInstance[]>();
     for (const { host, instance, isDead } of this.instances()) {
-      // An instance that ends again and again fails only between two tries: its host starts it again.
+      // A crash-looping instance is in the failed state only between attempts; its host will restart it.
       const isLooping = instance.reason?.startsWith('CRASH_LOOP') === true;
       if (isDead || (goneStates.has(instance.state) && !isLooping)) continue;
       const key = slotKey(instance.serviceId, instance.slot);
@@ -89,7 +92,10 @@ export class HostReports {
     return out;
   }
 
-  /** Revisions that serve somewhere, by service. The last word of a dead host counts: its death says nothing against a version. */
+  /**
+   * Returns the revisions of each service that are ready on some host. The last report of a dead host counts, because a
+   * host failure is no evidence of a bad version.
+   */
   served(): ReadonlyMap<ObjectId, ReadonlySet<string>> {
     const out = new Map<ObjectId, Set<string>>();
     for (const { instance } of this.instances()) {
@@ -102,7 +108,7 @@ export class HostReports {
     return out;
   }
 
-  /** Do more instances of this revision fail their check than serve? */
+  /** Whether more instances of this revision fail their health check than are ready. */
   isMostlyUnhealthy(service: ObjectId, revision: string): boolean {
     const own = this.instances().flatMap(({ instance }) =>
       instance.serviceId === service && instance.revision === revision ? instance : [],
@@ -110,7 +116,10 @@ export class HostReports {
     return own.filter(({ health }) => health === 'unhealthy').length > own.filter(isWell).length;
   }
 
-  /** Does the service start as this revision, as after a reboot? Not where an instance has failed, or is of another one. */
+  /**
+   * Whether the service is starting at this revision, for example after a reboot. False if any instance has failed or
+   * has a different revision.
+   */
   isComingUp(service: ObjectId, revision: string): boolean {
     const own = this.instances().flatMap(({ instance }) =>
       instance.serviceId === service ? instance : [],
@@ -120,13 +129,15 @@ export class HostReports {
   }
 
   /**
-   * Hosts that still run services as they were before these became exclusive: without a lease, or under another. An instance
-   * that does not run there may be about to start. Nothing is known of a dead host, and nobody waits for it.
+   * Returns, by service, a host that still has an instance from before the service became exclusive, with no lease or a
+   * different one. Stopped instances count because they may be about to start. Dead hosts are not waited for, since
+   * their state is unknown.
    */
   heldBackBy({ inputs }: CommittedPlan): ReadonlyMap<ObjectId, string> {
     const found = new Map<ObjectId, string>();
     for (const { host, instance, isDead } of this.instances()) {
-      // A daemon of an earlier release does not say: waiting for it would keep everything from moving during an upgrade.
+      // Daemons of older releases do not report an instance's lease. Waiting for them would block all moves during an
+      // upgrade.
       if (isDead || host.id === this.#options.self || instance.lease === undefined) continue;
       const lease = leaseNameOfService(instance.serviceId, inputs);
       if (lease !== null && lease !== instance.lease) found.set(instance.serviceId, host.name);
@@ -134,15 +145,16 @@ export class HostReports {
     return found;
   }
 
-  /** Instances that traffic may go to. `places`: where the plan has them. */
+  /** Returns the instances that may receive traffic. `places` contains the planned placements. */
   live(places: readonly Placement[]): readonly LiveInstance[] {
     const planned = new Map(
       places.map((placement) => [slotKey(placement.service, placement.slot), placement.host]),
     );
     return this.instances().flatMap(({ host, instance, isDead }) => {
-      // Containers outlive an engine that is being restarted: where nothing else is, they are worth a try.
+      // Containers survive a restart of the container engine, so instances in an unknown state are usable as a last
+      // resort.
       const isRunning = instance.state === 'running' || instance.state === 'unknown';
-      // Instances of this host that are still to start have their address already: the way to them is opened ahead.
+      // Local instances have an address before they start, so their routes can be set up in advance.
       const isComing = host.id === this.#options.self && !goneStates.has(instance.state);
       if (host.address === null || !(isRunning || isComing)) return [];
       const isPlanned = planned.get(slotKey(instance.serviceId, instance.slot)) === host.id;
@@ -167,7 +179,7 @@ export class HostReports {
     });
   }
 
-  /** Does a plan of another host speak of the hosts that are here? */
+  /** Whether the host list in another host's plan matches the hosts known locally. */
   areAsHere(said: readonly PlanHost[]): boolean {
     const env = this.#options.env();
     const here = this.#options.hosts().filter((host) => host.env === env);

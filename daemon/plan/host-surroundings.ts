@@ -1,4 +1,4 @@
-/** The environment as those parts of a host's view see it that are about the ways in: its balancer and its firewall. */
+/** The environment state from which a host's inbound configuration (load balancer and firewall) is generated. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { DesiredView } from '../../plugins/api.ts';
@@ -7,12 +7,12 @@ import type { LiveInstance } from './render-input.ts';
 
 export interface HostSurroundings {
   readonly self: HostId;
-  /** With its instances and routes. */
+  /** The host's desired state, including its instances and routes. */
   readonly view: DesiredView;
   readonly committed: CommittedPlan;
-  /** For settings that are no part of a plan. */
+  /** The environment's configuration, for settings that are not part of a plan. */
   readonly document: EnvView;
-  /** Of the whole cluster, as they are now. */
+  /** The current state of all hosts in the cluster. */
   readonly hosts: readonly HostView[];
   readonly live: readonly LiveInstance[];
   facts(topic: string): readonly FactEntry[];

@@ -1,4 +1,7 @@
-/** Instances without a place on their host whose memory or ports another instance of that host waits for. Pure. */
+/**
+ * Finds instances that are no longer planned on a host but occupy memory or ports that another instance there is
+ * waiting for. Pure.
+ */
 import { claimsWith, mayShare } from '../../crdt/addresses/host-claims.ts';
 import type { ObjectId } from '../../crdt/ids.ts';
 import type { Placement, PlanHost, PlanInputs } from '../../crdt/plan.ts';
@@ -7,16 +10,18 @@ import { withRoom } from './awaited-room.ts';
 interface Crowd {
   readonly inputs: PlanInputs;
   readonly host: PlanHost | undefined;
-  /** Slots that the host is to run. Standbys are none: they wait for a lease, not for room. */
+  /**
+   * The slots that the host should run. Standby instances are excluded because they wait for a lease, not for capacity.
+   */
   readonly own: readonly Placement[];
-  /** Services of the instances that are given up and still run. */
+  /** The services of instances that are no longer planned here but are still running. */
   readonly leaving: readonly ObjectId[];
   readonly runs: (placement: Placement) => boolean;
-  /** See `withRoom`: only an instance without a container is kept waiting for memory. */
+  /** Whether the instance has a container. Only instances without one wait for memory; see `withRoom`. */
   readonly hasBegun: (placement: Placement) => boolean;
 }
 
-/** Services of `leaving` that keep another instance from running. */
+/** Returns the services in `leaving` that block another instance from running. */
 export function inTheWay(crowd: Crowd): ReadonlySet<ObjectId> {
   const { inputs, host, own, leaving, runs, hasBegun } = crowd;
   if (leaving.length === 0) return new Set();

@@ -1,4 +1,4 @@
-/** The part of a plan's inputs that operators decide. */
+/** Builds the part of a plan's inputs that operators control. */
 import { compareText } from '../../crdt/codec.ts';
 import { decidedOf } from '../../crdt/decided.ts';
 import type { DecidedInputs } from '../../crdt/decided.ts';
@@ -12,7 +12,10 @@ import type { PlanInputs } from '../../crdt/plan.ts';
 import { withPartsOf } from '../../crdt/shared-parts.ts';
 import { withGiven } from './files/given.ts';
 
-/** The document as a plan takes it. `committed`: decisions of the plan in force, null when there is none. */
+/**
+ * Converts the desired state into plan inputs. `committed` contains the inputs of the active plan, or null if there is
+ * none.
+ */
 export function decidedInputs(view: EnvView, committed: DecidedInputs | null): DecidedInputs {
   const said = <K extends ObjectKind>(kind: K): readonly ObjectOf<K>[] =>
     objectsToPlan(objectsOf(view, kind), view.problems, listedIn(committed ?? {}, kind));
@@ -37,8 +40,8 @@ export function decidedInputs(view: EnvView, committed: DecidedInputs | null): D
 }
 
 /**
- * Lists that this release knows. One that was missing here would be copied from the plan before, with everything that operators
- * have removed since.
+ * The input lists that this release understands. A list missing from this set would be copied from the previous plan,
+ * including everything that operators have since removed.
  */
 const lists = new Set([
   'numbers',
@@ -47,14 +50,14 @@ const lists = new Set([
   ...objectKinds.map((kind) => tableOf(kind).section),
 ]);
 
-/** Lists that a later release has put into plans: a host that does not know them copies them from the plan in force. */
+/** Copies from the active plan any lists that were added by a newer release and that this host does not understand. */
 function unknownLists(committed: DecidedInputs | null): object {
   if (committed === null) return {};
   const decided = decidedOf(committed as PlanInputs);
   return Object.fromEntries(Object.entries(decided).filter(([name]) => !lists.has(name)));
 }
 
-/** Adds fields that this release does not know, as the committed plan has them. */
+/** Copies from the committed plan any object fields that this release does not understand. */
 function withUnknownFields(
   kind: ObjectKind,
   objects: readonly ConfigObject[],
@@ -69,7 +72,10 @@ function withUnknownFields(
   return objects.map((object) => ({ ...more.get(object.id), ...object }));
 }
 
-/** The ports of a service that cannot be read now keep theirs, unless somebody else has them meanwhile. */
+/**
+ * Returns the assigned port numbers. A service that is currently unreadable keeps its numbers unless they have been
+ * reassigned.
+ */
 function numbersOf(
   services: readonly Service[],
   view: EnvView,
@@ -85,8 +91,8 @@ function numbersOf(
 }
 
 /**
- * The objects to plan with. One that cannot be read now stays as the committed plan has it, because leaving it out would stop
- * what runs; unless its name has gone to another meanwhile. Sorted by id.
+ * Returns the objects to plan with, sorted by ID. An unreadable object keeps its committed version, because omitting it
+ * would stop running containers, unless another object has taken its name.
  */
 function objectsToPlan<T extends Pick<ConfigObject, 'id' | 'name'>>(
   readable: ReadonlyMap<string, T>,
@@ -99,9 +105,9 @@ function objectsToPlan<T extends Pick<ConfigObject, 'id' | 'name'>>(
 }
 
 /**
- * Services and storage that fit each other. Where two edits leave a service without the storage it follows, both stay as the
- * committed plan has them; a service that was never committed so is left out until somebody mends it. A freeze is no part
- * of a plan: it holds at once.
+ * Returns a consistent set of services and storage. If concurrent edits leave a service without the storage that it
+ * follows, both keep their committed versions; a service with no such committed version is omitted until it is fixed.
+ * Freezes are stripped because they take effect immediately, outside any plan.
  */
 function leasesToPlan(
   view: EnvView,
@@ -119,7 +125,8 @@ function leasesToPlan(
     const was = former.get(service.id);
     if (was === undefined || !isServed(was, before)) return [];
     const followed = was.follows === undefined ? undefined : before.get(was.follows);
-    // The storage of that name is of another role now, and may never have served this service: the committed one goes on.
+    // The storage with that name now belongs to a different role and may never have been used by this service, so keep
+    // the committed storage.
     if (followed !== undefined) storage.set(followed.name, followed);
     return [was];
   });

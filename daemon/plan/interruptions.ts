@@ -1,4 +1,4 @@
-/** Services that stop while a plan is carried out. Pure. */
+/** Predicts which services are interrupted when a plan is applied. Pure. */
 import { compareText } from '../../crdt/codec.ts';
 import type { Plan } from '../../crdt/plan.ts';
 import { isInTurn, missingMax, orderOf } from './replacement.ts';
@@ -6,28 +6,28 @@ import type { Judged, PlacedInstance, Planned } from './fates.ts';
 
 export interface Interruption {
   readonly service: string;
-  /** Instances that stop at about the same time, and how many run now. */
+  /** The number of instances that stop at about the same time, out of `of` that are running now. */
   readonly stops: number;
   readonly of: number;
-  /** Nothing of the service runs meanwhile. */
+  /** Whether the service has no running instance during the interruption. */
   readonly standsStill: boolean;
-  /** False: the service does not begin again. */
+  /** Whether the service starts again afterward. */
   readonly comesBack: boolean;
   /**
-   * Time from the start of the program until it was well, as its hosts saw it last. The time in which the old one ends is not
-   * known and comes on top. Null: no host has told.
+   * How long the process last took from starting to being healthy, or null if no host has reported it. The time to stop
+   * the old instance is unknown and not included.
    */
   readonly forMs: number | null;
   readonly why: string;
 }
 
-/** An instance that runs on a host that answers. */
+/** An instance that is running on a reachable host. */
 export interface RunningInstance extends PlacedInstance {
-  /** Time that the instance needed to be up, see `Interruption.forMs`; null: not known. */
+  /** How long the instance took to become ready, or null if unknown; see `Interruption.forMs`. */
   readonly upAfterMs: number | null;
 }
 
-/** By name of the service. */
+/** Returns the predicted interruptions, sorted by service name. */
 export function interruptions(
   judged: ReadonlyMap<string, readonly Judged<RunningInstance>[]>,
   after: Planned,
@@ -58,18 +58,21 @@ function interruptionOf(
     of: judged.length,
     standsStill,
     comesBack: back.length > 0 || (standsStill && isWanted(first.instance.service, after)),
-    // Of several instances that begin together the quickest ends the interruption.
+    // When several instances start together, the interruption ends as soon as the fastest is ready.
     forMs: upAfterMs.length === 0 ? null : Math.min(...upAfterMs),
     why: first.why,
   };
 }
 
-/** Of so many instances that are replaced. New ones that serve first leave no gap; the others are replaced in turn. */
+/**
+ * Returns how many of the replaced instances are down at the same time. Start-first rollouts leave no gap; other
+ * rollouts replace instances in steps.
+ */
 function missingAtOnce(name: string, replaced: number, { inputs, plan }: Planned): number {
-  // Asked of every service, of which few change.
+  // Fast path: this runs for every service, and few of them change.
   if (replaced === 0) return 0;
   const service = inputs.services.find((one) => one.name === name);
-  // A run under way ends as it began.
+  // A job run that is in progress finishes with the spec that it started with.
   if (service?.run !== undefined) return 0;
   if (service === undefined || !isInTurn(service, inputs)) return replaced;
   const { placements } = plan;
@@ -78,7 +81,7 @@ function missingAtOnce(name: string, replaced: number, { inputs, plan }: Planned
   return Math.min(replaced, missingMax(service, all));
 }
 
-/** Services that had a place and have none any more, by name. */
+/** Returns the names of services that had a placement before and have none now. */
 export function displaced(before: Plan | null, after: Plan): readonly string[] {
   const placed = new Set(after.placements.map(({ serviceName }) => serviceName));
   const had = new Set(before?.placements.map(({ serviceName }) => serviceName));
@@ -86,7 +89,10 @@ export function displaced(before: Plan | null, after: Plan): readonly string[] {
   return [...new Set(names)].filter((name) => had.has(name) && !placed.has(name));
 }
 
-/** Is the service enabled, and does it have a place in the plan? An instance taken from one host may begin on another. */
+/**
+ * Whether the service is enabled and has a placement in the plan. An instance removed from one host may start on
+ * another.
+ */
 function isWanted(service: string, { plan, inputs }: Planned): boolean {
   const isEnabled = inputs.services.some(({ name, isEnabled: is }) => name === service && is);
   return isEnabled && plan.placements.some(({ serviceName }) => serviceName === service);

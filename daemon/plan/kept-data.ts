@@ -1,9 +1,10 @@
 /**
- * Data that lies in no storage: in volumes that images declare, on the host that ran the instance. Work goes where its data is,
- * and waits for that host when it is dead: elsewhere it would begin with nothing, and nobody would notice.
+ * Tracks data that is stored outside Trellis storage, in image-declared volumes on the host that ran the instance. A
+ * service is placed where its data is and waits if that host is dead, because elsewhere it would silently start with no
+ * data.
  *
- * Hosts say in which volumes a program has written. The word of a dead host is forgotten after some days, and at once by a
- * daemon that is restarted meanwhile: so it is written down.
+ * Hosts report which volumes have been written to. A dead host's report is discarded after a few days, or as soon as
+ * the daemon restarts, so this information is also saved to disk.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
@@ -13,13 +14,13 @@ import type { Service } from '../../crdt/objects.ts';
 import type { Placement } from '../../crdt/plan.ts';
 import type { FactEntry, NodeApi } from '../node-api.ts';
 
-/** Instance to the path of the volume inside its container. */
+/** Maps each instance name to the volume's path inside its container. */
 export type DataOfHost = ReadonlyMap<string, string>;
 
-/** Instances remembered per host; a host reports no more than that. */
+/** The maximum number of instances remembered per host, which is also the most that a host reports. */
 const instancesMax = 1_000;
 
-/** Keeps the newest text on disk. */
+/** A file that stores the latest contents on disk. */
 export interface DataFile {
   read(): string | null;
   keep(text: string): void;
@@ -27,7 +28,10 @@ export interface DataFile {
 
 const read = new WeakMap<object, DataOfHost | null>();
 
-/** Reads the value of a fact 'docker'. Null: the host has not looked, or its release does not say. */
+/**
+ * Extracts volume data from a 'docker' status fact. Returns null if the host has not checked its volumes or its release
+ * does not report them.
+ */
 export function saidData(value: unknown): DataOfHost | null {
   const fact = value as InstancesFact | null | undefined;
   if (fact === null || fact === undefined) return null;
@@ -45,8 +49,8 @@ function readData({ volumes }: InstancesFact): DataOfHost | null {
 }
 
 /**
- * Do all hosts plan with data in volumes? A host of an earlier release would refuse plans that leave work with its volumes, and
- * make others.
+ * Whether all hosts consider volume data when planning. A host on an older release would reject plans that keep
+ * services with their volumes, and compute different ones.
  */
 export function isDataKnown(
   node: Pick<NodeApi, 'env' | 'fact'>,
@@ -61,8 +65,8 @@ export function isDataKnown(
 }
 
 /**
- * False for services that follow a storage, which has their files, and for services that run on every host, where each instance
- * has its own.
+ * Whether volume data can tie the service to a host. False for services that follow a storage, which contains their
+ * files, and for per-host services, where each instance has its own data.
  */
 export function mayKeepData(service: Pick<Service, 'follows' | 'count' | 'isExclusive'>): boolean {
   const isOne = service.count.perRole !== undefined || service.isExclusive === true;
@@ -75,7 +79,7 @@ export function instanceOf({ serviceName, slot }: Placement): string {
 
 export class KeptData {
   readonly #file: DataFile | null;
-  /** Text to be written; null while the file is as it was read. */
+  /** The contents to write, or null if nothing has changed since the file was read. */
   #text: string | null = null;
   #byHost: ReadonlyMap<HostId, DataOfHost>;
   #byInstance: ReadonlyMap<string, readonly HostId[]>;
@@ -86,9 +90,12 @@ export class KeptData {
     this.#byInstance = byInstance(this.#byHost);
   }
 
-  /** `hosts`: all members that have not left. Data of other hosts is forgotten: removing a host gives up its data. */
+  /**
+   * Updates the records from status facts. `hosts` lists all members that have not left. Records of other hosts are
+   * dropped, because removing a host abandons its data.
+   */
   look(hosts: readonly Pick<HostView, 'id' | 'node'>[], facts: readonly FactEntry[]): void {
-    // An empty list means that the members are not known yet, not that all have left.
+    // An empty list means that the members are not known yet, not that all of them have left.
     if (hosts.length === 0) return;
     const said = new Map(facts.map(({ owner, value }) => [owner, saidData(value)]));
     const now = new Map<HostId, DataOfHost>();
@@ -105,11 +112,11 @@ export class KeptData {
       const lines = [...now].map(([host, data]) => [host, [...data].slice(0, instancesMax)]);
       this.#text = JSON.stringify({ v: 1, hosts: lines });
     }
-    // Written again when nothing is new: the disk may have refused it before.
+    // Write even if nothing changed, because an earlier write may have failed.
     if (this.#text !== null) this.#file?.keep(this.#text);
   }
 
-  /** A copy with the data of these hosts alone, which is written down nowhere. */
+  /** Returns an in-memory copy that contains only the data of the given hosts. */
   among(hosts: readonly Pick<HostView, 'id'>[]): KeptData {
     const found = new KeptData();
     found.#byHost = new Map(
@@ -126,7 +133,7 @@ export class KeptData {
     return this.#byHost.size === 0;
   }
 
-  /** Hosts that have data of the instance, dead ones too. */
+  /** Returns the hosts that have data for the instance, including dead hosts. */
   hostsOf(instance: string): readonly HostId[] {
     return this.#byInstance.get(instance) ?? [];
   }
@@ -144,7 +151,7 @@ function byInstance(byHost: ReadonlyMap<HostId, DataOfHost>): ReadonlyMap<string
   return found;
 }
 
-/** A damaged file counts as empty: hosts that live say again what they have. */
+/** Treats a corrupt file as empty, since live hosts will report their data again. */
 function readFile(text: string | null): ReadonlyMap<HostId, DataOfHost> {
   try {
     const { hosts } = JSON.parse(text ?? '{"hosts":[]}') as {

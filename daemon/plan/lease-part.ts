@@ -1,4 +1,7 @@
-/** This host's part in leases: which it may hold, what it keeps ready for them, and where they are held now. */
+/**
+ * Tracks this host's involvement in leases: which it may hold, which standby instances and storage it prepares, and
+ * where each lease is held.
+ */
 import { compareText } from '../../crdt/codec.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { Storage } from '../../crdt/objects.ts';
@@ -16,19 +19,16 @@ import type { LeaseSubject } from './leases.ts';
 import type { PlanningOptions } from './planning-options.ts';
 
 interface Involvement {
-  /** Leases that this host may hold, or holds: the work under them is made ready here, and runs where they are held. */
+  /** The leases that this host holds or may hold. Their services are prepared here but run only on the holder. */
   readonly subjects: readonly LeaseSubject[];
-  /** Exclusive storage that this host has, or may have later: a drain must not end its copy. */
+  /** Exclusive storage that this host has or may have later. A drain must not remove its replica. */
   readonly storage: ReadonlySet<ObjectId>;
 }
 
-/**
- * The last answer, with the inputs that it was made from: the question comes with every change of anything, and the answer is
- * seldom another.
- */
+/** The cached result and its inputs. It is requested on every change but rarely differs. */
 interface KnownInvolvement extends Involvement {
   readonly inputs: PlanInputs;
-  /** Holders of leases. */
+  /** A cache key built from the current lease holders. */
   readonly key: string;
 }
 
@@ -44,7 +44,7 @@ export class LeasePart {
     this.#hosts = hosts;
   }
 
-  /** See `NodeApi.leaseInputs`. The same object until something in it is another. */
+  /** See `NodeApi.leaseInputs`. Returns the same object until the plan or host liveness changes. */
   inputs(): PlanInputs | null {
     const committed = this.#options.committed();
     if (committed === null) return null;
@@ -61,7 +61,7 @@ export class LeasePart {
     return this.#inputs;
   }
 
-  /** See `holders.ts`. */
+  /** Returns a lookup of the host that holds each lease; see `holders.ts`. */
   holderOf(): (lease: LeaseName) => HostId | undefined {
     const { leases, self } = this.#options;
     const known = { self, held: leases.held(), holders: leases.holders() };
@@ -83,7 +83,7 @@ export class LeasePart {
     const subjects = all.filter((subject) => {
       if (held.has(subject.lease)) return true;
       const lastHolder = holderOf(subject.lease) ?? null;
-      // Ports are where leases are, which may be elsewhere than planned.
+      // Ports are in use wherever a lease is actually held, which may differ from the plan.
       return mayHold(subject, inputs, { ...quietDynamics, lastHolder, holders }, self);
     });
     const later = all.filter((one) => one.storage !== null && mightHold(one, inputs, self));
@@ -92,7 +92,10 @@ export class LeasePart {
     return this.#involvement;
   }
 
-  /** The exclusive instances of this host, most of which wait. An instance for which the plan found no place runs nowhere. */
+  /**
+   * Returns this host's instances of exclusive services, most of which are on standby. Instances that the plan could
+   * not place are not prepared on any host.
+   */
   standby(committed: CommittedPlan): readonly Placement[] {
     const services = new Set(
       this.#involved().subjects.flatMap((subject) => subject.services.map(({ id }) => id)),
@@ -102,7 +105,10 @@ export class LeasePart {
       .map((placement) => ({ ...placement, host: this.#options.self }));
   }
 
-  /** Storage that this host may have active, now or later, and what all hosts of its roles have. */
+  /**
+   * Returns the exclusive storage that may be active on this host now or later, plus the storage that every host of its
+   * roles has.
+   */
   storage(committed: CommittedPlan): readonly Storage[] {
     const own = committed.inputs.hosts.find(({ id }) => id === this.#options.self);
     const mayCarry = eligibilityOf(committed.inputs.roles, committed.inputs.images);
@@ -112,7 +118,10 @@ export class LeasePart {
     );
   }
 
-  /** Storage names its lease where this host could take that up: with what follows it, or when nothing does. */
+  /**
+   * Keeps a storage's lease in the view only if this host could acquire it, meaning that the services that follow the
+   * storage are prepared here or there are none.
+   */
   withReadyLeases(view: DesiredView): DesiredView {
     if (view.storage === undefined) return view;
     const alone = this.#involved().subjects.filter(({ services }) => services.length === 0);

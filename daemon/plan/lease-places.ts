@@ -1,5 +1,6 @@
 /**
- * One place for all that shares a lease: where the lease is preferred to be (`candidates.ts`). Where it really is, votes decide.
+ * Places all services that share a lease on one host, the lease's preferred candidate (`candidates.ts`). Votes decide
+ * where the lease is actually held.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { Service } from '../../crdt/objects.ts';
@@ -18,7 +19,7 @@ import type { OpenSlot } from './order.ts';
 import { reasonsMax } from './plan-outcome.ts';
 import type { PlanOutcome } from './plan-outcome.ts';
 
-/** The one slot of a service that runs once. */
+/** The only slot of an exclusive service. */
 const exclusiveSlot = '0';
 
 export class LeasePlaces {
@@ -31,8 +32,8 @@ export class LeasePlaces {
   }
 
   /**
-   * Services that share a lease stay where the plan had them for as long as that host may hold the lease, dead or alive. The slot
-   * that needs a place, if they may not.
+   * Keeps the services under a lease on their previous host, dead or alive, as long as it may hold the lease. Otherwise
+   * returns the slot that needs a new placement.
    */
   keep(subject: LeaseSubject): OpenSlot[] {
     const [service] = subject.services;
@@ -40,7 +41,7 @@ export class LeasePlaces {
     const from = this.#homeOf(subject.services);
     const load = from === null ? undefined : this.#hosts.get(from);
     const core = this.#coreOf(subject);
-    // The lease went elsewhere: nothing is to stay.
+    // The files are on another host, so the lease has moved and the old placement is irrelevant.
     if (load !== undefined && !this.#hasFiles(core, load))
       return [{ service, slot: exclusiveSlot, host: null, from: null, subject }];
     const isKept =
@@ -52,13 +53,16 @@ export class LeasePlaces {
     return [];
   }
 
-  /** Does the host have the files that count? Also when nobody is known to have any: then they are not elsewhere. */
+  /** Whether the host has the current files. Also true if no host is known to have any. */
   #hasFiles(subject: LeaseSubject, { host }: Load): boolean {
     const hosts = this.#hosts.files.under(subject)?.hosts;
     return hosts === undefined || hosts.size === 0 || hosts.has(host.id);
   }
 
-  /** Services that had a place under the lease already, which none that joins them disturbs; all when none had one. */
+  /**
+   * Narrows the lease to the services that already had a placement, so that newly added services cannot displace them.
+   * Keeps all services if none had one.
+   */
   #coreOf(subject: LeaseSubject): LeaseSubject {
     const services = subject.services.filter(({ id }) => this.#hosts.previous.has(id));
     const isWhole = services.length === 0 || services.length === subject.services.length;
@@ -79,7 +83,10 @@ export class LeasePlaces {
     return candidatesFor(subject, this.#hosts.inputs, { ...quietDynamics, files, lastHolder });
   }
 
-  /** On a host that can take all of them, or else those that had a place; where they were, when no other host can take them. */
+  /**
+   * Places the lease on a host that can run all its services, or at least those that were already placed. If no other
+   * host can, they stay where they were.
+   */
   place(subject: LeaseSubject, from: HostId | null): void {
     const core = this.#coreOf(subject);
     const { passedOver: refused, leaving } = this.#candidatesOf(core, from);
@@ -106,7 +113,10 @@ export class LeasePlaces {
     }
   }
 
-  /** Better on a full host than on none: where the lease goes it runs, so a plan that says otherwise would be wrong. */
+  /**
+   * Picks the best candidate, even if it is full. The services run wherever the lease goes, so a plan that left them
+   * unplaced would be wrong.
+   */
   #best(subject: LeaseSubject, from: HostId | null): Load | null {
     const { hosts, leaving } = this.#candidatesOf(subject, from);
     const alive = hosts
@@ -127,7 +137,7 @@ export class LeasePlaces {
     );
   }
 
-  /** Why a host that may hold the lease cannot take it now. */
+  /** Explains why an eligible host cannot take the lease right now. */
   #absence(subject: LeaseSubject, host: PlanHost): string {
     const load = this.#hosts.get(host.id);
     if (!host.isAlive || load === undefined) return isSilentReason;
@@ -142,7 +152,10 @@ export class LeasePlaces {
     return null;
   }
 
-  /** Services that had a place already come first; of two others that want one port, the first by name gets it. */
+  /**
+   * Places the lease's services on the host. Already placed services go first; if two new services want the same port,
+   * the first by name gets it.
+   */
   #put(subject: LeaseSubject, load: Load): void {
     const before = { ...load };
     const core = this.#coreOf(subject).services;
@@ -165,7 +178,10 @@ export class LeasePlaces {
       this.#outcome.warnings.push(`${subject.title} is on ${load.host.name} although it ${lack}`);
   }
 
-  /** Why a service cannot join the others: more than a host of this size can hold would keep all of them from being taken over. */
+  /**
+   * Explains why a service cannot join the others under the lease. If together they exceeded a host of this size, none
+   * of them could fail over.
+   */
   #whyNotJoin(service: Service, others: readonly Service[], load: Load): string | null {
     const { host } = load;
     const obstacle = this.#hosts.obstacleTo(service, host);

@@ -1,4 +1,7 @@
-/** One lease against all hosts: which of them may not take it, and why, in words that complete 'h1 …'. */
+/**
+ * Evaluates one lease against every host and explains why a host may not acquire it. Each reason is a phrase that
+ * follows the host name.
+ */
 import { isDoubtful, mayShare } from '../../crdt/addresses/host-claims.ts';
 import type { Claimed } from '../../crdt/addresses/host-claims.ts';
 import { compareText } from '../../crdt/codec.ts';
@@ -18,7 +21,7 @@ import { soleVoterOf } from './sole-voter.ts';
 
 interface Refusal {
   readonly reason: string;
-  /** The reason lies in the committed plan, not in the moment. */
+  /** Whether the reason comes from the committed configuration instead of temporary state. */
   readonly isLasting: boolean;
 }
 
@@ -31,12 +34,14 @@ export class LeaseView {
   readonly #own: ReadonlySet<ObjectId>;
   readonly need: { readonly cpu: number; readonly memoryBytes: number };
   readonly hash: number;
-  /** See `sole-voter.ts`. */
+  /** The only voter of a two-host cluster, if any; see `sole-voter.ts`. */
   readonly soleVoter: PlanHost | null;
   readonly #isRelocatable: boolean;
-  /** Host that the work must not leave; null: it may move. */
+  /** The host that the services must stay on, or null if they may move. */
   readonly #boundTo: PlanHost | null;
-  /** Do ports keep the work from all hosts that are chosen to begin with it? Worked out once, by `#strangeness`. */
+  /**
+   * Whether port conflicts rule out every host that was chosen to start the services. Computed once by `#strangeness`.
+   */
   #isCrowdedOut: boolean | null = null;
 
   constructor(subject: LeaseSubject, inputs: PlanInputs, dynamic: CandidateDynamics) {
@@ -61,12 +66,12 @@ export class LeaseView {
     return this.board.hosts.get(id) ?? null;
   }
 
-  /** Could it take the lease if nothing else were on it? */
+  /** Whether the host could acquire the lease if it ran nothing else. */
   isAble(host: PlanHost): boolean {
     return this.#lastingReason(host) === null && this.#smallness(host) === null;
   }
 
-  /** Null: it may take the lease. */
+  /** Returns why the host may not acquire the lease, or null if it may. */
   refusal(host: PlanHost): Refusal | null {
     const lasting = this.#lastingReason(host);
     if (lasting !== null) return { reason: lasting, isLasting: true };
@@ -87,7 +92,7 @@ export class LeaseView {
     return null;
   }
 
-  /** Why even the empty host is too small. */
+  /** Explains why the host would be too small even if it were empty. */
   #smallness(host: PlanHost): string | null {
     if (!isKnown(host)) return null;
     const { cpu, memoryBytes } = this.need;
@@ -100,7 +105,8 @@ export class LeaseView {
     const strange = this.#strangeness(host);
     if (strange !== null && this.dynamic.files?.isNamed === true) return strange;
     const smallness = this.#smallness(host);
-    // A larger reservation, or a smaller inventory, ends no running work, and moves only services that are `relocatable: yes`.
+    // A larger reservation or a smaller host never stops running services, and moves only those that are `relocatable:
+    // yes`.
     if (host.id === this.dynamic.lastHolder)
       return this.#intrusion(host) ?? (this.#isRelocatable ? smallness : null);
     if (smallness !== null) return smallness;
@@ -108,7 +114,7 @@ export class LeaseView {
     return strange ?? this.#rivalry(host);
   }
 
-  /** Why work may not begin there, with the files that the host has or lacks. */
+  /** Explains why the services may not start on the host, given the files that it has or is missing. */
   #strangeness(host: PlanHost): string | null {
     const { files } = this.dynamic;
     if (files === null || files.hosts.has(host.id)) return null;
@@ -121,7 +127,7 @@ export class LeaseView {
     return this.#isCrowdedOut ? null : files.why;
   }
 
-  /** A service that has a port or name there which a host has only once. */
+  /** Describes a service on the host that already uses a required port or name, or returns null if there is none. */
   #rivalry(host: PlanHost): string | null {
     for (const service of this.subject.services)
       for (const claim of this.board.claimsOf(service)) {
@@ -135,8 +141,8 @@ export class LeaseView {
   }
 
   /**
-   * Two leases that were taken over at the same moment may meet on one host, or one of them has got another port since. One
-   * leaves as soon as another host can take it; until then the port leads to the other.
+   * Detects a port conflict between two leases on the same host, caused by simultaneous takeovers or a later port
+   * change. One lease moves as soon as another host can take it; until then, the port routes to the other.
    */
   #intrusion({ id }: PlanHost): string | null {
     const { holders } = this.dynamic;
@@ -151,14 +157,17 @@ export class LeaseView {
     return null;
   }
 
-  /** The one that the plan has elsewhere goes there; of two that it has here, or neither, every host names the same one. */
+  /**
+   * Whether `service` must move to resolve a conflict. The service that is planned on another host moves. Otherwise the
+   * IDs decide, so that all hosts agree.
+   */
   #givesWay(service: Service, rival: Service, host: HostId): boolean {
     const isPlanned = this.board.isOn(service.id, host);
     if (isPlanned !== this.board.isOn(rival.id, host)) return !isPlanned;
     return compareText(rival.id, service.id) < 0;
   }
 
-  /** See `isDoubtful`. */
+  /** Whether another service on the host might conflict over a port; see `isDoubtful`. */
   isCrowded(host: PlanHost): boolean {
     return this.subject.services.some((service) =>
       this.board
@@ -170,7 +179,7 @@ export class LeaseView {
     );
   }
 
-  /** Services on the host that are in the way of this claim to a port or name. */
+  /** Yields the services on the host that conflict with this claim to a port or name. */
   *#rivalsOn(
     host: HostId,
     claim: Claimed,

@@ -1,4 +1,4 @@
-/** Warns of failures that exclusive work would not survive. */
+/** Warns about host failures that exclusive services would not survive. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { quietDynamics } from './candidate-dynamics.ts';
@@ -6,7 +6,7 @@ import { fitCandidates } from './candidates.ts';
 import { leaseSubjects } from './leases.ts';
 import type { LeaseSubject } from './leases.ts';
 
-/** [] when nothing is held by a lease. */
+/** Returns the warnings about leases, or an empty list if nothing uses a lease. */
 export function leaseWarnings(inputs: PlanInputs): readonly string[] {
   const subjects = [...leaseSubjects(inputs).values()];
   if (subjects.length === 0) return [];
@@ -19,7 +19,10 @@ export function leaseWarnings(inputs: PlanInputs): readonly string[] {
   return [...warnings, ...voterWarnings(inputs)];
 }
 
-/** Warns of work that is pinned to one host. Somebody wants it so, and is told once, by the plan that makes it so. */
+/**
+ * Warns about services and storage that are pinned to a single host. Pinning is deliberate, so only the plan that
+ * introduces it warns.
+ */
 export function pinWarnings(inputs: PlanInputs, before: PlanInputs | null): readonly string[] {
   const known = before === null ? null : leaseSubjects(before);
   return [...leaseSubjects(inputs).values()].flatMap((subject) => {
@@ -30,7 +33,7 @@ export function pinWarnings(inputs: PlanInputs, before: PlanInputs | null): read
   });
 }
 
-/** The only host to which the work is pinned; null: there are several, or none. */
+/** Returns the only host to which the lease is pinned, or null if there are several or none. */
 function pinOf({ placement: { policy, hosts = [] } }: LeaseSubject): string | null {
   const [only, ...others] = hosts;
   return policy === 'pinned' && others.length === 0 ? (only ?? null) : null;
@@ -52,7 +55,10 @@ function candidateWarning(
     : [onlyOn(subject, nameOf(only))];
 }
 
-/** Where nobody has chosen voters, a cluster of up to two hosts has one, and a larger one has three or more. */
+/**
+ * Unless voters were chosen explicitly, a cluster of up to two hosts has one voter, and a larger cluster has three or
+ * more.
+ */
 function voterWarnings({ hosts, voters }: PlanInputs): string[] {
   const count = voters?.length ?? (hosts.length < 3 ? Math.min(1, hosts.length) : 3);
   if (count === 2)

@@ -1,9 +1,9 @@
 /**
- * The objects of an environment that are held by leases, with the name of each lease and of its gate.
+ * Finds the objects in an environment that are protected by leases, and names each lease and its cgroup gate.
  *
- * A lease belongs to one object: exclusive storage, or an exclusive service that follows none. Services that follow exclusive
- * storage run under its lease, all of them on the host that holds it: one lease, one gate, one subject. Settings of lease and
- * placement that the storage leaves open are taken from the first of its services that has them.
+ * A lease belongs to one object: an exclusive storage, or an exclusive service that follows none. Services that follow
+ * exclusive storage share its lease and gate, and all run on the holder. Lease and placement settings that the storage
+ * does not define come from the first of its services that defines them.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
@@ -14,45 +14,48 @@ import { leaseDefaults, saysMore } from '../../crdt/kinds/lease.ts';
 import { isPlacementSaid, placementDefault } from '../../crdt/kinds/placement.ts';
 import type { Epoch, LeaseName } from '../lease/model.ts';
 
-/** The object whose lease it is. */
+/** The service or storage that a lease belongs to. */
 export interface LeaseOwner {
   readonly kind: 'service' | 'storage';
   readonly id: ObjectId;
 }
 
-/** The holder of a lease, as far as somebody said. A hint: nothing exclusive is decided by it. */
+/** The reported holder of a lease. It is only a hint and must not be used to enforce exclusivity. */
 export interface Holder {
   readonly host: HostId;
   readonly epoch: Epoch;
 }
 
-/** A lease as most voters have granted it. */
+/** A lease as granted by a quorum of voters. */
 export interface Grant {
-  /** The highest epoch under which any host had the lease. */
+  /** The highest epoch at which any host has held the lease. */
   readonly epoch: Epoch;
-  /** Null: they do not name the same host. */
+  /** The holder, or null if the voters do not agree on one. */
   readonly host: HostId | null;
 }
 
 export type Grants = ReadonlyMap<LeaseName, Grant>;
 
-/** Everything that one lease covers. */
+/** The storage, services and settings that one lease covers. */
 export interface LeaseSubject extends LeaseOwner {
   readonly lease: LeaseName;
-  /** For people: 'service db'. */
+  /** The display name, such as 'service db'. */
   readonly title: string;
   readonly role: string;
   readonly storage: Storage | null;
-  /** Services that run under the lease, by name. */
+  /** The services that run under the lease, sorted by name. */
   readonly services: readonly Service[];
   readonly placement: Omit<Service['placement'], 'where'>;
-  /** Metadata that storage and services ask of a host; all of it must hold. */
+  /** The host metadata constraints of the storage and services. A host must satisfy all of them. */
   readonly where: readonly Readonly<Record<string, string>>[];
-  /** Freezing one freezes all. */
+  /** The lease settings. The lease is frozen if any of its objects is frozen. */
   readonly settings: LeaseSettings;
 }
 
-/** `storage`: the storage that the service follows, when it exists. Null: the service may run twice. */
+/**
+ * Returns the owner of the service's lease, or null if the service is not exclusive. `storage` is the storage that the
+ * service follows, if it exists.
+ */
 export function leaseOf(
   service: Pick<Service, 'id' | 'isExclusive'>,
   storage: Pick<Storage, 'id' | 'isExclusive'> | undefined,
@@ -69,37 +72,40 @@ export function plannerLeaseOf(env: string): LeaseName {
   return `planner/${env}`;
 }
 
-/** Epochs of this lease are numbers of the service's changes: the host that gets one may do what is done once for that change. */
+/**
+ * Names the lease whose epochs are the service's rollout numbers. The host that acquires an epoch performs that
+ * rollout's one-time actions.
+ */
 export function rolloutLeaseOf(env: string, service: ObjectId): LeaseName {
   return `rollout/${env}/${service}`;
 }
 
 /**
- * Name of the cgroup, without the driver's spelling. The host is part of it because several hosts of a test machine share
- * one tree of cgroups.
+ * Returns the name of the gate's cgroup, without driver-specific formatting. It includes the host ID because several
+ * hosts on a test machine share one cgroup tree.
  */
 export function gateOf(cluster8: string, object: ObjectId, host: HostId): string {
   return `trellis-x-${cluster8}-${object.slice(0, 12)}-${host.slice(0, 6)}`;
 }
 
-/** Every lease of an environment's services and storage, sorted by name. */
+/** Returns all service and storage leases in an environment, sorted by name. */
 export function leaseSubjects(inputs: LeaseInputs): ReadonlyMap<LeaseName, LeaseSubject> {
   return indexOf(inputs).subjects;
 }
 
-/** The lease that a service of these inputs runs under; null when it may run twice. */
+/** Returns the lease that a service runs under, or null if the service is not exclusive. */
 export function leaseNameOfService(service: ObjectId, inputs: LeaseInputs): LeaseName | null {
   return indexOf(inputs).leases.get(service) ?? null;
 }
 
-/** Services that run under any lease. */
+/** Returns the IDs of all services that run under a lease. */
 export function exclusiveServices(inputs: LeaseInputs): ReadonlySet<ObjectId> {
   return new Set(indexOf(inputs).leases.keys());
 }
 
 /**
- * Inputs with which leases are looked at once a plan was made. Services for which the plan found no place are left out: they
- * run nowhere, and must not keep a lease from hosts on which the others of that lease could run.
+ * Returns the inputs used to evaluate leases once a plan exists. Unplaced services are omitted: they run nowhere and
+ * must not rule out hosts that could run the other services under the same lease.
  */
 export function committedInputs(inputs: PlanInputs, placements: readonly Placement[]): PlanInputs {
   const placed = new Set(placements.map(({ service }) => service));
@@ -109,8 +115,9 @@ export function committedInputs(inputs: PlanInputs, placements: readonly Placeme
 }
 
 /**
- * Host on which work that never ran is to begin. Plans have it there, so that two services which want one port are told apart
- * before either runs. Undefined: any host; also where a host of an earlier release may plan, which does not look at this.
+ * Returns the host on which a service that has never run must first start. Plans place it there so that port conflicts
+ * are detected before anything runs. Undefined if any host will do, or if a host on an older release, which ignores
+ * this, may compute the plan.
  */
 export function beginningOf(
   subject: LeaseSubject,
@@ -119,7 +126,10 @@ export function beginningOf(
   return isPlannedToBegin(subject, inputs) ? subject.storage?.begin?.host : undefined;
 }
 
-/** False: a host of an earlier release may plan this work, and would not look at where it is to begin. */
+/**
+ * Whether plans honor the initial host of the lease's services. False if a host on an older release, which ignores it,
+ * may compute the plan.
+ */
 export function isPlannedToBegin(
   { services }: LeaseSubject,
   { hosts }: Pick<PlanInputs, 'hosts'>,
@@ -130,13 +140,13 @@ export function isPlannedToBegin(
   );
 }
 
-/** Instances that are to run under a lease of these inputs; a service that runs once has slot 0. */
+/** Returns the names of the instances that should run under a lease. An exclusive service has only slot 0. */
 export function runsUnder(lease: LeaseName, inputs: LeaseInputs): readonly string[] {
   const services = indexOf(inputs).subjects.get(lease)?.services ?? [];
   return services.filter(({ isEnabled }) => isEnabled).map(({ name }) => `${name}-0`);
 }
 
-/** The storage that the service follows; undefined when it follows none, or one that does not exist. */
+/** Returns the storage that the service follows, or undefined if it follows none or the storage does not exist. */
 export function storageOf(
   service: Pick<Service, 'follows'>,
   inputs: LeaseInputs,
@@ -150,12 +160,12 @@ export type LeaseInputs = Pick<PlanInputs, 'env' | 'services' | 'storage'>;
 
 interface LeaseIndex {
   readonly subjects: ReadonlyMap<LeaseName, LeaseSubject>;
-  /** By service. */
+  /** The lease of each service, by service ID. */
   readonly leases: ReadonlyMap<ObjectId, LeaseName>;
   readonly storageByName: ReadonlyMap<string, Storage>;
 }
 
-/** Inputs never change once they are made, and are asked about again and again. */
+/** Caches lease indexes. Plan inputs are immutable and are queried frequently. */
 const indexes = new WeakMap<LeaseInputs, LeaseIndex>();
 
 function indexOf(inputs: LeaseInputs): LeaseIndex {

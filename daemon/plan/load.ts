@@ -1,27 +1,27 @@
-/** A host with all that a plan has put on it so far. */
+/** Tracks the instances and reservations that the planner has assigned to a host so far. */
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanHost, Slot } from '../../crdt/plan.ts';
 import type { ClaimedThings } from './host-ports.ts';
 import type { Amount } from './measure.ts';
 
-/** Amounts are counted as the `Measure` of the plan does. */
+/** The load on one host. Amounts use the units of the plan's `Measure`. */
 export interface Load {
   readonly host: PlanHost;
   readonly hash: number;
   readonly all: Amount;
   readonly usable: Amount;
-  /** Among all hosts; 0: sizes do not count. */
+  /** The host's size relative to the other hosts, or 0 if sizes are ignored. */
   readonly size: number;
-  /** Share of the scarcer resource that is promised. */
+  /** The reserved share of the host's CPU or memory, whichever is higher. */
   reserved: number;
   cpu: number;
   memory: number;
   instances: number;
   readonly placed: PlacedInstance[];
   readonly byService: Map<string, number>;
-  /** Ports and names that a host has only once, see `host-claims.ts`. */
+  /** Ports and names that only one service per host can use; see `host-claims.ts`. */
   readonly ports: ClaimedThings;
-  /** Lists that are sorted by what is promised: each has to know before and after that changes. */
+  /** The sorted host lists that contain this host. Each must be notified before and after its reservations change. */
   readonly lists: SortedLoads[];
 }
 
