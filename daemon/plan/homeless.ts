@@ -15,7 +15,7 @@ export function homelessWarnings(inputs: PlanInputs, before: PlanInputs | null):
     .filter(({ id }) => !known.has(id))
     .map(
       ({ name, role }) =>
-        `${name} runs nowhere: no host has the role ${role}; give it to one: \`trellis role add ${role} --host HOST\``,
+        `${name} cannot run anywhere: no host has the role ${role}; add it to a host with \`trellis role add ${role} --host HOST\``,
     );
 }
 

@@ -175,7 +175,9 @@ export class LeasePlaces {
     const { measure } = this.#hosts;
     const lack = isKnown(load.host) ? lackOf(measure.needOf(together), before, measure) : null;
     if (lack !== null)
-      this.#outcome.warnings.push(`${subject.title} is on ${load.host.name} although it ${lack}`);
+      this.#outcome.warnings.push(
+        `${subject.title} is placed on ${load.host.name} although that host ${lack}`,
+      );
   }
 
   /**
@@ -190,6 +192,6 @@ export class LeasePlaces {
     const need = measure.needOf([...others, service]);
     const lack = isKnown(host) ? lackOf(need, { ...load, memory: 0, cpu: 0 }, measure) : null;
     if (lack === null) return this.#hosts.clash(service, load);
-    return `${lack} for it and what shares its lease`;
+    return `${lack} for this service and the others that share its lease`;
   }
 }

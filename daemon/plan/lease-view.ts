@@ -86,9 +86,9 @@ export class LeaseView {
     }
     const { policy, hosts = [] } = this.subject.placement;
     if (policy === 'pinned' && !hosts.includes(host.name))
-      return `is not among the hosts it is pinned to (${hosts.join(', ')})`;
+      return `is not one of the pinned hosts (${hosts.join(', ')})`;
     if (this.#boundTo !== null && this.#boundTo.id !== host.id)
-      return `is not ${this.#boundTo.name}, which it may not leave (relocatable: no)`;
+      return `is not ${this.#boundTo.name}, to which the service is tied (relocatable: no)`;
     return null;
   }
 
@@ -96,8 +96,8 @@ export class LeaseView {
   #smallness(host: PlanHost): string | null {
     if (!isKnown(host)) return null;
     const { cpu, memoryBytes } = this.need;
-    if (memoryBytes > usableMemory(host)) return 'has too little memory for it';
-    return cpu > host.cpu + 1e-9 ? 'has too few processors for it' : null;
+    if (memoryBytes > usableMemory(host)) return 'does not have enough memory';
+    return cpu > host.cpu + 1e-9 ? 'does not have enough CPUs' : null;
   }
 
   #passingReason(host: PlanHost): string | null {
@@ -134,8 +134,9 @@ export class LeaseView {
         const { key } = claim;
         const rival = this.#rivalsOn(host.id, { ...claim, service }).next().value;
         if (rival === undefined) continue;
-        if (key.startsWith('host/')) return `has ${rival.name} in its network, with the same image`;
-        return `gives port ${key.split('/')[0]} of ${service.name} to ${rival.name}`;
+        if (key.startsWith('host/'))
+          return `runs ${rival.name} on the host network with the same image`;
+        return `already uses port ${key.split('/')[0]}, which ${service.name} needs, for ${rival.name}`;
       }
     return null;
   }
@@ -152,7 +153,7 @@ export class LeaseView {
           const lease = leaseNameOfService(rival.id, this.#inputs);
           const isHeld = lease !== null && holders?.get(lease)?.host === id;
           if (isHeld && this.#givesWay(service, rival, id))
-            return `has ${rival.name} in the way of ${service.name}`;
+            return `runs ${rival.name}, which conflicts with ${service.name}`;
         }
     return null;
   }

@@ -40,7 +40,7 @@ function pinOf({ placement: { policy, hosts = [] } }: LeaseSubject): string | nu
 }
 
 function onlyOn({ title }: LeaseSubject, host: string): string {
-  return `${title} can only be on ${host}: nothing takes over when that host is gone`;
+  return `${title} can only run on ${host}: no other host can take over if it fails`;
 }
 
 function candidateWarning(
@@ -51,7 +51,7 @@ function candidateWarning(
   const [only] = hosts;
   if (hosts.length > 1) return [];
   return only === undefined
-    ? [`${subject.title}: no host may hold its lease`]
+    ? [`${subject.title}: no host is eligible to hold its lease`]
     : [onlyOn(subject, nameOf(only))];
 }
 
@@ -63,8 +63,8 @@ function voterWarnings({ hosts, voters }: PlanInputs): string[] {
   const count = voters?.length ?? (hosts.length < 3 ? Math.min(1, hosts.length) : 3);
   if (count === 2)
     return [
-      'two hosts vote on leases: when one is gone, the other keeps what it has and takes nothing',
+      'only two hosts vote on leases: if one fails, the other keeps its own leases but cannot take over any',
     ];
   if (count > 2) return [];
-  return ['one host votes on leases: while it is gone, nothing exclusive is taken over'];
+  return ['only one host votes on leases: while it is down, exclusive services cannot fail over'];
 }
