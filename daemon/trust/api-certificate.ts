@@ -1,6 +1,7 @@
 /**
- * This member's certificate for the HTTPS API: kept in the state directory, renewed before a third of its life is left or
- * when names or addresses changed. A restart with a good one makes nothing and loads no X.509 library.
+ * Manages this host's certificate for the HTTPS API. The certificate is stored in the state directory, and is renewed
+ * when a third of its lifetime remains or when the host's names or addresses change. A restart that finds a valid
+ * certificate neither issues a new one nor loads the X.509 library.
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -11,21 +12,24 @@ import { clusterDomain, issueCertificate, renewBeforeMs } from './certificates.t
 import type { Certificate, CertificateAuthority } from './certificates.ts';
 import { readSecretFile, writeSecretFile } from './secret-file.ts';
 
-/** Looked at this often; a change of address is told by `refresh`. */
+/**
+ * How often to check whether the certificate needs renewal. Address changes are reported separately, by calling
+ * `refresh`.
+ */
 const checkIntervalMs = 3_600_000;
 const loopback = ['127.0.0.1', '::1'] as const;
 
 export interface ApiCertificateOptions {
-  /** Directory for `api.pem` and `api.key`. */
+  /** The directory that contains `api.pem` and `api.key`. */
   readonly dir: string;
   readonly authority: CertificateAuthority;
   readonly clusterName: string;
   readonly hostName: () => string;
-  /** Where this host may be reached. Loopback is added. */
+  /** Returns the addresses at which this host can be reached. Loopback addresses are added automatically. */
   readonly addresses: () => readonly string[];
   readonly clock: Clock;
   readonly log: Log;
-  /** After a renewal: put it into the listening servers. */
+  /** Called after a renewal, so that the listening servers can switch to the new certificate. */
   readonly onRenewed: (certificate: Certificate) => void;
 }
 
@@ -39,7 +43,7 @@ export class ApiCertificate {
     this.#options = options;
   }
 
-  /** The certificate in force; from then on it is kept fresh until `stop`. */
+  /** Returns the active certificate, and keeps renewing it until `stop` is called. */
   async start(): Promise<Certificate> {
     this.#current = this.#load();
     const certificate = await this.refresh();
@@ -47,14 +51,20 @@ export class ApiCertificate {
     return certificate;
   }
 
-  /** Renews when it is due; call it when the host's name or addresses may have changed. Calls are joined. */
+  /**
+   * Renews the certificate if necessary. Call this whenever the host's name or addresses may have changed. Concurrent
+   * calls share one renewal.
+   */
   async refresh(): Promise<Certificate> {
     if (this.#current !== null && !this.#isDue(this.#current)) return this.#current;
     this.#work ??= this.#renew().finally(() => (this.#work = null));
     return this.#work;
   }
 
-  /** SHA-256, as browsers show it: 'AB:CD:…'; '' before there is one. */
+  /**
+   * The certificate's SHA-256 fingerprint in the format that browsers show ('AB:CD:…'), or '' if there is no
+   * certificate yet.
+   */
   fingerprint(): string {
     return this.#current === null ? '' : new X509Certificate(this.#current.certPem).fingerprint256;
   }
@@ -72,7 +82,8 @@ export class ApiCertificate {
       addresses: this.#addresses(),
       nowWallMs: clock.wallMs(),
     });
-    // Key first: with an old certificate it does not match, which `load` sees.
+    // Write the key first. A crash between the two writes leaves a key that does not match the old certificate, which
+    // `#load` detects.
     writeSecretFile(join(dir, 'api.key'), certificate.keyPem);
     writeSecretFile(join(dir, 'api.pem'), certificate.certPem);
     const isFirst = this.#current === null;
@@ -82,7 +93,10 @@ export class ApiCertificate {
     return certificate;
   }
 
-  /** Null when there is none, or key and certificate do not belong together or to this authority. */
+  /**
+   * Loads the stored certificate. Returns null if it is missing, does not match its key, or was not issued by this
+   * cluster's certificate authority.
+   */
   #load(): Certificate | null {
     const { dir, authority, log } = this.#options;
     const keyPem = readSecretFile(join(dir, 'api.key'))?.toString();
@@ -129,7 +143,10 @@ export class ApiCertificate {
   }
 }
 
-/** Of the chain, Node's parser looks at the first certificate only; a damaged second one would end the server. */
+/**
+ * Checks the second certificate of the chain. Node.js parses only the first one, so a corrupt second one would go
+ * unnoticed and crash the server.
+ */
 function isChainOf(certPem: string, issuer: X509Certificate): boolean {
   const [, second, ...others] = certPem.match(/-----BEGIN[^-]+-----[^-]+-----END[^-]+-----/g) ?? [];
   if (second === undefined || others.length > 0) return false;

@@ -1,4 +1,7 @@
-/** Founding a cluster: the authority, its issuing certificate, the first operator and the first member. */
+/**
+ * Creates the identity of a new cluster: its root key (the "authority"), its CA certificate, the first operator and the
+ * first member.
+ */
 import { X509Certificate } from 'node:crypto';
 import { equalBytes } from '../../crdt/codec.ts';
 import type { ClusterId, HostId } from '../../crdt/ids.ts';
@@ -17,25 +20,25 @@ import { recoveryText } from './recovery.ts';
 
 export interface Founding {
   readonly clusterId: ClusterId;
-  /** Authority, operator and member: in the order in which the roster takes them. */
+  /** The authority, operator and member records, in the order in which they must be added to the roster. */
   readonly records: readonly SignedBytes[];
-  /** Keep the key with `writeIssuingKey`. */
+  /** The cluster's certificate authority. The caller must store its key with `writeIssuingKey`. */
   readonly certificates: CertificateAuthority;
   readonly caPem: string;
-  /** The first operator, logged in. Hand it to `Logins.begin`. */
+  /** A login for the first operator. Pass it to `Logins.begin`. */
   readonly login: Login;
-  /** Set when it was generated. Show once. */
+  /** The generated passphrase, to be shown once, or null if the user chose one. */
   readonly passphrase: string | null;
-  /** Show or write once; keep nowhere. */
+  /** The recovery key. Show it or write it to a file once; the daemon must not store it. */
   readonly recovery: string;
 }
 
-/** Fails with PASSPHRASE_WEAK. Writes nothing. */
+/** Generates the keys and records of a new cluster without writing anything to disk. Throws PASSPHRASE_WEAK. */
 export async function foundCluster(options: {
   readonly name: string;
   readonly env: string;
   readonly operator: string;
-  /** Null: generate one. */
+  /** The first operator's passphrase, or null to generate one. */
   readonly passphrase: string | null;
   readonly hostKeySeed: Uint8Array;
   readonly hostId: HostId;
@@ -118,7 +121,10 @@ function founderRecord(
   );
 }
 
-/** A cluster's authority record that speaks for itself, and for this certificate when one is given; else null. */
+/**
+ * Verifies a cluster's self-signed authority record and, if a CA certificate is given, that the record contains it.
+ * Returns null if verification fails.
+ */
 export function openAuthority(signed: SignedBytes, caPem?: string): Opened<'authority'> | null {
   const opened = openAs('authority', signed);
   if (opened === null) return null;

@@ -1,10 +1,10 @@
 /**
- * Crockford's base 32: digits and letters without I, L, O and U, so that what is read aloud or typed from paper comes
- * out right. Written in lower case and groups; read in any case, with or without separators, I and L as 1, O as 0.
+ * Crockford's Base32, which omits I, L, O and U so that codes can be read aloud or typed from paper without mistakes.
+ * Output is lowercase and grouped. Input may use any case and omit the separators; I and L are read as 1, and O as 0.
  */
 const alphabet = '0123456789abcdefghjkmnpqrstvwxyz';
 
-/** Bytes as groups of `group` characters joined by '-'. Bits that fill no character are padded with zeros. */
+/** Encodes bytes as groups of `group` characters separated by '-'. The last character is padded with zero bits. */
 export function base32(bytes: Uint8Array, group = 4): string {
   let text = '';
   let bits = 0;
@@ -22,7 +22,7 @@ export function base32(bytes: Uint8Array, group = 4): string {
   return (text.match(new RegExp(`.{1,${group}}`, 'g')) ?? []).join('-');
 }
 
-/** Exactly `length` bytes, or null when it is not that. */
+/** Decodes Base32 text. Returns null unless it encodes exactly `length` bytes. */
 export function unbase32(text: string, length: number): Uint8Array | null {
   const plain = canonical(text);
   if (plain === null || plain.length !== Math.ceil((length * 8) / 5)) return null;
@@ -38,12 +38,15 @@ export function unbase32(text: string, length: number): Uint8Array | null {
       out[at++] = (value >> bits) & 0xff;
     }
   }
-  // One text for every value: a mistyped last letter must not pass because only its padding differs.
+  // Reject nonzero padding, so that each value has one encoding and a typo in the last character cannot go unnoticed.
   if ((value & ((1 << bits) - 1)) !== 0) return null;
   return out;
 }
 
-/** Lower case, without separators, look-alikes resolved; null when a character is none of ours. */
+/**
+ * Normalizes Base32 text: converts it to lowercase, removes separators and replaces look-alike characters. Returns null
+ * if it contains an invalid character.
+ */
 export function canonical(text: string): string | null {
   const plain = text
     .toLowerCase()

@@ -1,9 +1,9 @@
 /**
- * X.509 for the HTTPS API: the cluster's issuing certificate and the members' certificates under it.
+ * X.509 certificates for the HTTPS API: the cluster's CA certificate and the host certificates that it issues.
  *
- * P-256, because browsers refuse Ed25519. The issuing certificate is its own trust anchor for curl and browsers; that it
- * belongs to the cluster is said by the authority's signature over the record that carries it. Name constraints keep a
- * stolen issuing key from being worth anything outside `*.trellis.internal` and addresses.
+ * Keys use P-256 because browsers reject Ed25519. The self-signed CA certificate is the trust anchor for curl and
+ * browsers. It is tied to the cluster by the authority record, which contains it and is signed with the cluster's root
+ * key. Name constraints limit a stolen CA key to `*.trellis.internal` and IP addresses.
  */
 import { KeyObject, webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -13,11 +13,11 @@ import { hex } from '../../crdt/ids.ts';
 const dayMs = 86_400_000;
 const caLifeMs = 20 * 365 * dayMs;
 export const memberCertificateLifeMs = 90 * dayMs;
-/** Renewed when less than this is left. */
+/** A certificate is renewed when its remaining lifetime falls below this value. */
 export const renewBeforeMs = memberCertificateLifeMs / 3;
-/** Hosts without internet have wrong clocks: a certificate made now is good on one that is a day late. */
+/** Certificates are backdated by a day, because the clocks of hosts without internet access may be behind. */
 const backdateMs = dayMs;
-/** Names and addresses in one certificate. */
+/** The maximum number of DNS names and IP addresses in one certificate. */
 const subjectNamesMax = 64;
 
 export const clusterDomain = 'trellis.internal';
@@ -26,18 +26,20 @@ const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as con
 const oid = { nameConstraints: '2.5.29.30', serverAuth: '1.3.6.1.5.5.7.3.1' } as const;
 
 export interface CertificateAuthority {
-  /** PKCS #8, PEM: the issuing key. Secret. */
+  /** The CA's private key in PKCS #8 PEM format. Must be kept secret. */
   readonly keyPem: string;
   readonly certificateDer: Uint8Array;
 }
 
 export interface Certificate {
-  /** PKCS #8, PEM. Secret. */
+  /** The private key in PKCS #8 PEM format. Must be kept secret. */
   readonly keyPem: string;
   readonly certPem: string;
 }
 
-/** Loaded only when a certificate is made: that is rare, and start-up time is a budget. */
+/**
+ * Loads the X.509 library on demand. Certificates are rarely issued, and loading it eagerly would slow down startup.
+ */
 export async function loadX509(): Promise<typeof import('@peculiar/x509')> {
   await import('reflect-metadata');
   const x509 = await import('@peculiar/x509');
@@ -45,7 +47,10 @@ export async function loadX509(): Promise<typeof import('@peculiar/x509')> {
   return x509;
 }
 
-/** Valid for 20 years. `clusterName` becomes the common name, from which joiners know what to ask for. */
+/**
+ * Creates a CA certificate that is valid for 20 years. Its common name is `clusterName`, from which joining hosts
+ * derive the TLS server name.
+ */
 export async function makeCertificateAuthority(options: {
   readonly clusterName: string;
   readonly clusterId: string;
@@ -77,7 +82,9 @@ export async function makeCertificateAuthority(options: {
   };
 }
 
-/** A new key and its certificate, valid for 90 days; the PEM holds the chain. */
+/**
+ * Generates a key and issues a certificate for it that is valid for 90 days. The returned PEM contains the full chain.
+ */
 export async function issueCertificate(options: {
   readonly authority: CertificateAuthority;
   readonly dnsNames: readonly string[];
@@ -130,7 +137,7 @@ function subjectNames(
   ].slice(0, subjectNamesMax);
 }
 
-/** 127 random bits, positive and not zero. */
+/** Generates a random 16-byte serial number that is positive and nonzero. */
 function serialNumber(): string {
   const bytes = systemRandom.bytes(16);
   bytes[0] = ((bytes[0] ?? 0) & 0x3f) | 0x40;
@@ -149,8 +156,9 @@ async function issuingKey(pem: string): Promise<webcrypto.CryptoKey> {
 }
 
 /**
- * RFC 5280 4.2.1.10, permitted: names at and below the cluster domain, and every IPv4 and IPv6 address (address and mask
- * all zero). Mail addresses and URIs are permitted only at a host that does not exist, which forbids them.
+ * Builds the name constraints extension (RFC 5280, section 4.2.1.10). It permits the cluster domain, its subdomains,
+ * and all IPv4 and IPv6 addresses (address and mask all zero). Email addresses and URIs are effectively forbidden by
+ * permitting them only for a nonexistent host.
  */
 function nameConstraints(): Uint8Array {
   const text = (value: string): Buffer => Buffer.from(value, 'ascii');

@@ -1,9 +1,9 @@
 /**
- * Codes that are handed to people: 128 random bits, written with a tag of their cluster and a checksum, so that a mistyped code and
- * one of another cluster are told apart from one that was refused.
+ * Invitation codes for users. Each has 128 random bits, a cluster tag and a checksum, so that a typo or a code for
+ * another cluster can be distinguished from a rejected code.
  *
- * Whoever has a *proven* code shows that he has it without saying it: a pair of keys follows from it. The checksum tells both kinds
- * apart, so that nobody can ask for the code of such a one.
+ * A *proven* code is never sent to the cluster: the joining host derives a key pair from it and proves possession with
+ * a signature. The checksum differs between the two kinds, so a peer cannot trick a host into revealing a proven code.
  */
 import { timingSafeEqual } from 'node:crypto';
 import { hex } from '../../crdt/ids.ts';
@@ -15,18 +15,21 @@ import { base32, canonical, unbase32 } from './base32.ts';
 export const codeBytes = 16;
 const tagBytes = 2;
 const checkBytes = 2;
-/** Longer text is not looked at. */
+/** Input longer than this is rejected without being parsed. */
 const codeCharsMax = 200;
 
 export type CodeFault = 'malformed' | 'mistyped' | 'foreign';
 
-/** Eight groups of four. */
+/** Formats a code as eight groups of four characters. */
 export function writeCode(clusterId: ClusterId, code: Uint8Array, isProven = false): string {
   const body = Buffer.concat([tagOf(clusterId), code]);
   return base32(Buffer.concat([body, checksum(body, isProven)]));
 }
 
-/** Hex of the public half; null: an older code, which has to be said. */
+/**
+ * Returns the hex-encoded public key derived from a proven code, or null for an older kind of code, which must be sent
+ * as it is.
+ */
 export function provenKeyOf(text: string): string | null {
   const bytes = bytesOf(text);
   if (bytes === null || !isOfKind(bytes, true)) return null;
@@ -43,7 +46,7 @@ export function readCode(clusterId: ClusterId, text: string): Uint8Array | CodeF
   return body.slice(tagBytes);
 }
 
-/** The keys that follow from a code; another pair for each use. */
+/** Derives a key pair from a code. Hosts and operators get different key pairs. */
 export function keysOfCode(code: Uint8Array, use: 'host' | 'operator'): KeyPair {
   const seed = systemCrypto.sha256(Buffer.concat([Buffer.from(`trellis-code ${use}\n`), code]));
   return systemCrypto.keyPair(seed);

@@ -1,6 +1,6 @@
 /**
- * Displays on walls: each has an address of the page that shows the cluster and can do nothing, for as long as nobody takes it away.
- * Kept on this host, by hash: the file opens no page.
+ * Tokens for wall displays. Each display gets a read-only web UI URL that stays valid until the display is removed.
+ * This host stores only the hashes of the tokens, so reading the file does not grant access.
  */
 import { rmSync } from 'node:fs';
 import { z } from 'zod';
@@ -32,7 +32,7 @@ type Kept = z.infer<typeof fileSchema>['displays'][number];
 
 export interface Display {
   readonly name: string;
-  /** Aborted when somebody takes the display away. */
+  /** Aborted when the display is removed. */
   readonly gone: AbortSignal;
 }
 
@@ -43,7 +43,7 @@ interface Known extends Kept {
 export class Displays {
   readonly #path: string;
   readonly #log: Log;
-  /** Read when somebody asks first: most hosts have none. */
+  /** The displays are loaded on first use, because most hosts have none. */
   #all: Map<string, Known> | null = null;
 
   constructor(path: string, log: Log) {
@@ -55,7 +55,7 @@ export class Displays {
     return [...this.#known().values()].toSorted((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  /** Returns its token, which nobody can read again. */
+  /** Adds a display and returns its token. The token cannot be retrieved later. */
   add(name: string, made: { readonly operator: string; readonly sinceWallMs: number }): string {
     const known = this.#known();
     if (known.has(name))
@@ -85,7 +85,7 @@ export class Displays {
     end(one);
   }
 
-  /** After `leave`. */
+  /** Removes all displays. Called after the host leaves the cluster. */
   clear(): void {
     for (const one of this.#known().values()) end(one);
     this.#all = null;
@@ -112,7 +112,7 @@ export class Displays {
     try {
       return fileSchema.parse(JSON.parse(bytes.toString('utf8'))).displays;
     } catch (error) {
-      // Displays can be added again; without the rest of the daemon nobody could.
+      // An unreadable displays file must not stop the daemon, because the displays can simply be added again.
       this.#log.error('displays.unreadable', { path: this.#path, error });
       return [];
     }

@@ -1,6 +1,6 @@
 /**
- * Ends: the records that say that a login, a host, an invitation or an operator is over. Each names what was known to be signed by
- * whom it ends, so that nobody can sign in his name afterwards, on no host.
+ * Creates the revocation records for logins, hosts, invitations and operators. Each revocation lists what the revoked
+ * key is known to have signed, so that every host can reject anything signed with that key afterward.
  */
 import { unhex } from '../../crdt/ids.ts';
 import type { SessionId } from '../../crdt/ids.ts';
@@ -10,7 +10,7 @@ import type { RosterAccess, RosterSession } from './roster-access.ts';
 
 type Sign = (bytes: Uint8Array) => Uint8Array;
 
-/** An end is signed by a session, by the host that leaves, or with the recovery key. */
+/** The signer and reason of a revocation. The signer is a session, the host that is leaving, or the recovery key. */
 export interface Ending {
   readonly by: SessionId | 'self' | 'authority';
   readonly reason: string;
@@ -25,7 +25,7 @@ export function endOf(
   return sealed(roster, { subject, id, knew: roster.knownOf({ [subject]: id }) }, ending);
 }
 
-/** Of all sessions that were or will be made with one login; `session` is one of them. */
+/** Creates a revocation for all past and future sessions of a login. `session` is any session of that login. */
 export function endOfLogin(
   roster: Pick<RosterAccess, 'authority' | 'knownOf'>,
   session: Pick<RosterSession, 'id' | 'loginKey'>,
@@ -37,7 +37,7 @@ export function endOfLogin(
   return sealed(roster, { subject: 'session', id, login, knew }, ending);
 }
 
-/** Of one session alone; others of its login go on. */
+/** Creates a revocation for a single session. Other sessions of the same login stay valid. */
 export function endOfSession(
   roster: Pick<RosterAccess, 'authority' | 'knownOf'>,
   id: SessionId,
@@ -47,8 +47,9 @@ export function endOfSession(
 }
 
 /**
- * One session of each other login that goes on and that `by` may end: his own, and as an admin those of others. Also long expired
- * ones: a copy of their key would still be good. Whatever `by` signs after the end of its own login is void, so that one comes last.
+ * Returns one session for each unrevoked login that session `by` may revoke: its operator's own logins, or anyone's for
+ * an admin. Expired logins are included, because a copy of their key could still be used. The login of `by` is excluded
+ * and must be revoked last, because anything that it signs afterward is invalid.
  */
 export function loginsToEnd(
   roster: Pick<RosterAccess, 'session' | 'sessions' | 'endOf' | 'mayEndLoginsOf'>,

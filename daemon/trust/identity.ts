@@ -1,4 +1,4 @@
-/** Ids are hashes of public keys: nobody assigns them, and nobody can claim another's. */
+/** Cluster and session IDs are hashes of public keys, so they need no central assignment and cannot be impersonated. */
 import { hex } from '../../crdt/ids.ts';
 import type { ClusterId, HostId, NodeId, SessionId } from '../../crdt/ids.ts';
 import { systemCrypto } from '../crypto.ts';
@@ -21,8 +21,9 @@ export function randomHostId(): HostId {
 }
 
 /**
- * A DNS label made from any machine name ("Büro PC.local" gives "b-ro-pc"); `host` when nothing is left of it.
- * Only for names that a machine supplies; what people type is refused instead (`nameSchema`).
+ * Converts a machine name to a DNS label ("Büro PC.local" becomes "b-ro-pc"), or returns `host` if no characters
+ * remain. Use this only for names that come from the system. Invalid names typed by users are rejected instead (see
+ * `nameSchema`).
  */
 export function dnsLabelOf(name: string): string {
   const label = (name.split('.')[0] ?? '')

@@ -1,12 +1,13 @@
 /**
- * Introductions: how a member gets past another that does not know it yet.
+ * Introductions let a member prove its membership to another member that does not know it yet.
  *
- * Members refuse every libp2p key that is not in their roster. A member that was away while a host was admitted, and meets
- * that host before anybody who knows it, would refuse it for ever. So the refused one shows its chain over HTTPS: its
- * member record, the invitation, session and operator behind it, and the same for whoever admitted it, up to the founder.
- * Of a stranger only that chain is taken, and only if it begins at a member of today and nobody in it was removed.
+ * Members reject every libp2p key that is not in their roster. If a member was offline while a new host joined, and can
+ * reach only that host, it would reject the host forever. The rejected host therefore sends its admission chain over
+ * HTTPS: its member record, the invitation, session and operator behind it, and the same for each admitting host back
+ * to the first one. Only this chain is accepted from an unauthenticated client, and only if it starts at a current
+ * member and contains no removed host.
  *
- * A host that was removed while it was off does the same, and is answered with the signed removal.
+ * A host that was removed while offline does the same, and receives its signed removal in response.
  */
 import { z } from 'zod';
 import { hex } from '../../crdt/ids.ts';
@@ -35,20 +36,20 @@ export const introduceBodySchema = z.looseObject({
 });
 
 export interface IntroduceAnswer {
-  /** Records that were new. */
+  /** The number of records that were new to the receiving member. */
   readonly added: number;
-  /** Base64 of the records that prove the removal of the host that asks. Absent: it was not removed. */
+  /** The Base64-encoded records that prove that the requesting host was removed. Omitted if it was not removed. */
   readonly removal?: readonly string[];
 }
 
 /**
- * Shows our chain to a member that refuses us. Resolves to the records of our own removal, [] when there is none. Fails with
- * JOIN_REFUSED, RATE_LIMITED, or an Error of the connection.
+ * Sends this host's admission chain to a member that rejects its connections. Returns the records of this host's
+ * removal, or [] if it was not removed. Throws JOIN_REFUSED, RATE_LIMITED or a connection error.
  */
 export async function introduce(options: {
   readonly roster: RosterAccess;
   readonly self: NodeId;
-  /** 'address:port' of its HTTPS API. */
+  /** The 'address:port' of the member's HTTPS API. */
   readonly peer: string;
   readonly caPem: string;
   readonly signal?: AbortSignal;
@@ -62,13 +63,13 @@ export async function introduce(options: {
 }
 
 export interface Introduced {
-  /** Records that were new. */
+  /** The number of records that were new to the receiving member. */
   readonly added: number;
-  /** The host that showed them was removed; with the records that prove it. */
+  /** Set if the requesting host was removed from the cluster. Contains the records that prove the removal. */
   readonly removed?: { readonly node: NodeId; readonly proof: readonly SignedBytes[] };
 }
 
-/** At the other side. Fails with JOIN_REFUSED, INVALID. */
+/** Handles an admission chain sent by an unknown host. Throws JOIN_REFUSED or INVALID. */
 export function acceptIntroduction(roster: RosterAccess, body: unknown): Introduced {
   const parsed = introduceBodySchema.safeParse(body);
   if (!parsed.success)
@@ -92,7 +93,10 @@ export function acceptIntroduction(roster: RosterAccess, body: unknown): Introdu
   return { added };
 }
 
-/** The records that lead from a member to this host, in the order in which a roster takes them; null: the chain is broken. */
+/**
+ * Returns the records that link a current member to the given host, in the order in which they must be added to the
+ * roster. Returns null if the chain is broken.
+ */
 function chainTo(
   roster: RosterAccess,
   node: NodeId,
@@ -108,7 +112,7 @@ function chainTo(
     const name = `member/${at}`;
     const signed = shown.get(name);
     const member = signed === undefined ? null : openAs('member', signed);
-    // Records are used once: two members that admitted each other would make a loop.
+    // Use each record only once. Otherwise two members that admitted each other would cause an endless loop.
     shown.delete(name);
     const by = member?.record.admittedBy;
     if (member === null || by === undefined || roster.isRemoved('member', at) !== null) return null;
@@ -119,7 +123,10 @@ function chainTo(
   return chain;
 }
 
-/** An invitation, the session that signed it, his operator, and who made that one an operator. */
+/**
+ * Collects the records behind an invitation: the session that signed it, that session's operator, and whoever added
+ * that operator.
+ */
 function vouching(shown: Map<string, SignedBytes>, name: string): readonly SignedBytes[] {
   const signed = shown.get(name);
   if (signed === undefined) return [];
@@ -159,7 +166,7 @@ function nameOf(signed: SignedBytes): string | null {
   }
 }
 
-/** Of a chain of admissions the one that admitted none of the others. */
+/** Finds the host at the end of an admission chain, which is the one that admitted none of the others. */
 function introducing(shown: readonly MemberRecord[]): NodeId | null {
   const admitters = new Set(shown.map(({ admittedBy }) => hex(admittedBy ?? new Uint8Array())));
   const last = shown.find(({ hostKey }) => !admitters.has(hex(hostKey)));

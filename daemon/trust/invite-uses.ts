@@ -1,13 +1,13 @@
 /**
- * How often an invitation was used, agreed with a majority of the voters.
+ * Counts the uses of an invitation with the agreement of a majority of voters.
  *
- * The admitting member holds the lease `invite/<id>`, asks voters' daemons for the member records that were made with it
- * until a majority has answered, decides, and gives the lease back only when a majority has the new record too. Any two
- * majorities share a voter, so whoever decides next counts it, even when the two admitting members cannot hear each other.
+ * The admitting member acquires the lease `invite/<id>` and fetches the member records created with that invitation
+ * from a majority of voters. It then decides, and releases the lease only after a majority has stored the new record.
+ * Any two majorities overlap, so the next admitting member counts this use even if the two cannot reach each other.
  *
- * Where that cannot be had (no guard, no majority, an invitation into another environment, whose voters are others) the member
- * decides alone: joining must be possible when half of the hosts are gone. Members beyond the uses are left out when their
- * records meet.
+ * If agreement is impossible (no guard process, no quorum, or an invitation for another environment with different
+ * voters), the member decides alone, because joining must work even when half of the hosts are down. Members that
+ * exceed the use limit are excluded once the records have been replicated.
  */
 import { decode, encode } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -22,24 +22,27 @@ import type { PeerNetwork } from '../net/peer-network.ts';
 import type { Clock, Log } from '../ports.ts';
 import type { RosterAccess } from './roster-access.ts';
 
-/** One admission, while nobody else decides about the same invitation, as far as that can be had. */
+/** The context for admitting one host. Where possible, no other member uses the same invitation at the same time. */
 export interface AdmissionTurn {
-  /** Host keys (hex) that were admitted with it, besides those in the roster. */
+  /** The hex-encoded keys of hosts that were admitted with this invitation but are not in the local roster. */
   readonly unknown: ReadonlySet<string>;
-  /** With a majority of voters. */
+  /** Whether a majority of voters takes part in the decision. */
   readonly isAgreed: boolean;
-  /** Before the record is made known. Throws LEASE_LOST. */
+  /** Throws LEASE_LOST if the invitation's lease has been lost. Call this before publishing the member record. */
   assertHeld(): void;
-  /** Resolves when a majority has it, or soon. */
+  /** Sends the member record to the voters. Resolves when a majority has stored it, or after a short timeout. */
   told(record: SignedBytes): Promise<void>;
 }
 
 export interface InviteUses {
-  /** Rejects BUSY when another member decides about this invitation for too long; else as `admit` does. */
+  /**
+   * Runs `admit` with exclusive use of the invitation. Throws BUSY if another member holds the invitation for too long,
+   * and passes on errors from `admit`.
+   */
   decide<T>(invite: InviteRecord, admit: (turn: AdmissionTurn) => Promise<T>): Promise<T>;
 }
 
-/** The turn of a member that decides alone: no voter is asked. */
+/** Admits hosts without consulting any voter. */
 export const decideAlone: InviteUses = {
   decide: (_invite, admit) => admit(aloneTurn),
 };
@@ -57,21 +60,29 @@ export interface InviteVotersOptions {
   readonly withLease: WithLease;
   readonly net: Pick<PeerNetwork, 'call' | 'onCall'>;
   readonly roster: RosterAccess;
-  /** The environment's voters; null for hosts that are not known here. The whole is null without a guard that hears a majority. */
+  /**
+   * Returns the environment's voters, with null entries for hosts that are unknown here. Returns null if there is no
+   * guard process or it has no quorum.
+   */
   voters(): readonly (NodeId | null)[] | null;
-  /** Into the roster, durably. */
+  /** Adds a record to the roster and persists it. */
   keep(record: SignedBytes): Promise<void>;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-/** Another admission with the same invitation waits for so long. The joining host then asks another member. */
+/**
+ * How long an admission waits for another one that uses the same invitation. After that, the joining host tries another
+ * member.
+ */
 const turnMsMax = 5_000;
 const callMsMax = 2_000;
-/** A voter whose connection is being made again is asked again for so long, so often. */
+/** The total time and the interval for retrying a voter whose connection is being reestablished. */
 const askMsMax = 3_000;
 const askAgainMs = 200;
-/** Newest first: what a voter answers with, 400 bytes each. */
+/**
+ * The maximum number of member records in a voter's response. They are sent newest first and take about 400 bytes each.
+ */
 const recordsMax = 1_000;
 
 type Question =
@@ -85,7 +96,7 @@ export class InviteVoters implements InviteUses {
     this.#options = options;
   }
 
-  /** Answers other members. Takes the network's one handler of calls. */
+  /** Starts answering other members' requests. This takes over the network's only call handler. */
   serve(): void {
     this.#options.net.onCall((_from, request) => this.#answer(request));
   }
@@ -103,7 +114,8 @@ export class InviteVoters implements InviteUses {
         return begun;
       });
     } catch (error) {
-      // An admission that has begun stands, even if the lease was lost meanwhile: the host may have its answer already.
+      // Let an admission that has started finish even if the lease was lost, because the joining host may already have
+      // received its response.
       if (begun !== null) return await ended(begun, error);
       const { code, message } = asClusterError(error);
       if (code === 'LEASE_BUSY' || code === 'LEASE_LOST' || code === 'BUSY')
@@ -125,7 +137,7 @@ export class InviteVoters implements InviteUses {
       for (const record of recordsOf(reply)) {
         const member = openAs('member', record)?.record;
         if (member?.invite !== invite) continue;
-        // A parked record lacks its issuer here, for now. It counts as a use all the same.
+        // A parked record, whose issuer has not arrived here yet, still counts as a use of the invitation.
         const isKept = ['added', 'known'].includes(roster.add(record).kind);
         if (!isKept) unknown.add(hex(member.hostKey));
       }
@@ -143,7 +155,7 @@ export class InviteVoters implements InviteUses {
     };
   }
 
-  /** Asks all; true once a majority of the voters, this host among them, has answered. */
+  /** Sends a request to all voters. Returns true as soon as a majority, counting this host, has responded. */
   async #majority(
     voters: readonly (NodeId | null)[],
     question: Question,
@@ -167,7 +179,10 @@ export class InviteVoters implements InviteUses {
     return enough.promise;
   }
 
-  /** Null when it does not answer, or when others have answered while it did not. */
+  /**
+   * Sends a request to one voter, with retries. Returns null if it does not respond in time, or if enough other voters
+   * have responded first.
+   */
   async #ask(voter: NodeId, request: Uint8Array, isEnough: () => boolean): Promise<unknown> {
     const { net, clock, log } = this.#options;
     const endMs = clock.monotonicMs() + askMsMax;

@@ -1,10 +1,10 @@
 /**
- * Invitations of hosts. Whoever was given the code knows it, and nobody else: the signed record that all members hold has only
- * its hash. A pair of keys follows from the code. The record has the public
- * half, and a new host signs with the other: without the code no member can admit anybody, on whatever invitation.
+ * Host invitations. Only the recipient knows the invitation code; the signed record that is replicated to all members
+ * contains just its hash. The record also contains a public key derived from the code, and the joining host signs with
+ * the private key. A member therefore cannot admit a host without knowing the code.
  *
- * Uses are agreed upon by a majority of voters (`invite-uses.ts`); without one, two members cut off from each other may both
- * admit on the last use of one code.
+ * Uses are counted by a majority of voters (see `invite-uses.ts`). Without a quorum, two partitioned members may both
+ * grant the last use of a code.
  */
 import { timingSafeEqual } from 'node:crypto';
 import { hex } from '../../crdt/ids.ts';
@@ -17,7 +17,7 @@ import { codeBytes, keysOfCode, readCode, writeCode } from './codes.ts';
 import type { CodeFault } from './codes.ts';
 import type { RosterAccess } from './roster-access.ts';
 
-/** How an invitation is handed over: as a line for a shell, with curl or without, or as user data of cloud-init. */
+/** The output formats of an invitation: a shell command that uses curl or openssl, or cloud-init user data. */
 export const invitationForms = ['curl', 'openssl', 'cloud-init'] as const;
 export type InvitationForm = (typeof invitationForms)[number];
 
@@ -26,13 +26,16 @@ export const inviteUsesMax = 10_000;
 
 export interface MadeInvite {
   readonly id: string;
-  /** Eight groups of four. Given out once, kept nowhere. */
+  /** The invitation code, as eight groups of four characters. It is shown once and never stored. */
   readonly code: string;
   readonly record: SignedBytes;
   readonly expiresAtWallMs: number;
 }
 
-/** `sign` is the session's; bounds of uses and time to live are the caller's to check. */
+/**
+ * Creates an invitation signed by the session's `sign` function. The caller must validate the number of uses and the
+ * lifetime.
+ */
 export function makeInvite(options: {
   readonly clusterId: ClusterId;
   readonly session: SessionId;
@@ -44,7 +47,7 @@ export function makeInvite(options: {
   readonly nowWallMs: number;
   readonly hostName?: string;
   readonly meta?: Readonly<Record<string, string>>;
-  /** Every host of the environment knows how to ask for the proof. */
+  /** Whether to require proof of possession of the code. Set this only if every host in the environment supports it. */
   readonly isProven?: boolean;
 }): MadeInvite {
   const code = systemRandom.bytes(codeBytes);
@@ -76,10 +79,10 @@ export function makeInvite(options: {
   };
 }
 
-/** Why a code was refused. `unknown` is the only one that another peer may see differently. */
+/** The reason why a code was rejected. Only `unknown` may differ from one peer to another. */
 export type Refusal = CodeFault | 'unknown' | 'expired' | 'used-up' | 'revoked';
 
-/** For INVITE_REFUSED: "the invitation code was refused: {reason}". */
+/** The reasons that complete the INVITE_REFUSED error message. */
 export const refusalText: Readonly<Record<Refusal, string>> = {
   malformed: 'it is not an invitation code (eight groups of four letters and digits)',
   mistyped: 'it was mistyped (its checksum does not match)',
@@ -94,12 +97,12 @@ export type Checked =
   | { readonly invite: InviteRecord; readonly usesLeft: number }
   | { readonly refused: Refusal };
 
-/** A code as a joining host shows it: itself, or the public half of the keys that follow from it. */
+/** What a joining host presents: either the invitation code itself or the public key derived from it. */
 export type SaidCode = { readonly code: string } | { readonly codeKey: string };
 
 /**
- * Looks a code up. `pendingUses`: admissions under way that are not in the roster yet. Every known invite is compared,
- * each in constant time, by hash.
+ * Validates an invitation code. `pendingUses` counts admissions in progress that are not in the roster yet. The code's
+ * hash is compared with every known invitation in constant time.
  */
 export function checkCode(
   roster: RosterAccess,
@@ -115,7 +118,10 @@ export function checkCode(
   return usesLeft > 0 ? { invite: found, usesLeft } : { refused: 'used-up' };
 }
 
-/** The invitation that a code belongs to, whether or not it is still good; null: none that is known here. */
+/**
+ * Finds the invitation for a code, even if it is no longer valid. Returns null if the invitation is unknown on this
+ * host.
+ */
 export function inviteOf(roster: RosterAccess, said: SaidCode): InviteRecord | CodeFault | null {
   if ('codeKey' in said) {
     const isIt = ({ codeKey }: InviteRecord): boolean =>
@@ -132,7 +138,7 @@ export function inviteOf(roster: RosterAccess, said: SaidCode): InviteRecord | C
   return found;
 }
 
-/** Host keys admitted on an invite, whether or not they are still members. */
+/** Counts the hosts that were admitted with an invitation, including those that are no longer members. */
 export function usesOf(roster: Pick<RosterAccess, 'membersEver'>, inviteId: string): number {
   const keys = new Set<string>();
   for (const { record } of roster.membersEver())
@@ -152,7 +158,10 @@ export function inviteState(
   return record.expiresAt <= nowWallMs ? 'expired' : 'open';
 }
 
-/** Signature that proves knowledge of the code without showing it. Null: the text is no code of this cluster. */
+/**
+ * Creates a signature that proves possession of a code without revealing it. Returns null if the text is not a code for
+ * this cluster.
+ */
 export function proofOfCode(
   text: string,
   proven: Parameters<typeof codeProofBytes>[0],

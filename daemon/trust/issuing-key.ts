@@ -1,4 +1,7 @@
-/** The issuing key in the state directory (0600, kept twice): every member holds it, so that any member can admit the next. */
+/**
+ * Stores the cluster's CA key in the state directory (mode 0600, with a backup copy). Every member has the key, so that
+ * any member can admit new hosts.
+ */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { ClusterError } from '../errors.ts';
@@ -11,7 +14,10 @@ export function writeIssuingKey(stateDir: string, keyPem: string): void {
   writeTwice(join(stateDir, fileName), Buffer.from(keyPem));
 }
 
-/** `caCertificate` is that of the authority record; `mended` see `readTwice`. Throws STATE_DAMAGED when neither copy fits it. */
+/**
+ * Reads the CA key that matches `caCertificate` from the authority record. Throws STATE_DAMAGED if neither copy
+ * matches. See `readTwice` for `mended`.
+ */
 export function readIssuingKey(
   stateDir: string,
   caCertificate: Uint8Array,
@@ -31,12 +37,12 @@ export function readIssuingKey(
   });
 }
 
-/** A flipped bit would give certificates that nobody accepts. */
+/** Checks the key against the CA certificate. A corrupt key would issue certificates that no client accepts. */
 function isKeyOf(pem: Buffer, caCertificate: Uint8Array): boolean {
   try {
     return new X509Certificate(caCertificate).checkPrivateKey(createPrivateKey(pem));
   } catch {
-    // Neither a key nor a certificate: damaged, which is what was asked.
+    // A key or certificate that cannot be parsed is corrupt, so it does not match.
     return false;
   }
 }

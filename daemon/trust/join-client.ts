@@ -1,9 +1,10 @@
 /**
- * Joining: proves to a member over HTTPS that we know a code, and takes home what a new member needs.
+ * The client side of joining a cluster. It proves to a member over HTTPS that this host has an invitation code, and
+ * receives everything that a new member needs.
  *
- * Nothing is trusted before it is checked: the connection against the cluster's certificate that came with the code, the
- * authority's record against that certificate, our own member record against our keys. The peers are tried in turn; a
- * refusal that another peer would repeat ends it at once.
+ * Everything is verified before use: the connection against the CA certificate that came with the code, the authority
+ * record against that certificate, and the new member record against this host's keys. Peers are tried in order, unless
+ * one returns an error that the others would repeat.
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { request as httpsRequest } from 'node:https';
@@ -34,17 +35,17 @@ const requestTimeoutMs = 20_000;
 const peersMax = 32;
 
 export interface JoinOptions {
-  /** 'address:port', '[v6]:port' or 'name:port' of HTTPS APIs. */
+  /** The HTTPS APIs of existing members, as 'address:port', '[v6]:port' or 'name:port'. */
   readonly peers: readonly string[];
   readonly caPem: string;
   readonly code: string;
   readonly hostKeySeed: Uint8Array;
-  /** Null: the admitting peer assigns one. */
+  /** This host's ID, or null to let the admitting peer assign one. */
   readonly hostId: HostId | null;
   readonly name: string;
   readonly roles: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
-  /** Multiaddrs at which this host listens for peers. */
+  /** The multiaddrs on which this host listens for peers. */
   readonly listenAddresses: readonly string[];
   readonly signal?: AbortSignal;
   readonly progress?: (text: string) => void;
@@ -54,18 +55,18 @@ export interface Joined {
   readonly clusterId: ClusterId;
   readonly clusterName: string;
   readonly hostId: HostId;
-  /** Our own, as admitted: name, environment, roles. */
+  /** This host's member record, with the name, environment and roles that it was given. */
   readonly member: MemberRecord;
-  /** For the roster, in order; our member record is the last. */
+  /** The records to add to the roster, in order. This host's member record comes last. */
   readonly records: readonly SignedBytes[];
   readonly caPem: string;
   readonly issuingKeyPem: string;
   readonly peers: readonly PeerHint[];
-  /** The one that admitted us. */
+  /** The address of the peer that admitted this host. */
   readonly peer: string;
 }
 
-/** Fails with INVITE_REFUSED, JOIN_REFUSED, JOIN_UNREACHABLE, INVALID. */
+/** Joins a cluster. Throws INVITE_REFUSED, JOIN_REFUSED, JOIN_UNREACHABLE or INVALID. */
 export async function join(options: JoinOptions): Promise<Joined> {
   const keys = systemCrypto.keyPair(options.hostKeySeed);
   return eachPeer(options, async (peer) => {
@@ -105,7 +106,7 @@ export async function join(options: JoinOptions): Promise<Joined> {
   });
 }
 
-/** Is the code good? Uses nothing up. Fails like `join`. */
+/** Checks whether an invitation code is valid, without consuming a use. Throws the same errors as `join`. */
 export async function checkInvite(
   options: Pick<JoinOptions, 'peers' | 'caPem' | 'code' | 'signal'>,
 ): Promise<CheckAnswer & { peer: string }> {
@@ -118,7 +119,7 @@ export async function checkInvite(
   });
 }
 
-/** The member that answers does not learn a code that can be proven. */
+/** Sends only the derived public key if the code supports that, so that the responding member never learns the code. */
 function saidOf(code: string): SaidCode {
   const codeKey = provenKeyOf(code);
   return codeKey === null ? { code } : { codeKey };
@@ -147,7 +148,10 @@ async function eachPeer<T>(options: PeerOptions, ask: (peer: string) => Promise<
   throw new ClusterError('JOIN_UNREACHABLE', { peers: failures });
 }
 
-/** An invite may not have reached every member yet, and a busy one is not the only one. */
+/**
+ * Whether another peer might accept the request. The invitation may not have been replicated to this peer yet, or the
+ * peer may be busy.
+ */
 function mayDifferElsewhere(error: ClusterError): boolean {
   if (error.code === 'INVITE_REFUSED') return error.details['refusal'] === 'unknown';
   return errorTable[error.code].http >= 429 && error.code !== 'JOIN_UNREACHABLE';
@@ -164,7 +168,10 @@ function whyNot(error: unknown): string {
   return code === '' ? reasonOf(error) : code;
 }
 
-/** The cluster's id, proven: the record is the authority's own and names the certificate that we were given. */
+/**
+ * Verifies that the authority record is self-signed and contains the CA certificate from the invitation, and returns
+ * the cluster ID.
+ */
 function assertAuthority(check: CheckAnswer, caPem: string): ClusterId {
   const authority = openAuthority(fromBase64(check.authority), caPem);
   if (authority !== null && authority.record.clusterId === check.clusterId)
@@ -215,12 +222,15 @@ function isKeyOf(caPem: string, keyPem: string): boolean {
   try {
     return new X509Certificate(caPem).checkPrivateKey(createPrivateKey(keyPem));
   } catch {
-    // Damaged PEM text: certainly not this key.
+    // A PEM file that cannot be parsed is not a matching key.
     return false;
   }
 }
 
-/** The name that every member's certificate carries: the CA's common name is the cluster's. */
+/**
+ * Returns the TLS server name that every member's certificate contains. It is derived from the CA's common name, which
+ * is the cluster name.
+ */
 export function apiServerName(caPem: string): string {
   let subject: string;
   try {
@@ -238,7 +248,10 @@ export function apiServerName(caPem: string): string {
   return `${name}.${clusterDomain}`;
 }
 
-/** One request to a member's HTTPS API, checked against the cluster's certificate. Rejects with the peer's ClusterError. */
+/**
+ * Sends a POST request to a member's HTTPS API, verifying the connection against the cluster's CA certificate. Rethrows
+ * any ClusterError that the peer returns.
+ */
 export async function postToPeer(
   options: Pick<JoinOptions, 'caPem' | 'signal'>,
   peer: string,

@@ -1,10 +1,10 @@
 /**
- * How far invited hosts have come. A host may talk to another member than the one that made its line, and people may look at a
- * third: each member notes the attempts that it saw and says them in a fact, which any of them can read.
+ * Tracks the progress of invited hosts. The invitation may be created on one member, redeemed on a second and watched
+ * from a third, so each member publishes the join attempts that it sees in a status fact.
  *
- * Only attempts that name an invitation of this cluster are noted, never their code, and few of them: whoever has one code can
- * push out attempts with that code alone, until there are more invitations in use than a fact has room for. A host that was
- * admitted is in the roster and needs no note to be seen.
+ * Only attempts with an invitation of this cluster are recorded, and never their codes. There is a limit per
+ * invitation, so one code cannot displace attempts with other codes unless the fact is full. A host that has joined
+ * appears in the roster and does not depend on these records.
  */
 import { z } from 'zod';
 import { nameSchema } from '../../crdt/records.ts';
@@ -19,9 +19,9 @@ const keptMs = 3_600_000;
 const attemptsMax = 64;
 const attemptsPerInviteMax = 16;
 const textCharsMax = 300;
-/** Several steps within this time make one fact. */
+/** Progress updates within this interval are published together. */
 const publishDelayMs = 300;
-/** A host that does the same again so soon changes nothing. */
+/** An identical attempt by the same host within this interval is ignored. */
 const sameAgainMs = 10_000;
 
 const text = z.string().max(textCharsMax).nullable();
@@ -29,9 +29,9 @@ const text = z.string().max(textCharsMax).nullable();
 const attemptSchema = z.looseObject({
   invite: z.string().regex(/^[0-9a-f]{32}$/),
   address: z.string().max(64),
-  /** As the host calls itself; null: it has not said. */
+  /** The name that the joining host reported, or null if it has not reported one. */
   name: nameSchema.nullable(),
-  /** Host key, hex; null: only its installer has spoken so far. */
+  /** The hex-encoded host key, or null if only the installer has made contact so far. */
   node: z
     .string()
     .regex(/^[0-9a-f]{64}$/)
@@ -39,7 +39,7 @@ const attemptSchema = z.looseObject({
   step: z.enum(['asked', 'checked', 'refused', 'joined']),
   reason: text,
   todo: text,
-  /** Wall clock of the member that saw it. */
+  /** The time of the attempt, by the clock of the member that handled it. */
   atMs: z.number(),
 });
 
@@ -56,7 +56,7 @@ export class JoinProgress {
     this.#options = options;
   }
 
-  /** `fault`: why the attempt failed. */
+  /** Records a join attempt. `fault` is the error if the attempt failed. */
   note(attempt: JoinAttempt, fault?: ClusterError): void {
     const { clock } = this.#options;
     const seen = seenIn(attempt, fault, clock.wallMs());
@@ -74,7 +74,7 @@ export class JoinProgress {
   }
 }
 
-/** Attempts that all members have told of, oldest first. Those that make no sense are left out. */
+/** Merges the join attempts published by all members, oldest first. Invalid and expired entries are skipped. */
 export function attemptsSaid(
   facts: readonly { readonly value: unknown }[],
   nowWallMs: number,
@@ -87,18 +87,21 @@ export function attemptsSaid(
     .reduce<readonly HostAttempt[]>(withAttempt, []);
 }
 
-/** In place of what the same host did before. */
+/** Adds an attempt to the list, replacing the same host's previous attempt. */
 function withAttempt(known: readonly HostAttempt[], next: HostAttempt): readonly HostAttempt[] {
   const before = known.findLast((one) => isSameHost(one, next));
   if (before === undefined) return [...known, next];
-  // Clocks of members differ: what its installer did before it was admitted may seem to be later.
+  // Because of clock skew between members, an installer step may appear to come after the host has already joined.
   if (before.step === 'joined' && next.step !== 'refused') return known;
   const { name, node } = before;
   const now = { ...next, name: next.name ?? name, node: next.node ?? node };
   return [...known.filter((one) => one !== before), now];
 }
 
-/** Hosts behind one address are told apart as soon as they say who they are. */
+/**
+ * Whether two attempts come from the same host. Hosts that share an address are distinguished once they report a name
+ * or key.
+ */
 function isSameHost(before: HostAttempt, next: HostAttempt): boolean {
   const isEqual = (a: string | null, b: string | null): boolean =>
     a === null || b === null || a === b;
@@ -131,14 +134,17 @@ function bounded(attempts: readonly HostAttempt[], nowWallMs: number): readonly 
     .toReversed();
 }
 
-/** Null: it named no invitation of ours, or it is nothing that a host would be shown for. */
+/**
+ * Converts a join attempt to a progress entry. Returns null if the invitation is unknown or the outcome is not worth
+ * showing.
+ */
 function seenIn(
   attempt: JoinAttempt,
   fault: ClusterError | undefined,
   atMs: number,
 ): HostAttempt | null {
   const { invite, address, name, node = null, outcome, reason } = attempt;
-  // Busy members refuse for a moment: the host asks the next one.
+  // A BUSY error is temporary and not worth showing, because the host simply tries the next member.
   if (invite === undefined || fault?.code === 'BUSY') return null;
   const step = fault === undefined ? stepOf[outcome] : 'refused';
   if (step === undefined) return null;

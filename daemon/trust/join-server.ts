@@ -1,9 +1,9 @@
 /**
- * Admission: what any member does when a host with a code knocks over HTTPS.
+ * The server side of joining a cluster. Any member can admit a host that presents an invitation code over HTTPS.
  *
- * The signed member record is the whole admission; it reaches the live members before the answer is sent, so that the new
- * host is known wherever it dials. A host that asks again because an answer was lost gets the same record and uses nothing
- * up. Requests are bounded per address and in number.
+ * Admission consists of signing a member record. The record is sent to the online members before the response, so that
+ * they all accept the new host's connections. A host that retries after a lost response gets the same record without
+ * consuming another use. Requests are limited per address and in total.
  */
 import { z } from 'zod';
 import type { ClusterId, NodeId } from '../../crdt/ids.ts';
@@ -32,28 +32,31 @@ import { fromBase64, makeMemberRecord, refused } from './member-record.ts';
 import { proofOfAll, signedAuthority } from './proof.ts';
 import type { RosterAccess } from './roster-access.ts';
 
-/** Admissions under way at once on this member. */
+/** The maximum number of join requests that this member handles concurrently. */
 const joinsMax = 16;
 
 export interface AdmissionOptions {
   readonly roster: RosterAccess;
-  /** This member's host key: signs whom it admits. */
+  /** This member's host key pair, which signs the records of the hosts that it admits. */
   readonly hostKeys: KeyPair;
   readonly issuingKeyPem: string;
-  /** This member first. */
+  /** Returns the members' addresses, starting with this member's. */
   readonly peers: () => readonly PeerHint[];
-  /** Puts the record into the roster, durably, and pushes it to the live members. */
+  /** Adds the record to the roster, persists it and pushes it to the online members. */
   readonly admit: (record: SignedBytes, addresses: readonly string[]) => Promise<void>;
-  /** The others have had time to take it; then the host is answered. */
+  /**
+   * Resolves when the other members have had time to receive the record. The response to the joining host waits for
+   * this.
+   */
   readonly settled?: () => Promise<void>;
   /**
-   * Every attempt, for the audit log and for whoever waits for the host. `outcome` is 'asked', 'checked', 'stopped' (the
-   * installer gave up), 'admitted', 'introduced', 'removed' or the code of `fault`.
+   * Called for every attempt, to feed the audit log and the join progress. `outcome` is 'asked', 'checked', 'stopped'
+   * (the installer gave up), 'admitted', 'introduced', 'removed' or the error code of `fault`.
    */
   readonly onAttempt: (attempt: JoinAttempt, fault?: ClusterError) => void;
-  /** Has this host ever said something? */
+  /** Whether the cluster has ever heard from the given host. */
   readonly isHeard?: (node: NodeId) => boolean;
-  /** A removed host is on, and was told. */
+  /** Called when a removed host comes back online and is notified of its removal. */
   readonly onReturn?: (node: NodeId) => void;
   readonly clock: Clock;
   readonly log: Log;
@@ -63,11 +66,11 @@ export interface JoinAttempt {
   readonly address: string;
   readonly outcome: string;
   readonly reason: string;
-  /** Of the invitation that its code belongs to, also when that is good no more. */
+  /** The ID of the invitation that matches the code, even if the invitation is no longer valid. */
   readonly invite?: string;
   readonly node?: string;
   readonly host?: string;
-  /** As the host calls itself. */
+  /** The name that the joining host reported. */
   readonly name?: string;
 }
 
@@ -75,9 +78,9 @@ export class Admission {
   readonly #options: AdmissionOptions;
   readonly #limits: StrangerLimits;
   readonly #asked = new TokenBuckets({ burst: 60, perSecond: 5 });
-  /** Host keys of admissions under way. */
+  /** The keys of the hosts whose join requests are in progress. */
   readonly #joining = new Set<string>();
-  /** Of those, the ones that were granted and are not in the roster yet: invite id by host key. */
+  /** Admissions that have been granted but are not in the roster yet, as a map from host key to invitation ID. */
   readonly #pending = new Map<string, string>();
   #uses: InviteUses = decideAlone;
 
@@ -86,12 +89,15 @@ export class Admission {
     this.#limits = new StrangerLimits(() => options.clock.monotonicMs());
   }
 
-  /** From now on uses are agreed upon. */
+  /** Sets how this member agrees with the others on the uses of an invitation. */
   agreeThrough(uses: InviteUses): void {
     this.#uses = uses;
   }
 
-  /** A line asks for the installer and says of which invitation it is. That is only for show: of a flood from one place the rest goes unnoted. */
+  /**
+   * Records that a host downloaded the installer for an invitation. This is only used to show progress, so excess
+   * requests from one address are not recorded.
+   */
   asked(invite: string, address: string): void {
     const nowMs = this.#options.clock.monotonicMs();
     const from = addressGroup(address);
@@ -101,7 +107,7 @@ export class Admission {
     this.#options.onAttempt({ address, outcome: 'asked', reason: '', invite });
   }
 
-  /** For the installer. Fails with INVITE_REFUSED, INVALID, RATE_LIMITED. */
+  /** Validates an invitation code for the installer. Throws INVITE_REFUSED, INVALID or RATE_LIMITED. */
   async check(body: unknown, address: string): Promise<CheckAnswer> {
     return this.#attempt(address, async (attempt) => {
       const request = parse(checkRequestSchema, body);
@@ -128,7 +134,10 @@ export class Admission {
     });
   }
 
-  /** Fails with INVITE_REFUSED, JOIN_REFUSED, INVALID, RATE_LIMITED, BUSY, and with what `admit` fails with. */
+  /**
+   * Admits a host to the cluster. Throws INVITE_REFUSED, JOIN_REFUSED, INVALID, RATE_LIMITED, BUSY or any error from
+   * `admit`.
+   */
   async join(body: unknown, address: string): Promise<JoinAnswer> {
     return this.#attempt(address, async (attempt) => {
       const request = parse(joinRequestSchema, body);
@@ -155,7 +164,10 @@ export class Admission {
     });
   }
 
-  /** Looks again at everything: other members may have admitted meanwhile, with this code or this very host. */
+  /**
+   * Repeats all checks before admitting the host, because another member may have used the code or admitted the same
+   * host in the meantime.
+   */
   async #admit(request: JoinRequest, turn: AdmissionTurn): Promise<SignedBytes> {
     const known = this.#knownMember(request);
     if (known !== null) return known;
@@ -180,8 +192,8 @@ export class Admission {
   }
 
   /**
-   * A member that we do not know yet shows its chain, or one that does not know that it was removed: it is answered with the
-   * records that say so. Fails with JOIN_REFUSED, INVALID, RATE_LIMITED.
+   * Handles an admission chain from a member that is unknown here. If the sender has been removed, the response
+   * contains the records that prove it. Throws JOIN_REFUSED, INVALID or RATE_LIMITED.
    */
   async introduce(body: unknown, address: string): Promise<IntroduceAnswer> {
     return this.#attempt(address, async (attempt) => {
@@ -196,7 +208,7 @@ export class Admission {
     });
   }
 
-  /** Limits, audit and counting of failures around one request. */
+  /** Wraps a request with rate limiting, audit logging and failure counting. */
   async #attempt<T>(
     address: string,
     act: (note: (part: Partial<JoinAttempt>) => void) => Promise<T>,
@@ -209,7 +221,7 @@ export class Admission {
       return result;
     } catch (error) {
       const fault = asClusterError(error);
-      // Only a refused code counts as a guess: a host with a good one may fail for other reasons.
+      // Only a rejected code counts as a guess. A host with a valid code may fail for other reasons.
       if (fault.code === 'INVITE_REFUSED' || fault.code === 'INVALID') this.#limits.failed(address);
       this.#options.onAttempt({ ...attempt, outcome: fault.code, reason: fault.message }, fault);
       throw fault;
@@ -238,8 +250,8 @@ export class Admission {
   }
 
   /**
-   * `hostKey`: of a host that asks again; the use that admitted it is its own. `unknown`: admitted with it, and not in the
-   * roster here.
+   * Finds and validates the invitation for a code. If the host with `hostKey` is retrying, its earlier use is not
+   * counted. `unknown` lists hosts that used the invitation but are not in the local roster.
    */
   #invite(
     said: SaidCode,
@@ -251,7 +263,8 @@ export class Admission {
       roster.membersEver().map(({ node, record }) => [node, record.invite]),
     );
     const own = members.get(hostKey);
-    // An admission stays pending until the others were told, but counts in the roster as soon as it is there.
+    // An admission stays pending until the other members have been notified. Do not count it twice once it is in the
+    // roster.
     const pendingUses = (id: string): number =>
       [...this.#pending].filter(([key, invite]) => invite === id && !members.has(key)).length +
       [...unknown].filter((key) => !members.has(key) && key !== hostKey).length -
@@ -267,7 +280,10 @@ export class Admission {
     });
   }
 
-  /** The record of a host that asks again, or null. Clones and removed hosts are refused in words. */
+  /**
+   * Returns the existing member record if the host is retrying, or null for a new host. Throws a descriptive error for
+   * cloned and removed hosts.
+   */
   #knownMember(request: JoinRequest): SignedBytes | null {
     const { roster } = this.#options;
     const members = roster.membersEver();
@@ -298,8 +314,9 @@ export class Admission {
   }
 
   /**
-   * A repeated request must come from that host, before it was ever heard of, and still know the code it was admitted with; that it is
-   * used up by itself is fine. Codes are found in shell histories, and the answer has the issuing key.
+   * Validates a repeated join request. It must be signed by the same host, arrive before that host has ever been
+   * online, and use the original code, even if that is now used up. The checks are strict because codes end up in shell
+   * histories and the response contains the CA key.
    */
   #assertAgain(request: JoinRequest, known: SignedBytes): void {
     const member = open(known)?.record as MemberRecord;

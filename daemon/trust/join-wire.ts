@@ -1,4 +1,7 @@
-/** Messages between a joining host and the member that admits it, as JSON over HTTPS. Bytes are base64. */
+/**
+ * The JSON messages exchanged over HTTPS between a joining host and the admitting member. Binary values are
+ * Base64-encoded.
+ */
 import { z } from 'zod';
 
 const base64 = z
@@ -12,20 +15,23 @@ const text = z.string().max(253);
 
 export const joinPath = '/api/v1/join';
 export const joinCheckPath = '/api/v1/join/check';
-/** Requests of strangers. */
+/** The maximum body size of a request from an unauthenticated client. */
 export const joinBodyBytesMax = 64 << 10;
 export const joinAnswerBytesMax = 64 << 20;
 
-/** Is this code good? Uses nothing up. */
+/** A request to validate an invitation code without consuming a use. */
 export const checkRequestSchema = z.looseObject({
   code: z.string().max(200).optional(),
-  /** Instead of the code, where one can be proven (`codes.ts`): whoever answers does not learn it. */
+  /**
+   * The public key derived from the code. It is sent instead of the code where possible, so that the server never
+   * learns the code.
+   */
   codeKey: hexKey.optional(),
-  /** Of a host that may have been admitted with this code already: its own use does not count against it. */
+  /** The host's key. If this host has already joined with the code, that use is not counted against it. */
   hostKey: hexKey.optional(),
-  /** As the host calls itself. Absent: from earlier releases. */
+  /** The name of the joining host. Older releases omit it. */
   name: text.optional(),
-  /** Why the installer gives up, for whoever waits for the host. */
+  /** The reason why the installer is giving up, shown to the user who is waiting for the host. */
   trouble: z.string().max(2_000).optional(),
 });
 
@@ -38,11 +44,11 @@ export const checkAnswerSchema = z.looseObject({
   hostName: text.optional(),
   usesLeft: z.number().int(),
   expiresAt: z.number().int(),
-  /** A fresh id for a host that has none. */
+  /** A newly generated ID for a host that does not have one yet. */
   hostId: hexId,
-  /** The signed authority record. */
+  /** The cluster's signed authority record. */
   authority: base64,
-  /** For the consent and the proof that name it. Absent: from the first release. */
+  /** The invitation ID, which the host includes in its consent and proof signatures. The first release omits it. */
   invite: hexId.optional(),
 });
 
@@ -52,15 +58,18 @@ export const joinRequestSchema = z.looseObject({
   codeKey: hexKey.optional(),
   hostKey: hexKey,
   hostId: hexId,
-  /** Signature of `consentBytes` by the host key. */
+  /** The host key's signature over `consentBytes`. */
   consent: base64,
-  /** Signature of `codeProofBytes` by the key that follows from the code. Absent: from a host of the first release. */
+  /**
+   * The signature over `codeProofBytes`, made with the key derived from the invitation code. Hosts running the first
+   * release omit it.
+   */
   proof: base64.optional(),
   name: text,
-  /** Empty: those of the invite. */
+  /** The requested roles. If empty, the host gets all roles of the invitation. */
   roles: z.array(text).max(64),
   meta: z.record(z.string().max(63), z.string().max(1_000)),
-  /** Multiaddrs at which the host listens for peers. */
+  /** The multiaddrs on which the host listens for peers. */
   addresses: z.array(text).max(32),
 });
 
@@ -71,9 +80,12 @@ export const joinAnswerSchema = z.looseObject({
   hostId: hexId,
   /** The signed member record of the new host. */
   member: base64,
-  /** Proof of the member record, as a roster takes it: authority, operators, sessions, invites, members, removals. */
+  /**
+   * The roster records needed to verify the member record, in order: authority, operators, sessions, invitations,
+   * members and removals.
+   */
   records: z.array(base64).max(200_000),
-  /** PKCS #8, PEM. */
+  /** The cluster's CA key in PKCS #8 PEM format. */
   issuingKey: z.string().max(10_000),
   peers: z.array(z.looseObject({ node: hexKey, addresses: z.array(text).max(32) })).max(10_000),
 });
@@ -82,10 +94,10 @@ export type CheckAnswer = z.infer<typeof checkAnswerSchema>;
 export type JoinRequest = z.infer<typeof joinRequestSchema>;
 export type JoinAnswer = z.infer<typeof joinAnswerSchema>;
 
-/** Where a member may be reached, for the joiner's first dials. */
+/** The addresses of an existing member, which a new host uses for its first connections. */
 export interface PeerHint {
-  /** Node id. */
+  /** The member's node ID. */
   readonly node: string;
-  /** Multiaddrs. */
+  /** The member's addresses, as multiaddrs. */
   readonly addresses: readonly string[];
 }
