@@ -60,13 +60,13 @@ export class Displays {
     const known = this.#known();
     if (known.has(name))
       throw new ClusterError('CONFLICT', {
-        reason: `there is a display ${name}`,
-        todo: `take it away with \`trellis display rm ${name}\`, or choose another name`,
+        reason: `display ${name} already exists`,
+        todo: `remove it with \`trellis display rm ${name}\`, or choose another name`,
       });
     if (known.size >= displaysMax)
       throw new ClusterError('CONFLICT', {
-        reason: `this host has ${displaysMax} displays, and no more is possible`,
-        todo: 'take one away with `trellis display rm NAME`',
+        reason: `this host has reached the limit of ${displaysMax} displays`,
+        todo: 'remove one with `trellis display rm NAME`',
       });
     const token = prefix + Buffer.from(systemRandom.bytes(32)).toString('base64url');
     const one = { name, hash: hashOf(token), ...made };

@@ -73,7 +73,7 @@ export interface Introduced {
 export function acceptIntroduction(roster: RosterAccess, body: unknown): Introduced {
   const parsed = introduceBodySchema.safeParse(body);
   if (!parsed.success)
-    throw new ClusterError('INVALID', { reason: 'records: not a list of records' });
+    throw new ClusterError('INVALID', { reason: 'records: expected a list of records' });
   const records = parsed.data.records.map((text) => new Uint8Array(Buffer.from(text, 'base64')));
   const shown = records
     .map((signed) => openAs('member', signed))
@@ -84,7 +84,7 @@ export function acceptIntroduction(roster: RosterAccess, body: unknown): Introdu
   const chain = node === null ? null : chainTo(roster, node, records);
   if (chain === null) {
     throw new ClusterError('JOIN_REFUSED', {
-      reason: 'no member known here vouches for this host',
+      reason: 'this host was not admitted by any known member of the cluster',
       todo: 'join with an invitation',
     });
   }

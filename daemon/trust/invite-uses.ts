@@ -119,7 +119,11 @@ export class InviteVoters implements InviteUses {
       if (begun !== null) return await ended(begun, error);
       const { code, message } = asClusterError(error);
       if (code === 'LEASE_BUSY' || code === 'LEASE_LOST' || code === 'BUSY')
-        throw new ClusterError('BUSY', { max: 1, what: 'admissions with this invitation' }, error);
+        throw new ClusterError(
+          'BUSY',
+          { max: 1, what: 'join requests with this invitation' },
+          error,
+        );
       log.warn('invite.decided-alone', { invite: invite.id, reason: message });
       return admit(aloneTurn);
     }
@@ -143,7 +147,7 @@ export class InviteVoters implements InviteUses {
       }
     });
     if (!isAnswered)
-      throw new ClusterError('NO_QUORUM', { env, reason: 'too few daemons of voters answer' });
+      throw new ClusterError('NO_QUORUM', { env, reason: 'too few voters are responding' });
     return {
       unknown,
       isAgreed: true,
@@ -216,7 +220,7 @@ export class InviteVoters implements InviteUses {
     }
     const isRecord = question?.v === 1 && question.kind === 'member-record';
     if (!isRecord || !(question.record instanceof Uint8Array) || !isMember(question.record))
-      throw new ClusterError('INVALID', { reason: 'no such call is known here' });
+      throw new ClusterError('INVALID', { reason: 'unknown request type' });
     await this.#options.keep(question.record);
     return encode({ v: 1 });
   }
@@ -243,6 +247,6 @@ async function ended<T>(begun: Promise<T>, error: unknown): Promise<T> {
     return await begun;
   } catch (cause) {
     if (asClusterError(cause).code !== 'LEASE_LOST') throw cause;
-    throw new ClusterError('BUSY', { max: 1, what: 'admissions with this invitation' }, error);
+    throw new ClusterError('BUSY', { max: 1, what: 'join requests with this invitation' }, error);
   }
 }

@@ -84,12 +84,12 @@ export type Refusal = CodeFault | 'unknown' | 'expired' | 'used-up' | 'revoked';
 
 /** The reasons that complete the INVITE_REFUSED error message. */
 export const refusalText: Readonly<Record<Refusal, string>> = {
-  malformed: 'it is not an invitation code (eight groups of four letters and digits)',
-  mistyped: 'it was mistyped (its checksum does not match)',
+  malformed: 'it is not a valid invitation code (expected eight groups of four letters and digits)',
+  mistyped: 'it contains a typo (the checksum does not match)',
   foreign: 'it belongs to another cluster',
-  unknown: 'no such invitation is known here, so it may be for another cluster',
+  unknown: 'the invitation is unknown on this host and may be for another cluster',
   expired: 'it has expired',
-  'used-up': 'it has been used as often as it may',
+  'used-up': 'it has reached its maximum number of uses',
   revoked: 'it was revoked',
 };
 

@@ -32,7 +32,7 @@ export function readIssuingKey(
   if (found.kind === 'found') return { keyPem: found.value, certificateDer: caCertificate };
   throw new ClusterError('STATE_DAMAGED', {
     name: fileName,
-    detail: 'it is missing or is not the key of this cluster, and so is its copy',
+    detail: "both the file and its backup copy are missing or do not contain this cluster's key",
     todo: 'copy it from the state directory of another member, or restore a backup',
   });
 }

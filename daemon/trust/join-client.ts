@@ -70,7 +70,7 @@ export interface Joined {
 export async function join(options: JoinOptions): Promise<Joined> {
   const keys = systemCrypto.keyPair(options.hostKeySeed);
   return eachPeer(options, async (peer) => {
-    options.progress?.(`asking ${peer} to admit this host`);
+    options.progress?.(`joining the cluster through ${peer}`);
     const check = checkAnswerSchema.parse(
       await postToPeer(options, peer, joinCheckPath, {
         ...saidOf(options.code),
@@ -129,7 +129,7 @@ type PeerOptions = Pick<JoinOptions, 'peers' | 'caPem' | 'code' | 'signal'>;
 
 async function eachPeer<T>(options: PeerOptions, ask: (peer: string) => Promise<T>): Promise<T> {
   if (options.peers.length === 0)
-    throw new ClusterError('INVALID', { reason: 'no peer is named (--peer ADDR:PORT)' });
+    throw new ClusterError('INVALID', { reason: 'no peer was specified; use --peer ADDR:PORT' });
   const failures: string[] = [];
   let refusal: ClusterError | null = null;
   for (const peer of options.peers.slice(0, peersMax)) {
@@ -158,12 +158,12 @@ function mayDifferElsewhere(error: ClusterError): boolean {
 }
 
 function whyNot(error: unknown): string {
-  if (error instanceof z.ZodError) return 'answers something else than a Trellis API';
+  if (error instanceof z.ZodError) return 'the response is not from a Trellis API';
   const code = error instanceof Error && 'code' in error ? String(error.code) : '';
   if (code === 'CERT_NOT_YET_VALID' || code === 'CERT_HAS_EXPIRED')
-    return `its certificate is not valid at the time of this host, ${new Date().toISOString()}: is the clock right?`;
+    return `its certificate is not valid at this host's current time, ${new Date().toISOString()}; check the system clock`;
   if (/CERT|SIGNATURE|ALTNAME|UNSPECIFIED|^ERR_TLS/.test(code)) {
-    return `is not of this cluster: ${reasonOf(error).slice(0, 200)}`;
+    return `not a member of this cluster: ${reasonOf(error).slice(0, 200)}`;
   }
   return code === '' ? reasonOf(error) : code;
 }
@@ -177,8 +177,8 @@ function assertAuthority(check: CheckAnswer, caPem: string): ClusterId {
   if (authority !== null && authority.record.clusterId === check.clusterId)
     return check.clusterId as ClusterId;
   throw new ClusterError('JOIN_REFUSED', {
-    reason: 'the peer does not prove that the certificate is its cluster’s',
-    todo: 'ask for a new invitation, from a member you trust',
+    reason: 'the peer could not prove that the CA certificate is from its cluster',
+    todo: 'get a new invitation from a member that you trust',
   });
 }
 
@@ -201,8 +201,8 @@ function accept(
     systemCrypto.verify(admittedBy, signedBytes(opened.payload), opened.signature);
   if (!isOurs || !isKeyOf(ours.caPem, answer.issuingKey)) {
     throw new ClusterError('JOIN_REFUSED', {
-      reason: 'the peer’s answer does not prove our admission',
-      todo: 'try another peer and report it',
+      reason: "the peer's response does not contain a valid membership for this host",
+      todo: 'try another peer, and report this problem',
     });
   }
   return {
@@ -238,13 +238,13 @@ export function apiServerName(caPem: string): string {
   } catch (error) {
     throw new ClusterError(
       'INVALID',
-      { reason: `the cluster’s certificate cannot be read: ${reasonOf(error)}` },
+      { reason: `cannot read the cluster's CA certificate: ${reasonOf(error)}` },
       error,
     );
   }
   const name = /^CN=([a-z0-9-]+)$/m.exec(subject)?.[1];
   if (name === undefined)
-    throw new ClusterError('INVALID', { reason: 'the certificate is not of a Trellis cluster' });
+    throw new ClusterError('INVALID', { reason: 'the certificate is not from a Trellis cluster' });
   return `${name}.${clusterDomain}`;
 }
 
@@ -286,7 +286,8 @@ export async function postToPeer(
           let bytes = 0;
           response.on('data', (chunk: Buffer) => {
             bytes += chunk.length;
-            if (bytes > joinAnswerBytesMax) outgoing.destroy(new Error('the answer is too large'));
+            if (bytes > joinAnswerBytesMax)
+              outgoing.destroy(new Error('the response is too large'));
             else chunks.push(chunk);
           });
           response.on('error', reject);
@@ -307,19 +308,21 @@ function readAnswer(status: number, answer: Buffer): unknown {
   try {
     body = JSON.parse(answer.toString('utf8'));
   } catch (error) {
-    throw new Error(`answered ${status} without JSON`, { cause: error });
+    throw new Error(`returned HTTP ${status} without a JSON body`, { cause: error });
   }
   if (status === 200) return body;
   const { error } = body as { error?: { code?: string; details?: Record<string, unknown> } };
   if (error?.code === undefined || !Object.hasOwn(errorTable, error.code))
-    throw new Error(`answered ${status}`);
+    throw new Error(`returned HTTP ${status}`);
   throw new ClusterError(error.code as ErrorCode, error.details ?? {});
 }
 
 function peerUrl(peer: string, path: string): URL {
   const url = URL.parse(`https://${peer}${path}`);
   if (url === null || url.pathname !== path || url.username !== '') {
-    throw new ClusterError('INVALID', { reason: `${JSON.stringify(peer)} is no address:port` });
+    throw new ClusterError('INVALID', {
+      reason: `invalid peer ${JSON.stringify(peer)}: expected address:port`,
+    });
   }
   return url;
 }

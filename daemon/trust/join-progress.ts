@@ -168,11 +168,12 @@ const stepOf: Readonly<Record<string, HostAttempt['step'] | undefined>> = {
   admitted: 'joined',
 };
 
-const runAgain = 'put that right there, and run the same line again';
+const runAgain = 'fix the problem on that host, and run the same command again';
 
 function whyRefused({ code, details, message }: ClusterError): { reason: string; todo: string } {
   const { reason, todo } = details;
   if (typeof reason !== 'string') return { reason: message, todo: runAgain };
-  if (code === 'INVITE_REFUSED') return { reason, todo: 'make a new line with `trellis invite`' };
+  if (code === 'INVITE_REFUSED')
+    return { reason, todo: 'create a new invitation with `trellis invite`' };
   return typeof todo === 'string' ? { reason, todo } : { reason: message, todo: runAgain };
 }

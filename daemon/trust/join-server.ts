@@ -245,7 +245,7 @@ export class Admission {
 
   #authority(): AuthorityRecord {
     const authority = this.#options.roster.authority();
-    invariant(authority !== null, 'a member that admits has an authority');
+    invariant(authority !== null, 'an admitting member must have the authority record');
     return authority;
   }
 
@@ -292,13 +292,13 @@ export class Admission {
       if (roster.isRemoved('member', same.node) !== null) {
         throw refused(
           'this host key was removed from the cluster',
-          'make a new one: `trellis leave --force` on that host, then join again',
+          'run `trellis leave --force` on that host to generate a new key, then join again',
         );
       }
       if (same.host !== request.hostId) {
         throw refused(
-          'this host key is a member under another host id',
-          'was the disk cloned? Give the copy an identity of its own',
+          'this host key is already in use with a different host ID',
+          'if the disk was cloned, give the clone its own identity',
         );
       }
       return roster.records().get(same.hash) ?? null;
@@ -308,8 +308,8 @@ export class Admission {
     );
     if (twin === undefined) return null;
     throw refused(
-      `host ${twin.record.name} is a member under this host id with another key`,
-      'if this machine is a clone, give it a host id of its own; if it replaces that host, remove the old one first',
+      `host ${twin.record.name} already uses this host ID with a different key`,
+      'if this machine is a clone, give it its own host ID; if it replaces that host, remove the old host first',
     );
   }
 
@@ -328,16 +328,17 @@ export class Admission {
         fromBase64(request.consent),
       ),
     );
-    if (!isItself) throw refused('the host did not prove that it has its key', 'join again');
+    if (!isItself)
+      throw refused('the host could not prove ownership of its key', 'try joining again');
     if (this.#options.isHeard?.(request.hostKey as NodeId) === true)
-      throw refused('this host is a member already', 'run `trellis leave` on it first');
+      throw refused('this host is already a member', 'run `trellis leave` on it first');
     const checked = checkCode(this.#options.roster, saidIn(request), {
       nowWallMs: 0,
       pendingUses: () => -Infinity,
     });
     if ('invite' in checked && checked.invite.id === member.invite) return;
     throw refused(
-      'this host is a member already, and this is not the code that admitted it',
+      'this host is already a member and joined with a different invitation code',
       'run `trellis leave` on it first',
     );
   }
