@@ -1,12 +1,12 @@
-/** How much strangers may ask of us: token buckets per address, bounded in number. */
+/** Rate limits for unauthenticated clients, implemented as a bounded number of per-address token buckets. */
 import { addressGroup } from '../address-group.ts';
 import { ClusterError } from '../errors.ts';
 
-/** Addresses remembered; the one that asked longest ago is forgotten first. */
+/** The maximum number of addresses tracked. The least recently seen address is evicted first. */
 const addressesMax = 10_000;
 
 export interface BucketSize {
-  /** Tokens of a full bucket. */
+  /** The number of tokens in a full bucket. */
   readonly burst: number;
   readonly perSecond: number;
 }
@@ -24,13 +24,13 @@ export class TokenBuckets {
     this.#size = size;
   }
 
-  /** 0 when a token is there, else milliseconds until one is. Takes nothing. */
+  /** Returns the milliseconds until a token is available, or 0 if one is available now. Does not consume a token. */
   waitMs(key: string, nowMs: number): number {
     const bucket = this.#filled(key, nowMs);
     return bucket.tokens >= 1 ? 0 : Math.ceil(((1 - bucket.tokens) / this.#size.perSecond) * 1_000);
   }
 
-  /** Takes one, even below zero down to minus one burst. */
+  /** Consumes a token. The balance may go negative, down to minus one full bucket. */
   take(key: string, nowMs: number): void {
     const bucket = this.#filled(key, nowMs);
     bucket.tokens = Math.max(-this.#size.burst, bucket.tokens - 1);
@@ -60,19 +60,22 @@ export class TokenBuckets {
   }
 }
 
-/** Joins and checks of codes. Codes cannot be guessed (128 bits): this bounds the work, not the luck. */
+/**
+ * Rate limits for join requests and invitation checks. Codes have 128 bits and cannot be guessed, so the purpose is
+ * only to limit load.
+ */
 export class StrangerLimits {
   readonly #nowMs: () => number;
   readonly #requests = new TokenBuckets({ burst: 60, perSecond: 1 });
   readonly #failures = new TokenBuckets({ burst: 10, perSecond: 1 / 6 });
   readonly #all = new TokenBuckets({ burst: 400, perSecond: 100 });
 
-  /** `nowMs` is monotonic. */
+  /** `nowMs` must be a monotonic clock. */
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
   }
 
-  /** Fails with RATE_LIMITED. */
+  /** Counts a request from an address. Throws RATE_LIMITED if a limit has been reached. */
   enter(from: string): void {
     const address = addressGroup(from);
     const nowMs = this.#nowMs();
@@ -93,20 +96,20 @@ export class StrangerLimits {
 }
 
 /**
- * Failed logins: each costs a token of the address and, over HTTPS, of the operator. The socket has its own bucket, so
- * that a stranger on the network cannot lock an operator out of the machine itself.
+ * Throttles failed logins. Each failure costs a token from the address's bucket and, over HTTPS, from the operator's.
+ * The Unix socket has a separate bucket, so that a remote attacker cannot lock an operator out of the local machine.
  */
 export class LoginThrottle {
   readonly #nowMs: () => number;
   readonly #perAddress = new TokenBuckets({ burst: 5, perSecond: 1 / 20 });
   readonly #perOperator = new TokenBuckets({ burst: 30, perSecond: 1 / 10 });
 
-  /** `nowMs` is monotonic. */
+  /** `nowMs` must be a monotonic clock. */
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
   }
 
-  /** Fails with LOGIN_THROTTLED. */
+  /** Counts a login attempt. Throws LOGIN_THROTTLED if there have been too many failures. */
   enter(from: LoginSource): void {
     const nowMs = this.#nowMs();
     const waitMs = Math.max(
@@ -115,12 +118,12 @@ export class LoginThrottle {
     );
     if (waitMs > 0)
       throw new ClusterError('LOGIN_THROTTLED', { seconds: Math.ceil(waitMs / 1_000) });
-    // Tokens are taken before the attempt and given back by success, so that parallel guesses get no free round.
+    // Take the tokens before the attempt and return them on success, so that parallel guesses cannot bypass the limit.
     this.#perAddress.take(addressOf(from), nowMs);
     if (from.address !== null) this.#perOperator.take(from.operator, nowMs);
   }
 
-  /** A login that failed for another reason than its passphrase does not count. */
+  /** Returns the tokens for a login that failed for a reason other than a wrong passphrase. */
   refund(from: LoginSource): void {
     this.#perAddress.give(addressOf(from), this.#nowMs());
     if (from.address !== null) this.#perOperator.give(from.operator, this.#nowMs());
@@ -133,7 +136,7 @@ export class LoginThrottle {
 }
 
 export interface LoginSource {
-  /** Null: the unix socket. */
+  /** The client's address, or null for the Unix socket. */
   readonly address: string | null;
   readonly operator: string;
 }

@@ -1,6 +1,6 @@
 /**
- * The files in which a host keeps its logins while they last, so that a restarted daemon needs no passphrase: in the run directory,
- * 0600, one for each operator.
+ * Stores active logins in the run directory, one file per operator with mode 0600, so that operators need not reenter
+ * their passphrase after a daemon restart.
  */
 import { join } from 'node:path';
 import { readdirSync, rmSync } from 'node:fs';
@@ -16,23 +16,25 @@ import type { Log } from '../ports.ts';
 import type { RosterAccess } from './roster-access.ts';
 import { isCode, readSecretFile, writeSecretFile } from './secret-file.ts';
 
-/** Read at start; more than this in the run directory are ignored. */
+/** The maximum number of login files read at startup. Any others are ignored. */
 const loginFilesMax = 100;
 
-/** An unlocked login: whoever holds `seed` may open sessions until it expires. */
+/** An unlocked login. Anyone who has `seed` can open sessions until the login expires. */
 export interface Login {
   readonly operator: string;
   readonly operatorKey: Uint8Array;
-  /** Private seed of the login key. */
+  /** The private seed of the login key. */
   readonly seed: Uint8Array;
-  /** Signed by the operator's key. */
+  /** The login record, signed with the operator's key. */
   readonly record: SignedBytes;
   readonly expiresAtWallMs: number;
 }
 
 export interface LoginFiles {
   readonly runDir: string;
-  /** Of this run of the kernel: a login ends with it, also where the run directory is on a disk. Absent: not known. */
+  /**
+   * The kernel's boot ID, if known. It makes logins expire on reboot even if the run directory is on a persistent disk.
+   */
   readonly bootId?: string;
   readonly clusterId: ClusterId;
   readonly roster: RosterAccess;
@@ -59,14 +61,14 @@ export function writeLogin(
   writeSecretFile(loginPath(runDir, login.operator), `${JSON.stringify(content)}\n`);
 }
 
-/** Of one operator, or of all. Returns whose they were. */
+/** Deletes the login file of one operator, or of all operators if null. Returns the names of the affected operators. */
 export function removeLogins(runDir: string, operator: string | null): readonly string[] {
   const names = loginFiles(runDir).filter((name) => operator === null || name === operator);
   for (const name of names) rmSync(loginPath(runDir, name), { force: true });
   return names;
 }
 
-/** Leaves the file alone when a newer login of the same operator has replaced it. */
+/** Deletes a login's file, unless a newer login by the same operator has replaced it. */
 export function dropLogin(runDir: string, operator: string, loginKey: string): void {
   const path = loginPath(runDir, operator);
   const content = contentOf(readSecretFile(path));
@@ -75,7 +77,7 @@ export function dropLogin(runDir: string, operator: string, loginKey: string): v
   rmSync(path, { force: true });
 }
 
-/** Operators with a login file. */
+/** Lists the operators that have a login file. */
 function loginFiles(runDir: string): readonly string[] {
   let names: string[];
   try {
@@ -91,7 +93,7 @@ function loginFiles(runDir: string): readonly string[] {
     .slice(0, loginFilesMax);
 }
 
-/** Removes files that are expired, damaged or of another cluster. */
+/** Reads all login files, and deletes those that are expired, corrupt or from another cluster. */
 export function readLogins(files: LoginFiles): {
   readonly live: readonly Login[];
   readonly expired: readonly Login[];
@@ -121,7 +123,7 @@ function isOfOtherBoot(path: string, bootId: string): boolean {
   return typeof boot === 'string' && boot !== '' && bootId !== '' && boot !== bootId;
 }
 
-/** Returns why not, or the login. */
+/** Parses and verifies a login file. Returns the login, or the reason why it is invalid. */
 function parseLogin(
   bytes: Buffer | null,
   context: { clusterId: ClusterId; roster: RosterAccess; nowWallMs: number },
@@ -147,7 +149,7 @@ function parseLogin(
   };
 }
 
-/** Or why it has none. */
+/** Parses a login file as JSON. Returns an error message if that fails. */
 function contentOf(bytes: Buffer | null): Record<string, unknown> | string {
   try {
     return (JSON.parse(String(bytes)) ?? {}) as Record<string, unknown>;

@@ -1,6 +1,6 @@
 /**
- * Codes in links to the web page, each good for one login of whoever asked for it. They are in this process alone, as hashes: a
- * daemon that is started anew knows none of them.
+ * One-time codes for web UI login links. Each code logs in once as the operator who requested it. Only hashes are
+ * stored, and only in memory, so a daemon restart invalidates all links.
  */
 import { hex } from '../../crdt/ids.ts';
 import { systemCrypto } from '../crypto.ts';
@@ -8,18 +8,18 @@ import type { Clock } from '../ports.ts';
 import { systemRandom } from '../random.ts';
 
 export const linkMsMax = 10 * 60_000;
-/** Beyond it the oldest is worthless: whoever asks again and again locks nobody out. */
+/** The maximum number of unused links. The oldest is discarded first, so repeated requests cannot block new links. */
 const linksMax = 16;
 const codeBytes = 24;
 
 interface Link {
-  /** Hex of the login's public key. */
+  /** The hex-encoded public key of the login. */
   readonly loginKey: string;
   readonly untilMs: number;
 }
 
 export class LoginLinks {
-  /** By hex of the code's sha-256. */
+  /** The unused links, keyed by the hex-encoded SHA-256 hash of their code. */
   readonly #links = new Map<string, Link>();
   readonly #clock: Clock;
 
@@ -37,7 +37,10 @@ export class LoginLinks {
     return code;
   }
 
-  /** The login that it was made under; null: there is no such code, or no more. Looked up by hash: timing tells nothing. */
+  /**
+   * Redeems a code and returns the key of the login that created it, or null if the code is unknown, used or expired.
+   * The lookup is by hash, so its timing reveals nothing about valid codes.
+   */
   take(code: string): string | null {
     const hash = hashOf(code);
     const link = this.#links.get(hash);

@@ -1,13 +1,13 @@
 /**
- * Logins and sessions: how an operator's sealed key becomes the right to sign on this host for a while.
+ * Logins and sessions, which turn an operator's encrypted key into temporary permission to sign on this host.
  *
- * Unsealing gives the operator's key for the moment it takes to certify a random login key; that key lives at most
- * `loginMsMax` in the volatile run directory (0600), so that a restarted daemon needs no passphrase. Every login and
- * every daemon start makes a new session key, certified by the login key, in memory only: an Automerge actor is never
- * used by two processes, not even after a crash or on a restored disk.
+ * The operator's key is decrypted only long enough to certify a random login key. The login key is stored in the
+ * volatile run directory (mode 0600) for at most `loginMsMax`, so that a daemon restart needs no passphrase. Each login
+ * and each daemon start creates a new in-memory session key, certified by the login key. This ensures that two
+ * processes never share an Automerge actor, even after a crash or a disk restore.
  *
- * When a login is over (logout, expiry) its last session signs that, with what it had signed: a copy of its key is worth nothing
- * then. Of a login over HTTPS that only looked there is no record, and its key was in memory alone.
+ * On logout or expiry, the login's last session signs a revocation that lists what the login has signed, which makes
+ * any copy of its key useless. A read-only login over HTTPS leaves no record, and its key exists only in memory.
  */
 import { hex } from '../../crdt/ids.ts';
 import type { ClusterId, HostId, SessionId } from '../../crdt/ids.ts';
@@ -28,18 +28,18 @@ import { makeOperator, unlockOperator } from './operators.ts';
 import { assertStrongPassphrase } from './passphrase.ts';
 
 export const loginMsMax = defaultConfig.sessionMaxMs;
-/** Sessions held by one daemon; beyond it the oldest login over HTTPS ends. */
+/** The maximum number of sessions per daemon. Beyond this, the oldest HTTPS login is closed. */
 const sessionsMax = 1_000;
-/** Each edit that a full disk refuses leaves one. */
+/** The maximum number of retired sessions to remember. Each edit that fails because of a full disk retires one. */
 const retiredMax = 64;
 
-/** Certifies a new random login key. `operatorKeys` may be forgotten afterwards. */
+/** Generates and certifies a random login key. `operatorKeys` can be discarded afterward. */
 export function makeLogin(options: {
   readonly clusterId: ClusterId;
   readonly operator: string;
   readonly operatorKeys: KeyPair;
   readonly nowWallMs: number;
-  /** At most and by default `loginMsMax`. */
+  /** The lifetime of the login. `loginMsMax` is both the default and the maximum. */
   readonly forMs?: number;
 }): Login {
   const seed = systemRandom.bytes(32);
@@ -64,17 +64,20 @@ export function makeLogin(options: {
   };
 }
 
-/** A session of this process. */
+/** A session whose private key is held by this process. */
 export interface Held {
   readonly session: EditSession;
   readonly keys: KeyPair;
-  /** The one that the unix socket uses; false for logins over HTTPS. */
+  /** True for a login that is stored on this host and used by the Unix socket; false for logins over HTTPS. */
   readonly isKept: boolean;
-  /** Begun under the login of another session, which goes on when this one ends. */
+  /** Whether this session shares its login with another session, which stays open when this one closes. */
   readonly isBeside: boolean;
 }
 
-/** The private keys of this process's sessions. They never leave it; `EditSession` carries only the id. */
+/**
+ * Holds the private keys of this process's sessions. The keys never leave this class; `EditSession` carries only the
+ * session ID.
+ */
 export class SessionKeeper {
   readonly #held = new Map<SessionId, Held>();
   readonly #clusterId: ClusterId;
@@ -89,7 +92,7 @@ export class SessionKeeper {
     host: HostId;
     wallMs: () => number;
     onEnd?: (held: Held, isLoginOver: boolean) => void;
-    /** By somebody else, on any host. */
+    /** Whether the session has been revoked by someone else, on any host. */
     isEnded?: (id: SessionId) => boolean;
   }) {
     this.#clusterId = options.clusterId;
@@ -99,7 +102,10 @@ export class SessionKeeper {
     this.#isEnded = options.isEnded ?? (() => false);
   }
 
-  /** A new session under a login; the roster must know `record` before anything it signs. Fails with BUSY. */
+  /**
+   * Opens a new session for a login. The returned `record` must be added to the roster before anything that the session
+   * signs. Throws BUSY.
+   */
   open(
     login: Login,
     { isKept, isBeside = false }: { isKept: boolean; isBeside?: boolean },
@@ -129,7 +135,9 @@ export class SessionKeeper {
     return { session, record };
   }
 
-  /** Signs as the session. Fails with LOGIN_REQUIRED when it is not of this process, closed or expired. */
+  /**
+   * Signs with the session's key. Throws LOGIN_REQUIRED if the session is closed, expired or unknown to this process.
+   */
   sign(id: SessionId, bytes: Uint8Array): Uint8Array {
     const held = this.#held.get(id);
     if (held === undefined || this.get(id) === null)
@@ -137,12 +145,12 @@ export class SessionKeeper {
     return held.keys.sign(bytes);
   }
 
-  /** True when this session ends without its login, whose other sessions go on. */
+  /** Whether closing this session leaves its login and the login's other sessions valid. */
   endsAlone(id: SessionId): boolean {
     return this.#held.get(id)?.isBeside === true;
   }
 
-  /** Null when unknown here, closed or expired. */
+  /** Returns the session, or null if it is closed, expired or unknown to this process. */
   get(id: SessionId): EditSession | null {
     const session = this.#held.get(id)?.session;
     return session === undefined || this.#isOver(session) ? null : session;
@@ -152,7 +160,10 @@ export class SessionKeeper {
     return expiresAtWallMs <= this.#wallMs() || this.#isEnded(id);
   }
 
-  /** The session that the unix socket acts under: of `operator`, or of whoever logged in last. */
+  /**
+   * Returns the session used for requests on the Unix socket: that of `operator`, or else of the operator who logged in
+   * last.
+   */
   current(operator?: string): EditSession | null {
     this.#prune();
     const kept = [...this.#held.values()].filter((held) => held.isKept);
@@ -167,7 +178,7 @@ export class SessionKeeper {
     return [...this.#held.values()].map((held) => held.session);
   }
 
-  /** `isLoginOver`: no other session follows it. */
+  /** Closes a session. `isLoginOver` is false if another session of the same login will replace it. */
   close(id: SessionId, isLoginOver = true): void {
     const held = this.#held.get(id);
     if (held === undefined) return;
@@ -175,7 +186,10 @@ export class SessionKeeper {
     this.#onEnd(held, isLoginOver);
   }
 
-  /** Forgets the kept sessions of one operator, or of all. Returns the operators' names. */
+  /**
+   * Closes the Unix socket sessions of one operator, or of all operators if null. Returns the names of the affected
+   * operators.
+   */
   closeKept(operator: string | null): readonly string[] {
     const names = new Set<string>();
     for (const [id, held] of this.#held) {
@@ -186,7 +200,7 @@ export class SessionKeeper {
     return [...names];
   }
 
-  /** The oldest login over HTTPS goes; kept ones never. */
+  /** At the session limit, closes the oldest HTTPS login. Unix socket sessions are never evicted. */
   #makeRoom(): void {
     if (this.#held.size < sessionsMax) return;
     const oldest = [...this.#held.values()].find((held) => !held.isKept);
@@ -200,7 +214,7 @@ export class SessionKeeper {
   }
 }
 
-/** Logging in and out on this host, and the sessions that result. */
+/** Handles login and logout on this host, and manages the resulting sessions. */
 export class Logins {
   readonly sessions: SessionKeeper;
   readonly #options: LoginsOptions;
@@ -217,7 +231,7 @@ export class Logins {
           if (held.isKept) dropLogin(options.runDir, held.session.operator, loginKey);
           this.#tellEnd(held);
         }
-        // Before the roster forgets it: listeners ask there whose login it was.
+        // Notify listeners before the roster forgets the session, because they look up its operator there.
         options.onEnd?.();
         options.roster.forget(held.session.id);
       },
@@ -241,8 +255,8 @@ export class Logins {
   }
 
   /**
-   * The session must not sign again: an envelope of it was lost (full disk). A login that is kept goes on under a new
-   * session as soon as somebody asks for it; one over HTTPS ends.
+   * Stops a session from signing again after one of its signed edits was lost to a full disk. A stored login gets a new
+   * session on next use; an HTTPS login is closed.
    */
   retire(id: SessionId): void {
     this.#retired.add(id);
@@ -252,12 +266,18 @@ export class Logins {
     this.#hasRetired = true;
   }
 
-  /** Of a session that was made here. A retired one signs no more, but whoever asked under it is still to hear why. */
+  /**
+   * Whether a session created on this host has closed. A retired session still counts as open, so that its pending
+   * requests can receive the actual error.
+   */
   isOver(id: SessionId): boolean {
     return this.sessions.get(id) === null && !this.#retired.has(id);
   }
 
-  /** The session that the unix socket acts under: of `operator`, or of whoever logged in last. */
+  /**
+   * Returns the session used for requests on the Unix socket: that of `operator`, or else of the operator who logged in
+   * last.
+   */
   current(operator?: string): EditSession | null {
     if (this.#hasRetired) {
       this.#hasRetired = false;
@@ -267,16 +287,22 @@ export class Logins {
     return this.sessions.current(operator);
   }
 
-  /** At daemon start: a new session for every login that is still alive. Returns how many. */
+  /**
+   * Opens a new session for every stored login that is still valid, and returns their number. Called at daemon startup.
+   */
   resume(): number {
     const { live, expired } = readLogins(this.#options);
     for (const login of live) this.#open(login, { isKept: true });
-    // These logins ended while no daemon ran, by time or with the machine, and other hosts have not heard of it.
+    // Revoke logins that expired or were ended by a reboot while the daemon was down, because other hosts do not know
+    // about that yet.
     for (const login of expired) this.sessions.close(this.#open(login, { isKept: true }).id);
     return live.length;
   }
 
-  /** Unseals the operator's key. Fails with LOGIN_REFUSED, INVALID (several operators and none named), BUSY. */
+  /**
+   * Logs in by decrypting the operator's key. Throws LOGIN_REFUSED, BUSY, or INVALID if there are several operators and
+   * none was specified.
+   */
   async login(request: {
     readonly operator: string | null;
     readonly passphrase: string;
@@ -293,7 +319,10 @@ export class Logins {
     return this.begin(login, request.isKept);
   }
 
-  /** A new operator chooses his passphrase. Fails with OPERATOR_CODE_REFUSED, PASSPHRASE_WEAK, BUSY. */
+  /**
+   * Redeems an operator code, sets the new operator's passphrase and logs them in. Throws OPERATOR_CODE_REFUSED,
+   * PASSPHRASE_WEAK or BUSY.
+   */
   async enter(request: {
     readonly code: string;
     readonly passphrase: string;
@@ -315,7 +344,7 @@ export class Logins {
         signedBy: session.id,
         sign: (bytes) => this.sessions.sign(session.id, bytes),
       });
-      // Somebody else may have used it while the passphrase was worked into a key.
+      // Check the code again, because someone else may have used it during key derivation.
       openOperatorCode(roster, request.code, wallMs());
       const added = roster.add(made.record);
       if ('reason' in added)
@@ -327,17 +356,17 @@ export class Logins {
     }
   }
 
-  /** Starts a login made elsewhere: by `init`, with the operator's key in hand. */
+  /** Activates a login that was created elsewhere, such as by `init`, which already has the operator's key. */
   begin(login: Login, isKept = true): EditSession {
     if (isKept) writeLogin(this.#options, login);
     return this.#open(login, { isKept });
   }
 
   /**
-   * Another session under a login that this host keeps, for a browser: the login's key certifies as many as are wanted, and a login
-   * of its own would need the operator's key, so the passphrase. The browser gets a key that no other session uses. When it logs
-   * out, that key alone ends; the end of the login ends both, since a copy of the login's key must be worth nothing then. Null:
-   * the login is over.
+   * Opens an additional session for a browser under a login stored on this host. A separate login would require the
+   * passphrase, whereas a login key can certify any number of sessions. The browser gets its own key, and logging out
+   * there revokes only that key. Revoking the login closes both sessions, so that a copy of the login key is useless.
+   * Returns null if the login is no longer valid.
    */
   beginBeside(loginKey: string): EditSession | null {
     const login = readLogins(this.#options).live.find(
@@ -347,8 +376,8 @@ export class Logins {
   }
 
   /**
-   * Null: everybody on this host. Sessions over HTTPS end by their token, and those beside a kept one with its login. Returns the
-   * operators' names.
+   * Logs out one operator, or all operators on this host if null, and returns their names. HTTPS sessions are closed
+   * through their token instead, and browser sessions that share a stored login close with that login.
    */
   logout(operator: string | null): readonly string[] {
     const names = new Set(this.sessions.closeKept(operator));
@@ -373,6 +402,6 @@ export class Logins {
 
 export interface LoginsOptions extends LoginFiles {
   readonly host: HostId;
-  /** A session is over. */
+  /** Called when a session closes. */
   readonly onEnd?: () => void;
 }

@@ -1,6 +1,7 @@
 /**
- * Codes for new operators that were used or are too old, and logins whose host was without power when they expired: nobody has
- * ended them, and copies of their keys would be good for ever. The daemon of any logged-in operator does it.
+ * Revokes keys that were left unrevoked: used or expired operator codes, and logins whose host was powered off when
+ * they expired. Otherwise copies of these keys would stay usable forever. Any daemon with a logged-in operator does
+ * this cleanup.
  */
 import type { HostId, SessionId } from '../../crdt/ids.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
@@ -9,9 +10,12 @@ import type { Ending } from './ends.ts';
 import { codesToEnd } from './operator-codes.ts';
 import type { RosterAccess, RosterSession } from './roster-access.ts';
 
-/** Clocks differ, and a host that is up ends its own logins. */
+/**
+ * How long to wait after a login expires. This allows for clock skew, and lets a running host revoke its own logins
+ * first.
+ */
 const graceMs = 3_600_000;
-/** At once; the rest follows with the next look. */
+/** The maximum number of revocations per pass. The rest follow in the next pass. */
 const endsMax = 100;
 
 export function looseEnds(
@@ -20,7 +24,10 @@ export function looseEnds(
     readonly session: SessionId;
     readonly sign: (bytes: Uint8Array) => Uint8Array;
     readonly nowWallMs: number;
-    /** Everything that was signed there has arrived: what it does not know would be void. */
+    /**
+     * Whether everything signed on that host has been received here. A revocation would invalidate any record that it
+     * does not list.
+     */
     isHeard(host: HostId): boolean;
   },
 ): readonly SignedBytes[] {

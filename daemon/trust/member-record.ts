@@ -1,4 +1,4 @@
-/** The record that makes a joining host a member: what it may be called, which roles it gets, and what it has to prove. */
+/** Builds the member record for a joining host: chooses its name and roles, and verifies its proofs. */
 import { unhex } from '../../crdt/ids.ts';
 import type { ClusterId } from '../../crdt/ids.ts';
 import { codeProofBytes, consentBytes, nameSchema, seal } from '../../crdt/records.ts';
@@ -13,14 +13,14 @@ import type { RosterAccess, RosterMember } from './roster-access.ts';
 export interface MemberRecordOptions {
   readonly clusterId: ClusterId;
   readonly roster: RosterAccess;
-  /** Of the member that admits. */
+  /** The key pair of the admitting member. */
   readonly hostKeys: KeyPair;
   readonly nowWallMs: number;
-  /** A majority of voters has counted this use of the invitation. */
+  /** Whether a majority of voters has counted this use of the invitation. */
   readonly isAgreed: boolean;
 }
 
-/** Throws JOIN_REFUSED. */
+/** Validates a join request and signs the new host's member record. Throws JOIN_REFUSED. */
 export function makeMemberRecord(
   request: JoinRequest,
   invite: InviteRecord,
@@ -56,7 +56,9 @@ export function makeMemberRecord(
   return seal(record, (bytes) => hostKeys.sign(bytes));
 }
 
-/** Settings of a host that is gone, its roles above all, would hold for another host that comes with its id. */
+/**
+ * Rejects the ID of a former member, because the new host would inherit that member's settings, including its roles.
+ */
 function assertFreeId(
   roster: RosterAccess,
   { hostId }: JoinRequest,
@@ -71,7 +73,10 @@ function assertFreeId(
   );
 }
 
-/** Proof that the host knows the code. One of the first release sends the code itself, and the proof is made here. */
+/**
+ * Returns the verified proof that the host knows the invitation code. A host running the first release sends the code
+ * itself, so the proof is created here.
+ */
 function proofOf(
   request: JoinRequest,
   { id: invite, codeKey }: InviteRecord,
@@ -85,7 +90,10 @@ function proofOf(
   throw refused('the host did not prove that it has the code', 'join again');
 }
 
-/** The invite's name, else the asked one; a taken one gets four digits of the host id. */
+/**
+ * Chooses the host name: the one in the invitation, or else the requested one. If the requested name is taken, four
+ * digits of the host ID are appended.
+ */
 function nameOf(roster: RosterAccess, request: JoinRequest, invite: InviteRecord): string {
   const wanted = invite.hostName ?? request.name;
   if (!nameSchema.safeParse(wanted).success) {
@@ -112,7 +120,7 @@ function isLive(roster: RosterAccess, { node }: Pick<RosterMember, 'node'>): boo
   return roster.isRemoved('member', node) === null;
 }
 
-/** Of the invite; a host may ask for fewer, never for others. */
+/** Chooses the host's roles. A host may request a subset of the invitation's roles, but no others. */
 function rolesOf(request: JoinRequest, invite: InviteRecord): string[] {
   if (request.roles.length === 0) return [...invite.roles];
   const others = request.roles.filter((role) => !invite.roles.includes(role));

@@ -1,8 +1,9 @@
 /**
- * How somebody becomes an operator. An admin makes a code; whoever gets it chooses a passphrase on any host, which the admin never
- * learns. The code is a key that can sign one thing: the record of an operator with the rights that it was given.
+ * Operator codes, which are used to add operators. An admin creates a code, and the recipient redeems it on any host
+ * and chooses a passphrase that the admin never sees. The code acts as a key that can sign only one thing: an operator
+ * record with the permissions that the admin granted.
  *
- * A code that was used, or is too old, is ended by the next daemon on which an admin is logged in.
+ * Used and expired codes are revoked by the next daemon on which an admin is logged in.
  */
 import { hex } from '../../crdt/ids.ts';
 import type { ClusterId, SessionId } from '../../crdt/ids.ts';
@@ -22,7 +23,7 @@ export function makeOperatorCode(options: {
   readonly name: string;
   readonly rights: Rights;
   readonly expiresAtWallMs: number;
-  /** An admin's. */
+  /** The session of the admin who creates the code. */
   readonly session: SessionId;
   readonly sign: (bytes: Uint8Array) => Uint8Array;
 }): { readonly code: string; readonly record: SignedBytes } {
@@ -59,7 +60,7 @@ const refusalText: Readonly<
   'name-taken': 'there is an operator of that name by now',
 };
 
-/** Fails with OPERATOR_CODE_REFUSED. */
+/** Validates an operator code and returns its record and keys. Throws OPERATOR_CODE_REFUSED. */
 export function openOperatorCode(
   roster: RosterAccess,
   text: string,
@@ -81,7 +82,7 @@ export function openOperatorCode(
   return { invitation, keys };
 }
 
-/** Keys of codes that are good for nothing any more. */
+/** Returns the keys of operator codes that are used or expired and should be revoked. */
 export function codesToEnd(roster: RosterAccess, nowWallMs: number): readonly string[] {
   return roster
     .operatorCodes()
@@ -91,7 +92,7 @@ export function codesToEnd(roster: RosterAccess, nowWallMs: number): readonly st
 
 function isUsed(roster: RosterAccess, { publicKey }: OperatorRecord): boolean {
   const key = hex(publicKey);
-  // A code also counts as used when its operator was removed since: he would come back with it.
+  // A code stays used after its operator is removed. Otherwise they could use it to regain access.
   return roster
     .operatorsEver()
     .some(({ signedBy = '' }) => roster.session(signedBy as SessionId)?.operatorKey === key);

@@ -1,4 +1,7 @@
-/** Which roster records prove a member, or all of them: for those who know nobody yet. Issuers come first. */
+/**
+ * Selects the roster records that prove membership to a host that does not know the members yet. Issuers come before
+ * the records that they signed.
+ */
 import { hex } from '../../crdt/ids.ts';
 import type { NodeId, SessionId } from '../../crdt/ids.ts';
 import { open } from '../../crdt/records.ts';
@@ -6,10 +9,16 @@ import type { RecordKind, SignedBytes } from '../../crdt/records.ts';
 import { sessionIdOf } from './identity.ts';
 import type { RosterAccess } from './roster-access.ts';
 
-/** Admissions in a row that are shown: whoever was away for longer is told by others. */
+/**
+ * The maximum length of an admission chain. A member that missed more admissions than this must learn about them from
+ * other members.
+ */
 const chainMax = 64;
 
-/** Everything that verifies every member and removal. Other sessions and open invitations follow by anti-entropy. */
+/**
+ * Returns the records needed to verify every member and removal. Other sessions and unused invitations arrive later
+ * through anti-entropy.
+ */
 export function proofOfAll(roster: RosterAccess): readonly SignedBytes[] {
   const used = new Set(roster.membersEver().map(({ record }) => record.invite));
   const all = summaries(roster);
@@ -21,7 +30,10 @@ export function proofOfAll(roster: RosterAccess): readonly SignedBytes[] {
   );
 }
 
-/** A member's own record, the invitation, session and operator behind it, and the same for whoever admitted it. */
+/**
+ * Returns a member's admission chain: its record, the invitation, session and operator behind it, and the same for each
+ * admitting host.
+ */
 export function proofOf(roster: RosterAccess, node: NodeId): readonly SignedBytes[] {
   const members = new Map(roster.membersEver().map((member) => [member.node, member.record]));
   const shown = new Set<string>();
@@ -44,7 +56,10 @@ export function proofOf(roster: RosterAccess, node: NodeId): readonly SignedByte
   return inOrder(all.filter(isShown));
 }
 
-/** Sessions that signed these, their operators, the sessions that made those operators, and so on. */
+/**
+ * Collects the sessions that signed the given records, their operators, the sessions that added those operators, and so
+ * on.
+ */
 function behind(
   roster: RosterAccess,
   all: readonly Summary[],
@@ -68,8 +83,8 @@ function behind(
 }
 
 /**
- * The removal of a member and the session that signed it, to tell that member. The operator's record stays here, since it carries
- * his sealed key, and the member knows him.
+ * Returns a member's removal record and the session that signed it, to be sent to the removed member. The operator's
+ * record is omitted, because it contains their encrypted key and the member already knows the operator.
  */
 export function proofOfRemoval(roster: RosterAccess, node: NodeId): readonly SignedBytes[] {
   const all = summaries(roster);
@@ -81,21 +96,23 @@ export function proofOfRemoval(roster: RosterAccess, node: NodeId): readonly Sig
   ]);
 }
 
-/** The authority's record as signed; null while there is none. */
+/** Returns the signed authority record, or null if there is none yet. */
 export function signedAuthority(roster: RosterAccess): SignedBytes | null {
   return summaries(roster).find(({ kind }) => kind === 'authority')?.signed ?? null;
 }
 
 interface Summary {
   readonly kind: RecordKind;
-  /** Name by which other records refer to this one: host key, operator key, session or invite id. */
+  /** The identifier by which other records refer to this one: a host key, operator key, session ID or invitation ID. */
   readonly id: string;
-  /** Session that signed it, else ''. */
+  /** The session that signed the record, or '' if it was not signed by a session. */
   readonly signer: string;
   readonly signed: SignedBytes;
 }
 
-/** Parsed once for as long as the roster keeps the bytes: an admission must not parse them all again. */
+/**
+ * Caches parsed records for as long as the roster keeps their bytes, so that each join does not parse them all again.
+ */
 const known = new WeakMap<SignedBytes, Summary>();
 
 function summaries(roster: RosterAccess): readonly Summary[] {

@@ -1,6 +1,6 @@
 /**
- * The recovery key: the authority's private seed as text, shown or written once at `init` and kept on no member. Whoever
- * has it can make a new first operator; without it and without operators nobody can.
+ * The recovery key is the cluster's private root key in text form. `init` shows it or writes it to a file once, and no
+ * member stores it. It is the only way to create an operator when no operator is left.
  */
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,13 +11,19 @@ import type { ClusterId } from '../../crdt/ids.ts';
 
 const checkBytes = 4;
 
-/** `trellis-recovery-1:<cluster name>:<seed and checksum>`; one line, safe to print and to copy. */
+/**
+ * Formats the recovery key as one line that is easy to print and copy: `trellis-recovery-1:<cluster name>:<seed and
+ * checksum>`.
+ */
 export function recoveryText(seed: Uint8Array, clusterName: string): string {
   const check = systemCrypto.sha256(seed).subarray(0, checkBytes);
   return `trellis-recovery-1:${clusterName}:${base32(Buffer.concat([seed, check]))}`;
 }
 
-/** Null when it is not a recovery key or was mistyped. `clusterId` says which cluster it can recover. */
+/**
+ * Parses a recovery key, or returns null if it is invalid or mistyped. The returned `clusterId` identifies the cluster
+ * that it can recover.
+ */
 export function parseRecovery(
   text: string,
 ): { seed: Uint8Array; clusterName: string; clusterId: ClusterId } | null {
@@ -34,7 +40,10 @@ export function parseRecovery(
   };
 }
 
-/** Content of the file in which `init` leaves the recovery key; with the passphrase where nobody reads an answer. */
+/**
+ * Returns the contents of the recovery key file that `init` writes. In an unattended installation the file also
+ * contains the generated passphrase.
+ */
 export function recoveryFileText(
   request: { readonly operator: string; readonly isUnattended?: boolean },
   founding: { readonly recovery: string; readonly passphrase: string | null },
@@ -46,7 +55,10 @@ export function recoveryFileText(
 
 const keysFileName = /^first-keys(-\d+)*\.txt$/;
 
-/** For the keys of a cluster that is founded without a terminal. Those of an earlier one may be all that there is of them. */
+/**
+ * Picks an unused file name for the keys of a cluster created without a terminal. Existing files are never overwritten,
+ * because they may be the only copy of an earlier cluster's keys.
+ */
 export function freeKeysFile(stateDir: string): string {
   for (let n = 1; ; n++) {
     const file = join(stateDir, n === 1 ? 'first-keys.txt' : `first-keys-${n}.txt`);
@@ -54,7 +66,7 @@ export function freeKeysFile(stateDir: string): string {
   }
 }
 
-/** Files that should have been moved to a safe place. */
+/** Lists the key files in the state directory that the user should have moved to a safe place. */
 export function keysFilesIn(stateDir: string): readonly string[] {
   return readdirSync(stateDir)
     .filter((name) => keysFileName.test(name))

@@ -1,6 +1,6 @@
 /**
- * The roster as trust needs it: who is who, as `replication/roster.ts` has verified it. The daemon hands out that roster
- * with `add` on top of it, which also persists and spreads.
+ * The interface through which this folder uses the roster, the list of members and operators verified by
+ * `replication/roster.ts`. The daemon supplies an `add` method that also persists and replicates records.
  */
 import type { Hash, HostId, NodeId, SessionId } from '../../crdt/ids.ts';
 import type {
@@ -13,48 +13,62 @@ import type {
 } from '../../crdt/records.ts';
 
 export interface RosterAccess {
-  /** Null only while a joining member has nothing yet. */
+  /** Returns the cluster's authority record. It is null only while a joining host has not received any records. */
   authority(): AuthorityRecord | null;
-  /** The record in force per public key; removed operators are left out. */
+  /** Returns the current record of each operator, excluding removed operators. */
   operators(): readonly OperatorRecord[];
   operatorsEver(): readonly OperatorRecord[];
-  /** Operators who removed each other without knowing: all of them are out until the recovery key decides. */
+  /**
+   * Returns the operators who removed each other concurrently. They are all locked out until the recovery key is used
+   * to resolve the conflict.
+   */
   disputedOperators(): readonly OperatorRecord[];
-  /** Codes that are good for one new operator each, also used and expired ones. */
+  /** Returns the records of all single-use operator codes, including used and expired ones. */
   operatorCodes(): readonly OperatorRecord[];
-  /** All that an operator was ever given, by his key; of two that cover each other the wider one. */
+  /**
+   * Returns all permissions ever granted to the operator with this key. If one permission includes another, only the
+   * broader one is listed.
+   */
   rightsOf(operatorKey: string): readonly { readonly right: string; readonly env: string | null }[];
-  /** Also one that this host alone knows. */
+  /** Looks up a session, including sessions that only this host knows. */
   session(id: SessionId): RosterSession | null;
   /**
-   * Knows a session here, until something that is kept was signed by it: looking leaves nothing behind. `isGuest`: it was made
-   * on another host.
+   * Registers a session on this host only, until it signs something that is stored. Read-only sessions therefore leave
+   * no records. `isGuest` means that the session was created on another host.
    */
   meet(signed: SignedBytes, options: { readonly isGuest: boolean }): RosterAdded;
-  /** The session has ended. */
+  /** Forgets a locally registered session after it has closed. */
   forget(id: SessionId): void;
-  /** All that are known, also expired, used-up and revoked ones. */
+  /** Returns all known invitations, including expired, used-up and revoked ones. */
   invites(): readonly InviteRecord[];
-  /** All that ever were members: uses of an invite are counted from them. */
+  /** Returns all current and former members. Invitation uses are counted from this list. */
   membersEver(): readonly RosterMember[];
   isMember(node: NodeId): boolean;
   isRemoved(subject: RemovalRecord['subject'], id: string): RemovalRecord | null;
-  /** The removal that ended this session, its login or its operator; null while it may sign. */
+  /** Returns the record that revoked this session, its login or its operator, or null if the session may still sign. */
   endOf(session: SessionId): RemovalRecord | null;
   isLoginOver(loginKey: string): boolean;
-  /** An operator his own, an admin everybody's. */
+  /**
+   * Whether a session may revoke an operator's logins. Operators may revoke their own, and admins may revoke anyone's.
+   */
   mayEndLoginsOf(by: SessionId, operatorKey: string): boolean;
-  /** Every session that is known to others. */
+  /** Returns every session that has been replicated to other hosts. */
   sessions(): readonly RosterSession[];
-  /** Everything known to be signed by somebody, for the record that ends him. */
+  /** Lists everything that a key is known to have signed, for inclusion in its revocation. */
   knownOf(ended: Ended): NonNullable<RemovalRecord['knew']>;
-  /** Every roster record as signed. */
+  /** Returns every roster record in its signed form. */
   records(): ReadonlyMap<Hash, SignedBytes>;
-  /** Verifies, keeps, persists and spreads. `parked`: an issuer is missing; `rejected`: never. */
+  /**
+   * Verifies, stores and replicates a record. The result is `parked` if its issuer is not known yet, and `rejected` if
+   * it can never be valid.
+   */
   add(signed: SignedBytes): RosterAdded;
 }
 
-/** By session id, login key, operator's key, host's key or invitation id: one of them. */
+/**
+ * Identifies what is being revoked. Exactly one field is set: a session ID, login key, operator key, host key or
+ * invitation ID.
+ */
 export interface Ended {
   readonly session?: string;
   readonly login?: string;
@@ -65,14 +79,14 @@ export interface Ended {
 
 export interface RosterSession {
   readonly id: SessionId;
-  /** Hex of the login's public key. */
+  /** The hex-encoded public key of the login. */
   readonly loginKey: string;
-  /** Hex of the operator's public key. */
+  /** The hex-encoded public key of the operator. */
   readonly operatorKey: string;
   readonly sessionKey: Uint8Array;
-  /** Host on which it was made. */
+  /** The host on which the session was created. */
   readonly host: HostId;
-  /** Of its login. */
+  /** When the session's login expires. */
   readonly expiresAtWallMs: number;
 }
 
@@ -80,7 +94,7 @@ export interface RosterMember {
   readonly node: NodeId;
   readonly host: HostId;
   readonly record: MemberRecord;
-  /** Key in `records`. */
+  /** The record's key in `records`. */
   readonly hash: Hash;
 }
 

@@ -1,4 +1,4 @@
-/** Files that only this user may read, replaced whole or not at all. */
+/** Reads and atomically writes files that only the current user may read. */
 import {
   closeSync,
   fsyncSync,
@@ -13,13 +13,16 @@ import { dirname } from 'node:path';
 import { ClusterError, reasonOf } from '../errors.ts';
 
 export interface SecretFileOptions {
-  /** Default 0o600. */
+  /** The file mode. Defaults to 0o600. */
   readonly mode?: number;
-  /** Refuse to replace a file that is there (CONFLICT). */
+  /** Whether to throw CONFLICT instead of replacing an existing file. */
   readonly isNew?: boolean;
 }
 
-/** Temp file, fsync, rename, fsync of the directory. Fails with DISK_FULL for whatever the disk refuses. */
+/**
+ * Writes a file atomically: writes a temporary file, syncs and renames it, and syncs the directory. Any file system
+ * error is reported as DISK_FULL.
+ */
 export function writeSecretFile(
   path: string,
   content: string | Uint8Array,
@@ -29,7 +32,7 @@ export function writeSecretFile(
   const temporary = isNew ? path : `${path}.${process.pid}.tmp`;
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-    // A leftover of a crash would keep its own mode: start anew.
+    // Delete any temporary file left by a crash, because it would keep its old mode.
     if (!isNew) rmSync(temporary, { force: true });
     const fd = openSync(temporary, 'wx', mode);
     try {
@@ -51,7 +54,7 @@ export function writeSecretFile(
   }
 }
 
-/** Null when there is none. */
+/** Reads a file, or returns null if it does not exist. */
 export function readSecretFile(path: string): Buffer | null {
   try {
     return readFileSync(path);
