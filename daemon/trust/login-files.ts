@@ -130,7 +130,7 @@ function parseLogin(
 ): Login | string {
   const content = contentOf(bytes);
   if (typeof content === 'string') return content;
-  if (content['clusterId'] !== context.clusterId) return 'of another cluster';
+  if (content['clusterId'] !== context.clusterId) return 'login is for another cluster';
   const seed = unhex(String(content['seed']));
   const opened = openAs('login', new Uint8Array(Buffer.from(String(content['record']), 'base64')));
   if (seed?.length !== 32 || opened === null) return 'damaged';
@@ -139,7 +139,7 @@ function parseLogin(
   if (!equalBytes(systemCrypto.keyPair(seed).publicKey, opened.record.loginKey))
     return 'key does not match';
   const operator = operatorOf(context.roster, opened.record.operator);
-  if (operator === undefined) return 'operator is gone';
+  if (operator === undefined) return 'operator no longer exists';
   return {
     operator: operator.name,
     operatorKey: opened.record.operator,
@@ -154,7 +154,7 @@ function contentOf(bytes: Buffer | null): Record<string, unknown> | string {
   try {
     return (JSON.parse(String(bytes)) ?? {}) as Record<string, unknown>;
   } catch (error) {
-    return `not JSON: ${reasonOf(error)}`;
+    return `invalid JSON: ${reasonOf(error)}`;
   }
 }
 
@@ -164,11 +164,11 @@ function loginProblem(
 ): string | null {
   const { expiresAt, operator, loginKey } = login.record;
   if (expiresAt > context.nowWallMs + defaultConfig.sessionMaxMs)
-    return 'lives longer than a login may';
+    return 'login is valid for longer than the allowed maximum';
   if (context.roster.isRemoved('operator', hex(operator)) !== null) return 'operator was removed';
-  if (context.roster.isLoginOver(hex(loginKey))) return 'it was ended';
+  if (context.roster.isLoginOver(hex(loginKey))) return 'login was revoked';
   if (!systemCrypto.verify(operator, signedBytes(login.payload), login.signature))
-    return 'signature is wrong';
+    return 'invalid signature';
   return null;
 }
 

@@ -34,7 +34,8 @@ export function makeMemberRecord(
   const isConsent = [invite.id, undefined].some((named) =>
     systemCrypto.verify(hostKey, consentBytes({ ...host, invite: named }), consent),
   );
-  if (!isConsent) throw refused('the host did not prove that it has its key', 'join again');
+  if (!isConsent)
+    throw refused('the host could not prove ownership of its key', 'try joining again');
   const record: MemberRecord = {
     kind: 'member',
     v: 1,
@@ -68,8 +69,8 @@ function assertFreeId(
   if (former === undefined || former.record.name === hostName) return;
   const { name } = former.record;
   throw refused(
-    `this host id was that of ${name}, which is no member any more`,
-    `run \`trellis leave --force\` on it for a new one, or invite it by its name: \`trellis invite --host-name ${name}\``,
+    `this host ID was used by ${name}, which is no longer a member`,
+    `run \`trellis leave --force\` on the host to get a new ID, or invite it under its old name with \`trellis invite --host-name ${name}\``,
   );
 }
 
@@ -87,7 +88,7 @@ function proofOf(
   const proof = made ?? new Uint8Array();
   if (systemCrypto.verify(codeKey ?? host.hostKey, codeProofBytes({ ...host, invite }), proof))
     return proof;
-  throw refused('the host did not prove that it has the code', 'join again');
+  throw refused('the host could not prove that it has the invitation code', 'try joining again');
 }
 
 /**
@@ -98,8 +99,8 @@ function nameOf(roster: RosterAccess, request: JoinRequest, invite: InviteRecord
   const wanted = invite.hostName ?? request.name;
   if (!nameSchema.safeParse(wanted).success) {
     throw refused(
-      `${JSON.stringify(wanted)} is no host name (lower-case letters, digits and -)`,
-      'choose another with --name',
+      `${JSON.stringify(wanted)} is not a valid host name (use lowercase letters, digits and -)`,
+      'choose another name with --name',
     );
   }
   const isTaken = (name: string): boolean =>
@@ -109,8 +110,8 @@ function nameOf(roster: RosterAccess, request: JoinRequest, invite: InviteRecord
   if (!isTaken(wanted)) return wanted;
   if (invite.hostName !== undefined)
     throw refused(
-      `a host named ${wanted} exists already`,
-      `if it is that one, installed again, run \`trellis host remove ${wanted}\` first; else invite it under another name`,
+      `a host named ${wanted} already exists`,
+      `if you reinstalled that host, run \`trellis host remove ${wanted}\` first; otherwise invite the new host under another name`,
     );
   const numbered = `${wanted.slice(0, 58)}-${request.hostId.slice(0, 4)}`;
   return isTaken(numbered) ? `h-${request.hostId}` : numbered;
@@ -127,7 +128,7 @@ function rolesOf(request: JoinRequest, invite: InviteRecord): string[] {
   if (others.length === 0) return [...new Set(request.roles)].toSorted();
   throw refused(
     `the invitation does not allow role ${others.join(', ')}`,
-    `ask for an invitation with --role, or set roles after joining (\`trellis role add\`)`,
+    'get an invitation created with --role, or add roles after joining with `trellis role add`',
   );
 }
 

@@ -50,14 +50,14 @@ export function makeOperatorCode(options: {
 const refusalText: Readonly<
   Record<CodeFault | 'unknown' | 'expired' | 'used-up' | 'revoked' | 'name-taken', string>
 > = {
-  malformed: 'it is no code for an operator (eight groups of four letters and digits)',
-  mistyped: 'it was mistyped (its checksum does not match)',
+  malformed: 'it is not a valid operator code (expected eight groups of four letters and digits)',
+  mistyped: 'it contains a typo (the checksum does not match)',
   foreign: 'it belongs to another cluster',
-  unknown: 'no such code is known here',
+  unknown: 'it is unknown on this host',
   expired: 'it has expired',
-  'used-up': 'it was used already',
-  revoked: 'it was used already, withdrawn, or replaced by a newer one',
-  'name-taken': 'there is an operator of that name by now',
+  'used-up': 'it has already been used',
+  revoked: 'it has already been used, revoked or replaced by a newer code',
+  'name-taken': 'an operator with that name already exists',
 };
 
 /** Validates an operator code and returns its record and keys. Throws OPERATOR_CODE_REFUSED. */

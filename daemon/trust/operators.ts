@@ -133,7 +133,7 @@ async function unsealOperator(
   if (request.operator === null && names.size > 1) {
     throw new ClusterError('INVALID', {
       // Do not list the operators' names, because the client is not authenticated.
-      reason: 'there are several operators: name yours with --operator',
+      reason: 'this cluster has several operators; specify your name with --operator',
     });
   }
   const name = request.operator ?? [...names][0] ?? '';

@@ -29,10 +29,12 @@ export function assertStrongPassphrase(passphrase: string, names: readonly strin
 function weakness(passphrase: string, names: readonly string[]): string | null {
   const text = passphrase.normalize('NFKC').trim();
   const length = Array.from(text).length;
-  if (length < lengthMin) return `it has ${length} characters, at least ${lengthMin} are needed`;
+  if (length < lengthMin)
+    return `it has ${length} characters, but at least ${lengthMin} are required`;
   if (length > lengthMax) return `it has more than ${lengthMax} characters`;
-  if (new Set(text.toLowerCase()).size < distinctMin) return 'it repeats a few characters';
-  if (guessBits(text, names) < bitsMin) return 'it is made of common words, names, runs or repeats';
+  if (new Set(text.toLowerCase()).size < distinctMin) return 'it has too few distinct characters';
+  if (guessBits(text, names) < bitsMin)
+    return 'it consists of common words, names, sequences or repetitions';
   return null;
 }
 

@@ -46,8 +46,8 @@ export function writeSecretFile(
   } catch (error) {
     if (isNew && isCode(error, 'EEXIST')) {
       throw new ClusterError('CONFLICT', {
-        reason: `${path} exists already`,
-        todo: 'name a file that does not exist',
+        reason: `${path} already exists`,
+        todo: 'specify a file that does not exist yet',
       });
     }
     throw new ClusterError('DISK_FULL', { dir: dirname(path), reason: reasonOf(error) }, error);
