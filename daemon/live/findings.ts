@@ -13,6 +13,7 @@ import { storageProgress } from '../alerts/storage.ts';
 import type { ClusterError } from '../errors.ts';
 import { underWayKind } from '../operations/overview/finding-kinds.ts';
 import { moveFindings } from '../operations/overview/move-findings.ts';
+import type { Acknowledgement } from '../operations/overview/alert-rows.ts';
 import type { Situation } from '../operations/overview/situation.ts';
 import type { Thing } from '../operations/overview/status.ts';
 import { alertFindings, withEvents } from './findings-alerts.ts';
@@ -196,7 +197,7 @@ function withAcknowledgement(seen: Situation, draft: Draft): Finding {
   );
   const isSeen =
     own !== null &&
-    (Number.isFinite(newestMs) ? own.atWallMs >= newestMs : own.words === wordsOf(shown));
+    (Number.isFinite(newestMs) ? own.atWallMs >= newestMs : isSameFinding(own, shown));
   if (isSeen)
     return {
       ...shown,
@@ -212,4 +213,19 @@ function withAcknowledgement(seen: Situation, draft: Draft): Finding {
 /** The hash of a finding's text, which older releases use to match an acknowledgement to the finding. */
 export function wordsOf({ text }: Pick<Finding, 'text'>): number {
   return hash32(text);
+}
+
+/** Identifies a finding by its severity, objects and numbers, so that rewording it keeps its acknowledgement. */
+export function fingerprintOf({ severity, objects, text }: Omit<Finding, 'acknowledged'>): number {
+  const numbers = (text.match(/\d+/g) ?? []).toSorted();
+  return hash32(JSON.stringify([severity, objects.map(keyOf).toSorted(), numbers]));
+}
+
+function isSameFinding(
+  { words, fingerprint }: Acknowledgement,
+  finding: Omit<Finding, 'acknowledged'>,
+): boolean {
+  if (fingerprint !== null) return fingerprint === fingerprintOf(finding);
+  // Older releases stored only a hash of their own wording. Trust the ID for a warning, but not for a failure.
+  return words === wordsOf(finding) || (words !== null && finding.severity === 'warn');
 }

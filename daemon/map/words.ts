@@ -99,7 +99,7 @@ export function workCounts(things: readonly KnownWork[]): string {
   return totalsText(
     things.map((thing) => {
       if (isService(thing)) return workClass(thing.condition);
-      return isWrong(toneOf(thing)) ? 'wrong' : 'right';
+      return isWrong(toneOf(thing)) ? 'failing' : 'healthy';
     }),
   );
 }

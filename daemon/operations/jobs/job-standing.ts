@@ -30,7 +30,7 @@ export function jobStanding(
 ): ServiceStanding {
   const { row, judged } = standing;
   // Report a container that cannot be created right away, before the next run needs it.
-  const isRefused = judged.cause?.includes(' cannot ') === true;
+  const isRefused = judged.cannotStart === true;
   if (!row.enabled || !ofRuns.includes(judged.state) || isRefused) return standing;
   const verdict = verdictOn(job, runs, hosts);
   const { state: condition, cause, todo } = verdict;

@@ -121,6 +121,8 @@ export interface Acknowledgement {
   readonly operator: string | null;
   /** The hash of the finding's text when it was acknowledged. Null for a plain alert, and from the first release. */
   readonly words: number | null;
+  /** The finding's fingerprint when it was acknowledged. Null for a plain alert, and from older releases. */
+  readonly fingerprint: number | null;
 }
 
 /** Returns the latest acknowledgement of an alert or finding, which may refer to an earlier occurrence. */
@@ -129,11 +131,14 @@ export function acknowledgementOf(
   id: string,
 ): Acknowledgement | null {
   const leaf = reader.leaf('settings', pointerOf('acks', id));
-  const [atWallMs, operator, words] = Array.isArray(leaf) ? (leaf as readonly unknown[]) : [];
+  const [atWallMs, operator, words, fingerprint] = Array.isArray(leaf)
+    ? (leaf as readonly unknown[])
+    : [];
   if (typeof atWallMs !== 'number') return null;
   return {
     atWallMs,
     operator: typeof operator === 'string' ? operator : null,
     words: typeof words === 'number' ? words : null,
+    fingerprint: typeof fingerprint === 'number' ? fingerprint : null,
   };
 }

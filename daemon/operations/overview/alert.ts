@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { ClusterError } from '../../errors.ts';
-import { findingsIn, wordsOf } from '../../live/findings.ts';
+import { findingsIn, fingerprintOf, wordsOf } from '../../live/findings.ts';
 import { isInformational } from './finding-kinds.ts';
 import type { Finding } from '../../live/topics.ts';
 import { alertRows } from './alert-rows.ts';
@@ -51,8 +51,8 @@ interface Seeable {
   readonly isSeen: boolean;
   /** The start time of the newest problem that it covers, or 0 if unknown. */
   readonly newestMs: number;
-  /** The hash of the finding's text, or null for a plain alert. */
-  readonly words: number | null;
+  /** The finding's text hash, which older releases compare, and its fingerprint. Empty for a plain alert. */
+  readonly hashes: readonly number[];
   /** The IDs of the alerts that the finding covers. */
   readonly alerts: readonly string[];
 }
@@ -78,11 +78,11 @@ async function acknowledge(
   const at = Math.round(context.clock.wallMs());
   const puts = chosen
     .filter(({ isSeen }) => !isSeen)
-    .map(({ id, newestMs, words }): LeafPut => ({
+    .map(({ id, newestMs, hashes }): LeafPut => ({
       object: 'settings',
       pointer: pointerOf('acks', id),
       // Host clocks can differ, so never date the acknowledgement before the alert.
-      value: [Math.max(at, newestMs), session.operator, ...(words === null ? [] : [words])],
+      value: [Math.max(at, newestMs), session.operator, ...hashes],
     }));
   const acknowledged = chosen.map(({ id }) => id);
   if (puts.length === 0) return { hash: null, changed: 0, acknowledged };
@@ -98,7 +98,7 @@ function seeables(
   const all = new Map(
     rows.map(({ id, since, acknowledged }): [string, Seeable] => [
       id,
-      { id, isSeen: acknowledged !== null, newestMs: Date.parse(since), words: null, alerts: [] },
+      { id, isSeen: acknowledged !== null, newestMs: Date.parse(since), hashes: [], alerts: [] },
     ]),
   );
   for (const finding of findings.filter((one) => !isInformational(one))) {
@@ -109,7 +109,7 @@ function seeables(
       id,
       isSeen: acknowledged !== null && all.get(id)?.isSeen !== false,
       newestMs: Math.max(Date.parse(since ?? '') || 0, ...known.map(({ newestMs }) => newestMs)),
-      words: wordsOf(finding),
+      hashes: [wordsOf(finding), fingerprintOf(finding)],
       alerts,
     });
   }

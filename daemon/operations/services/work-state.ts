@@ -22,6 +22,8 @@ export interface Judgement {
   readonly isTrying?: boolean;
   /** Set when the process is running now but has previously exited after a similar uptime. */
   readonly isUp?: true;
+  /** Set when the host could not create or start the container. */
+  readonly cannotStart?: true;
   /** The part of `cause` that does not depend on the host, used to merge identical failures on several hosts. */
   readonly why?: string;
   /** Set when the failure is a past run of a scheduled job, which should not fail a new deployment. */
@@ -119,7 +121,8 @@ function judge(seen: SeenInstance): Verdict {
     const { isLasting } = refusal;
     const todo = refusal.todo(seen);
     const shared = seen.reason?.startsWith('IMAGE_UNAVAILABLE') === true ? { why: words } : {};
-    return { state: 'failing', cause, todo, isLasting, isTrying: isTrying(seen), ...shared };
+    const failure = { cause, todo, isLasting, isTrying: isTrying(seen), ...shared };
+    return { state: 'failing', cannotStart: true, ...failure };
   }
   // Ignore the exit status of a container that is about to be replaced.
   if (seen.isDue) return judgeDue(seen, name);

@@ -4,31 +4,31 @@
  */
 import type { ServiceRow, WorkState } from './service-answers.ts';
 
-export type WorkClass = 'right' | 'under way' | 'stopped' | 'wrong';
+export type WorkClass = 'healthy' | 'updating' | 'stopped' | 'failing';
 
 const classes: Readonly<Record<WorkState, WorkClass>> = {
-  running: 'right',
-  done: 'right',
-  standby: 'right',
+  running: 'healthy',
+  done: 'healthy',
+  standby: 'healthy',
   stopped: 'stopped',
-  stopping: 'under way',
-  starting: 'under way',
-  unknown: 'wrong',
-  outdated: 'wrong',
-  unhealthy: 'wrong',
-  degraded: 'wrong',
-  down: 'wrong',
-  failing: 'wrong',
+  stopping: 'updating',
+  starting: 'updating',
+  unknown: 'failing',
+  outdated: 'failing',
+  unhealthy: 'failing',
+  degraded: 'failing',
+  down: 'failing',
+  failing: 'failing',
 };
 
 /** Returns the health class of a condition. Unknown conditions from newer releases count as failing. */
 export function workClass(condition: string): WorkClass {
-  return classes[condition as WorkState] ?? 'wrong';
+  return classes[condition as WorkState] ?? 'failing';
 }
 
 /** Formats totals such as '6 healthy, 2 updating, 1 stopped, 4 failing', leaving out zero counts. */
 export function totalsText(all: readonly WorkClass[]): string {
-  return (['right', 'under way', 'stopped', 'wrong'] as const)
+  return (['healthy', 'updating', 'stopped', 'failing'] as const)
     .map((word) => [all.filter((one) => one === word).length, word] as const)
     .filter(([count]) => count > 0)
     .map(([count, word]) => `${count} ${word}`)
