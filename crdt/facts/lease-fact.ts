@@ -1,29 +1,30 @@
 /**
- * Topic 'lease': what a host's guard says, for names, balancers and people. A hint: nothing exclusive is decided by it.
- * Kept small: only what is held here, and what differs from a candidate in good order.
+ * The 'lease' status fact: what a host's guard process reports, for use by DNS, load balancers and users. It is only a
+ * hint and never decides who holds a lease. To stay small, it lists only the leases held here and deviations from a
+ * healthy candidate.
  */
 export interface LeaseFact {
   readonly v: 1;
-  /** TCP port of the guard; 0: no guard runs. */
+  /** The TCP port of the guard process, or 0 if it is not running. */
   readonly leasePort: number;
-  /** Of the guard's voter configuration, as `ChosenConfig` of `daemon/lease/model.ts`; null: none known. */
+  /** The guard's voter configuration (`ChosenConfig` in `daemon/lease/model.ts`), or null if it knows none. */
   readonly chosen: unknown;
   readonly hasQuorum: boolean;
-  /** The guard here lost a promise that it had given as a voter, and votes no more. Absent: it keeps all of them. */
+  /** Set if this host's guard lost a promise that it made as a voter and has therefore stopped voting. */
   readonly hasForgotten?: boolean;
-  /** Why exclusive work cannot run here; null: it can. */
+  /** Why exclusive services cannot run on this host, or null if they can. */
   readonly gateFault: string | null;
   readonly held: readonly {
     readonly name: string;
     readonly epoch: number;
-    /** Opening, active, frozen, handing-over or parked: as `LeaseState`. */
+    /** The `LeaseState`: opening, active, frozen, handing-over or parked. */
     readonly state: string;
   }[];
-  /** Leases that this host is a candidate for and would not take, and why. */
+  /** Leases that this host is a candidate for but is currently ineligible to take, with the reason. */
   readonly unfit: readonly { readonly name: string; readonly why: string }[];
   /**
-   * Of a voter: under which epoch it granted leases of services and storage last, and to whom, since its machine started. Absent: it
-   * does not say.
+   * For a voter, the epoch and holder of its latest grant of each service or storage lease since the machine booted.
+   * Omitted if not reported.
    */
   readonly granted?: readonly {
     readonly name: string;

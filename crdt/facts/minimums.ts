@@ -1,6 +1,5 @@
 /**
- * Least equipment of a host, in one place: the installer prints these numbers into its script, `trellis doctor`
- * compares an inventory with them. Pure, so that both say the same.
+ * The minimum host requirements. The installer script and `trellis doctor` both use these values, so they always agree.
  */
 import { inMiB } from '../mebibytes.ts';
 import type { InventoryFact } from './inventory-fact.ts';
@@ -8,22 +7,22 @@ import type { InventoryFact } from './inventory-fact.ts';
 export interface Minimums {
   readonly cpuCount: number;
   readonly memoryBytes: number;
-  /** Free, where the state directory is. */
+  /** The free space required on the file system that contains the state directory. */
   readonly diskFreeBytes: number;
-  /** 'major.minor'. */
+  /** The minimum kernel version, as 'major.minor'. */
   readonly kernel: string;
-  /** 'major.minor' of the container engine. */
+  /** The minimum container engine version, as 'major.minor'. */
   readonly engine: string;
 }
 
 export const hostMinimums: Minimums = Object.freeze({
   cpuCount: 1,
-  // A machine sold as 512 MB shows so much after the kernel took its share.
+  // A machine sold with 512 MB reports about this much after the kernel reserves its share.
   memoryBytes: 440 << 20,
   diskFreeBytes: 2 ** 30,
-  // The oldest kernel of a still maintained distribution with overlayfs and the packet filter matches we use.
+  // The oldest kernel in a maintained distribution that has overlayfs and the packet filter matches that Trellis uses.
   kernel: '4.19',
-  // API 1.41: platform-aware create and one-shot statistics.
+  // Docker API 1.41 is needed to create containers for a platform and for one-shot statistics.
   engine: '20.10',
 });
 
@@ -31,11 +30,11 @@ export interface Shortfall {
   readonly what: 'cpu' | 'memory' | 'disk' | 'kernel' | 'engine';
   readonly have: string;
   readonly need: string;
-  /** One line for people: 'memory: have 256 MiB, need at least 440 MiB'. */
+  /** A one-line message, such as 'memory: have 256 MiB, need at least 440 MiB'. */
   readonly text: string;
 }
 
-/** Every shortfall at once, in a fixed order; [] when the host will do. */
+/** Lists the minimum requirements that a host does not meet, in a fixed order. */
 export function shortfalls(
   inventory: InventoryFact,
   minimums: Minimums = hostMinimums,
@@ -76,7 +75,7 @@ function lacking(what: Shortfall['what'], have: string, need: string): Shortfall
   return { what, have, need, text: `${what}: have ${have}, need at least ${need}` };
 }
 
-/** Compares 'major.minor' and ignores what follows; a version that cannot be read is not called older. */
+/** Whether a version is below a minimum, comparing only 'major.minor'. Returns false if either cannot be parsed. */
 export function isOlder(version: string, minimum: string): boolean {
   const have = /^(\d+)\.(\d+)/.exec(version);
   const need = /^(\d+)\.(\d+)/.exec(minimum);

@@ -1,17 +1,17 @@
-/** The one reader of what hosts say of their storage. Others' words: what is malformed is as if it had not been said. */
+/** Parses the status facts that hosts publish about their storage. Malformed parts are treated as not reported. */
 import type { HostId, ObjectId } from '../ids.ts';
 
-/** Of a content's past; what is older is forgotten. */
+/** The maximum number of earlier versions kept in a storage's history. */
 export const storagePastMax = 16;
 const asidesMax = 256;
 const leftMax = 256;
 
 type Row = StorageFact['storage'][number];
 
-/** A fact is read once: it is asked for at every look at anything. */
+/** Caches parsed storage facts, which are requested very frequently. */
 const known = new WeakMap<object, StorageFact | null>();
 
-/** Null: not a fact of storage. Never throws. */
+/** Parses a storage status fact. Returns null if it is invalid, and never throws. */
 export function readStorageFact(value: unknown): StorageFact | null {
   if (typeof value !== 'object' || value === null) return null;
   const before = known.get(value);
@@ -47,7 +47,7 @@ function isRow(value: unknown): value is Row {
   );
 }
 
-/** A field that its host did not say well is left out alone: the rest is as true as without it. */
+/** Drops malformed optional fields from a storage entry and keeps the rest. */
 function withoutNonsense(row: Row): Row {
   const { past, inherited, use, hasFiles, since, ...others } = row;
   const { method, snapshotProblem, progress, failover, ...rest } = others;
@@ -97,15 +97,17 @@ function isInherited(value: unknown): value is InheritedVersion {
   return isVersion(value) && typeof fieldsOf(value)['storage'] === 'string';
 }
 
-/** Topic 'storage-epochs' of every member that remembers any. By identifier of the storage. */
+/** The 'storage-epochs' status fact: the epochs that a member remembers, by storage ID. */
 export interface StorageEpochsFact {
   readonly v: 1;
   readonly epochs: Readonly<Record<string, number>>;
-  /** As `use` of a `StorageFact`. Absent: none, or of a member that does not say. */
+  /**
+   * The `use` counters (see `StorageFact`) by storage ID. Omitted if there are none or the member does not report them.
+   */
   readonly uses?: Readonly<Record<string, number>>;
 }
 
-/** Pairs of identifier and number, at most `max`; [] for what makes no sense. */
+/** Returns up to `max` pairs of storage ID and number from a 'storage-epochs' fact, skipping invalid entries. */
 export function readStorageNumbers(
   value: unknown,
   field: 'epochs' | 'uses',
@@ -125,70 +127,89 @@ function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
 }
 
-/** Topic 'storage' of the storage plugin. Read by `storage-fact.ts`. */
+/** The 'storage' status fact, published by the storage plugin. */
 export interface StorageFact {
   readonly v: 1;
   readonly storage: readonly {
     readonly name: string;
     readonly id: ObjectId;
     readonly state: 'active' | 'replica' | 'absent' | 'failed';
-    /** Epoch of the active copy that this is, or was copied from; 0: never. */
+    /** The epoch of the primary that this data is, or was replicated from. 0 if there never was one. */
     readonly epoch: number;
-    /** Number of the copy within the epoch. */
+    /** The version of the data within its epoch. */
     readonly version: number;
-    /** Milliseconds by which a replica lags as it sees it; 0 when in sync or active, null when not known. */
+    /**
+     * The replication lag in milliseconds as the replica measures it: 0 if it is in sync or is the primary, or null if
+     * unknown.
+     */
     readonly lagMs: number | null;
     readonly isInSync: boolean;
     readonly bytes: number;
-    /** Of an active one: as of `StorageVersion`. */
+    /** On the primary, the first version of this epoch since the directory was recreated; see `StorageVersion`. */
     readonly since?: number;
-    /** Of an active one: which content it began its epoch with. */
+    /** On the primary, the version of the data that its epoch started with. */
     readonly from?: StorageVersion;
-    /** Of an active one: what `from` came from, newest first. */
+    /** On the primary, the versions that `from` descends from, newest first. */
     readonly past?: readonly StorageVersion[];
-    /** Of an active one: versions of storage that was taken away, all of whose content it began with. Absent: of none. */
+    /**
+     * On the primary, the versions of removed storage whose complete contents it started with. Omitted if there are
+     * none.
+     */
     readonly inherited?: readonly InheritedVersion[];
-    /** Newest that this host has heard of, where it has not got that itself. */
+    /** The newest version that this host knows of, if it does not have that version itself. */
     readonly newest?: StorageVersion;
-    /** Of an active one: its files were not looked at for some seconds, so that `version` says nothing of the present. */
+    /** Set on a primary whose files have not been scanned for several seconds, so that `version` may be out of date. */
     readonly isLate?: true;
-    /** Of an active one: its directory is gone, so that nothing more is written there. */
+    /** Set on a primary whose directory has disappeared, so that no more writes reach it. */
     readonly isLost?: true;
-    /** The fault on this host, in words. Of an active one: its files cannot be read, so that `version` says nothing of the present. */
+    /**
+     * The error on this host, or null. On a primary it means that the files cannot be read, so `version` may be out of
+     * date.
+     */
     readonly reason: string | null;
     /**
-     * Each use by another host has a higher number than all that its host had heard of: the highest is where it ran last.
-     * 0: never here. Absent, like the next one: of a host that does not say.
+     * A counter that each host raises above all values it knows when it starts using the storage, so the highest value
+     * marks the last user. 0 if this host never used it; omitted if not reported.
      */
     readonly use?: number;
-    /** There is something under the path, or a whole copy beside it. */
+    /**
+     * Whether the storage path contains any files, or a complete replica exists next to it. Omitted if not reported.
+     */
     readonly hasFiles?: boolean;
-    /** How this host stores and replicates it. Absent: rsync, or not replicated. */
+    /** How this host stores and replicates the storage. Omitted for rsync and for storage that is not replicated. */
     readonly method?: ReplicationMethod;
-    /** Why this host does not use snapshots for it, although the environment allows them. */
+    /** Why this host does not use snapshots for this storage although the environment allows them. */
     readonly snapshotProblem?: string;
-    /** Describes a long copy that is in progress, such as 'initial copy: 1.2 GB of about 3 GB'. */
+    /** The progress of a long-running transfer, such as 'initial copy: 1.2 GB of about 3 GB'. */
     readonly progress?: string;
-    /** Of a primary that took over without a final transfer from the previous one. */
+    /** Set on a primary that took over without a final transfer from the previous primary. */
     readonly failover?: Failover;
   }[];
-  /** Why no storage of this host can use snapshots. Absent: it can, or its release predates them. */
+  /**
+   * Why no storage on this host can use snapshots. Omitted if it can, or if the host's release has no snapshot support.
+   */
   readonly snapshotProblem?: string;
-  /** Set aside beside a path, also of storage that this host has no more; newest first. Absent: nothing. */
+  /**
+   * Quarantined data next to storage paths, newest first, including storage that this host no longer has. Omitted if
+   * there is none.
+   */
   readonly asides?: readonly {
-    /** Of the storage that has the path now, or had it last. */
+    /** The storage that uses the path now or used it last. */
     readonly storage: string;
-    /** Without links. */
+    /** The path, with symbolic links resolved. */
     readonly path: string;
     readonly name: string;
-    /** Wall clock of the owner, for people only. */
+    /** When the data was quarantined, by the host's wall clock. For display only. */
     readonly atMs: number;
-    /** Null: not counted yet. */
+    /** The size in bytes, or null if it has not been measured yet. */
     readonly bytes: number | null;
   }[];
-  /** Files under paths of storage that this host has no more, where they stay. Absent: none, or of a host that does not say. */
+  /**
+   * Files left behind at the paths of storage that this host no longer has. Omitted if there are none or the host does
+   * not report them.
+   */
   readonly left?: readonly {
-    /** Of the storage that had the path last. */
+    /** The storage that last used the path. */
     readonly storage: string;
     readonly path: string;
   }[];
@@ -196,28 +217,34 @@ export interface StorageFact {
 
 export type ReplicationMethod = 'snapshots' | 'rsync';
 
-/** The writes that a failover may have lost. Times are by the wall clock of the new primary. */
+/** Describes the writes that a failover may have lost. Times are by the new primary's wall clock. */
 export interface Failover {
-  /** The previous primary, which still has those writes; null if it is not known. */
+  /** The previous primary, which still has the lost writes, or null if it is unknown. */
   readonly host: HostId | null;
-  /** The epoch of the previous primary. When it returns, it sets its data aside as `aside-EPOCH` if that has unreplicated writes. */
+  /**
+   * The previous primary's epoch. If that host returns with unreplicated writes, it quarantines its data as
+   * `aside-EPOCH`.
+   */
   readonly epoch: number;
   readonly atMs: number;
-  /** The data has all writes up to about this time; null if that is not known. */
+  /** The approximate time up to which the data contains all writes, or null if it is unknown. */
   readonly dataAtMs: number | null;
-  /** For about how long the previous primary could write after that; null if that is not known. */
+  /** Approximately how long the previous primary could still write after `dataAtMs`, or null if it is unknown. */
   readonly missingMs: number | null;
 }
 
-/** One state of a storage's content: versions count within an epoch. */
+/** Identifies one state of a storage's data. Version numbers increase within an epoch. */
 export interface StorageVersion {
   readonly epoch: number;
   readonly version: number;
-  /** Earlier versions of the epoch are of other files, which were under the path before it was made anew. Absent: none is. */
+  /**
+   * If the directory was recreated during this epoch, the first version after that. Earlier versions refer to different
+   * files.
+   */
   readonly since?: number;
 }
 
-/** Of another storage, which had the same path before. */
+/** A version of another storage that previously used the same path. */
 export interface InheritedVersion extends StorageVersion {
   readonly storage: string;
 }

@@ -1,12 +1,12 @@
 import type { HostId, ObjectId } from '../ids.ts';
 
-/** Files of one storage, or of one volume that a service's image declares: which hosts have them, as all hosts say together. */
+/** Which hosts have the files of a storage or of an image-declared volume, combined from all hosts' reports. */
 export interface StorageFiles {
-  /** The storage, or the service. */
+  /** The ID of the storage, or of the service that owns the volume. */
   readonly storage: ObjectId;
-  /** Where they are inside, when they are in a volume. Absent: in a storage. */
+  /** The volume's mount point in the container. Omitted for storage. */
   readonly path?: string;
-  /** Newest use that any member remembers, also of hosts that are gone; 0: none. */
+  /** The highest use counter that any member remembers, including those of removed hosts, or 0 if there is none. */
   readonly use: number;
   readonly hosts: readonly {
     readonly host: HostId;

@@ -1,23 +1,26 @@
 /**
- * The one reader of topic 'turns': which running instances may be replaced now. The holder of the planner's lease gives turns, and every
- * host says whom it obeys and what it replaces: see `daemon/plan/turns.ts`.
+ * Parses the 'turns' status fact, which coordinates rollouts. The holder of the planner lease grants rollout steps, and
+ * each host reports whose grants it accepts and which instances it is replacing. See `daemon/plan/turns.ts`.
  */
 import { fieldsOf } from './fact-fields.ts';
 
-/** Of one host, and of one holder of the planner's lease. */
+/** The maximum number of rollout steps read from one host or one holder of the planner lease. */
 const turnsMax = 4_096;
 
 export interface TurnsFact {
   readonly v: 1;
-  /** The highest term whose turns this host takes. */
+  /** The highest term whose rollout steps this host accepts. */
   readonly heeds: Term;
-  /** This host takes turns that name this ticket, and has another one whenever it has taken some. */
+  /** The host only accepts rollout steps that carry this ticket. It changes the ticket after accepting any. */
   readonly ticket: string;
-  /** Slots that this host replaces now, as `slotKey`, and the revisions that they are to have. */
+  /** The slots (as `slotKey`) that this host is replacing, each with its target revision. */
   readonly busy: readonly (readonly [slot: string, revision: string])[];
-  /** New versions, as '<service> <revision>', that have served here for as long as they are watched. Absent: all that are not busy. */
+  /**
+   * New versions, as '<service> <revision>', that stayed ready on this host for the whole observation period. If
+   * omitted, every version that is not in `busy` counts as passed.
+   */
   readonly passed?: readonly string[];
-  /** Only of the holder of the planner's lease. */
+  /** The rollout steps granted by this host. Set only by the holder of the planner lease. */
   readonly gives?: GivenTurns;
 }
 
@@ -26,16 +29,20 @@ export interface GivenTurns {
   readonly turns: readonly Turn[];
 }
 
-/** Epoch of the planner's lease, and the run of its holder's daemon, which knows nothing of turns that an earlier run gave. */
+/**
+ * The epoch of the planner lease and the run number of its holder's daemon. A restarted daemon does not know the
+ * rollout steps that it granted earlier.
+ */
 export type Term = readonly [epoch: number, run: number];
 
 /**
- * A slot, as `slotKey`, the revision that it is to have, and the ticket of its host. '' instead of a revision: the turn is taken back. A
- * free turn is given beyond what may be missing, because the slot does not serve; it holds only while that is so.
+ * A rollout step: a slot (as `slotKey`), its target revision and its host's ticket. An empty revision revokes the step.
+ * A free step does not count toward the limit on unavailable instances because the slot is not ready anyway, and it is
+ * valid only while that is true.
  */
 export type Turn = readonly [slot: string, revision: string, ticket: string, isFree?: true];
 
-/** Null: as if it had not been said. */
+/** Parses the rollout status fact. Returns null if it is invalid, which is treated as not reported. */
 export function readTurnsFact(value: unknown): TurnsFact | null {
   const { heeds, ticket, busy, passed, gives } = fieldsOf(value);
   if (!isTerm(heeds) || typeof ticket !== 'string' || !Array.isArray(busy)) return null;

@@ -1,19 +1,19 @@
 /**
- * The edit that `apply` makes: a three-way comparison of the file, the environment as it is, and the environment as the last
- * apply of the same source left it.
+ * Computes the edit that `apply` makes, using a three-way comparison of the file, the current environment, and the
+ * environment after the last apply of the same source.
  *
- * - Only fields that differ are written; applying a file twice writes nothing the second time.
- * - A field that differs and was changed elsewhere since the last apply is stale, and then nothing is written at all,
- *   unless `overwrite`. Where this source was never applied there is no "since", and the file's fields are written.
- *   A default that was written out meanwhile says what was so before, and is no change.
- * - An object belongs to the source that made it; there a field that the file leaves out goes back to its default.
- *   In an object of another file only the fields that this file names are written, and it stays the other's.
- *   Objects that a command made are taken over by the first file that names them. `overwrite` takes over all.
- * - Objects of this source that the file no longer names are kept and listed, and go only with `prune`. What came from
- *   another file is never pruned.
- * - What commands set (`isEnabled`, `restarts`) is no file's business.
+ * - Only fields that differ are written, so applying a file twice changes nothing the second time.
+ * - A differing field that was changed elsewhere since the last apply is stale, and then nothing is written unless
+ *   `overwrite` is set. Nothing is stale on a source's first apply. Making a default explicit does not count as a
+ *   change.
+ * - An object belongs to the source that created it, and fields that this source omits revert to their defaults. For
+ *   another file's object, only the listed fields are written and ownership does not change. The first file that lists
+ *   an object created by a command adopts it. `overwrite` adopts every listed object.
+ * - Objects of this source that are no longer in the file are reported, and removed only with `prune`. Another file's
+ *   objects are never pruned.
+ * - Fields set by commands (`isEnabled`, `restarts`) are never touched.
  *
- * A text that was exported and changed by hand is no file: see `was`.
+ * An export that was edited by hand is handled differently; see `was`.
  */
 import type { DesiredFile } from './desired-file.ts';
 import type { ObjectId } from '../ids.ts';
@@ -36,32 +36,36 @@ import {
 } from './file-comparison.ts';
 import { addressPuts, numberPuts } from './given-numbers.ts';
 
-/** Leaf of a service with the pointers that a rollback has set since its file was applied. */
+/** The service leaf that lists the fields a rollback has changed since the service's file was applied. */
 export const rolledBackPointer = '/rolledBack';
 
 export interface ApplyInputs {
   readonly file: DesiredFile;
-  /** Mark on every object of this file; by custom the file's path. */
+  /** The source name recorded on every object of this file, by convention the file's path. */
   readonly source: string;
-  /** The same file as an earlier release called it, when that knew no paths. */
+  /** The source name that older releases, which did not record paths, used for the same file. */
   readonly former?: FormerSource;
   readonly current: { readonly view: EnvView; readonly reader: LeafSource };
-  /** The environment right after the newest edit with this source; null: never applied. */
+  /** The environment right after the latest edit from this source, or null if it was never applied. */
   readonly lastApplied: LeafReader | null;
   readonly options: { readonly prune: boolean; readonly overwrite: boolean };
   /**
-   * The file before somebody changed it by hand, as `export` gave it. Then only the differences between the two are written: all else
-   * is left as it is by now, objects stay with their files, and those that are no longer in the text go. It is stale where the
-   * environment says neither. The next apply of an object's file is told of the change, as of one that a command has made.
+   * The exported file before a user edited it. If set, only the differences between the two files are written: other
+   * fields keep their current values, objects keep their source, and objects deleted from the text are removed. A field
+   * is stale if its current value matches neither file. The next apply of an object's own file sees the change as if a
+   * command had made it.
    */
   readonly was?: DesiredFile;
-  /** For an object that is made: an id that no other has. */
+  /** Returns a unique ID for a new object. */
   readonly newId: (kind: ObjectKind, name: string) => ObjectId;
 }
 
 export interface FormerSource {
   readonly name: string;
-  /** Objects that were created together. Two files of one name were one source then, and this tells them apart. */
+  /**
+   * Groups of objects that were created together. Older releases treated files with the same name as one source, and
+   * these groups tell them apart.
+   */
   readonly together: readonly (readonly ObjectId[])[];
 }
 
@@ -89,11 +93,14 @@ export function applyEdits(inputs: ApplyInputs): ApplyResult {
   return { edit, summary, stale };
 }
 
-/** Changes that `apply --prune` would make, for `trellis diff`; also fields that it would refuse to change as stale. */
+/**
+ * Lists the changes that `apply --prune` would make, for `trellis diff`. It includes fields that `apply` would reject
+ * as stale.
+ */
 export function diffFile(
   inputs: Pick<ApplyInputs, 'file' | 'source' | 'former' | 'current'>,
 ): readonly ChangeSummary[] {
-  // Differences are of content: who owns an object is not one.
+  // A change of ownership alone is not shown as a difference.
   return applyEdits({
     ...inputs,
     lastApplied: null,
@@ -125,7 +132,7 @@ class Application {
   readonly puts: LeafPut[] = [];
   readonly summary: ChangeSummary[] = [];
   readonly stale: StaleField[] = [];
-  /** Of objects that the file has, as '<kind> <name>'. */
+  /** The objects that the file lists, as '<kind> <name>'. */
   readonly #named = new Set<string>();
 
   constructor(inputs: ApplyInputs) {
@@ -140,7 +147,7 @@ class Application {
     else this.#update(kind, name, id, wanted);
   }
 
-  /** `was` null: the object was not in the text. */
+  /** Writes the user's edits to one exported object. `was` is null if the object was not in the export. */
   change(
     kind: ObjectKind,
     name: string,
@@ -154,7 +161,7 @@ class Application {
   ): void {
     this.#named.add(`${kind} ${name}`);
     const id = this.#find(kind, name);
-    // Somebody else has made, or removed, what this edit is about.
+    // Someone else created or removed the object since the export.
     if ((id === null) !== (was === null)) {
       const [current, applied] = id === null ? [null, name] : [name, null];
       this.stale.push({ object: kind, name, pointer: '/name', applied, current, wanted: name });
@@ -166,7 +173,7 @@ class Application {
       return;
     }
     const now = this.#inputs.current.reader.leaves(id);
-    // A default that was written out meanwhile says what was so before.
+    // Making a default explicit does not count as a change.
     const isChanged = (pointer: string): boolean =>
       !readsTheSame(kind, now, new Map(now).set(pointer, was.get(pointer) ?? null));
     const fields: FieldChange[] = [];
@@ -184,7 +191,7 @@ class Application {
     if (fields.length > 0) this.summary.push({ kind: 'update', object: kind, name, fields });
   }
 
-  /** Removes objects that somebody has taken out of the text. */
+  /** Removes the objects that the user deleted from the exported text. */
   removeFrom(before: readonly FileObject[]): void {
     for (const { kind, name, leaves } of before) {
       const id = this.#named.has(`${kind} ${name}`) ? null : this.#find(kind, name);
@@ -210,7 +217,10 @@ class Application {
     }
   }
 
-  /** Of what the file no longer names. Under the former name, only what was created together with something it does name. */
+  /**
+   * Returns a test for whether an unlisted object belongs to this file. An object under the legacy source name only
+   * does if it was created together with one that the file still lists.
+   */
   #ownership(): (object: Pick<ConfigObject, 'id' | 'source'>) => boolean {
     const { source, former, current, file } = this.#inputs;
     const named = new Set(
@@ -226,7 +236,7 @@ class Application {
       object.source === source || (object.source === former?.name && kin.has(object.id));
   }
 
-  /** Objects that cannot be used belong to a file as well, and must not stay for ever. */
+  /** Lists invalid objects, which also belong to a file and must be prunable. */
   #unreadable(): { kind: ObjectKind; object: Pick<ConfigObject, 'id' | 'name' | 'source'> }[] {
     const { view, reader } = this.#inputs.current;
     return view.problems.flatMap(({ kind: problem, object: id }) => {
@@ -239,7 +249,7 @@ class Application {
     });
   }
 
-  /** Also finds an object that cannot be read: the file then repairs it. */
+  /** Finds an object by name, even an invalid one, so that applying the file can repair it. */
   #find(kind: ObjectKind, name: string): ObjectId | null {
     const { view, reader } = this.#inputs.current;
     const known = objectsOf(view, kind).get(name);
@@ -290,7 +300,7 @@ class Application {
       const from = now.get(pointer) ?? null;
       const isFileField = isFileLeaf(kind, pointer);
       if (equalLeaves(from, to) || (isFileField && isSame)) continue;
-      // A version that failed was rolled back, and its file has a newer one by now.
+      // A field is not stale if it was rolled back and the file now has a newer value than the one that failed.
       const isStale = !options.overwrite && !isNewer(pointer, to) && isChanged(pointer);
       if (isFileField && isStale) {
         const was = applied?.get(pointer) ?? null;
@@ -301,7 +311,7 @@ class Application {
     }
     if (fields.length > 0 && rolledBack !== null)
       this.puts.push({ object: id, pointer: rolledBackPointer, value: null });
-    // The index may still name a loser of two twins, or nothing.
+    // The name index may be empty, or still point to the losing one of two objects with the same name.
     const index = pointerOf(kind, name);
     if (fields.length > 0 && current.reader.leaf('names', index) !== id) {
       this.puts.push({ object: 'names', pointer: index, value: id });
@@ -309,7 +319,10 @@ class Application {
     if (fields.length > 0) this.summary.push({ kind: 'update', object: kind, name, fields });
   }
 
-  /** In a file of its own these would go back to their defaults. */
+  /**
+   * Reports omitted fields of another file's object. They keep their values, whereas the owning file would reset them
+   * to defaults.
+   */
   #noteForeign(
     kind: ObjectKind,
     name: string,
@@ -328,7 +341,7 @@ class Application {
       this.summary.push({ kind: 'foreign', object: kind, name, fields, owner });
   }
 
-  /** `applied`: as whoever removes it knows it; null: nobody can say. */
+  /** Deletes an object. `applied` is the state that the user last saw, or null if it is unknown. */
   #delete(
     kind: ObjectKind,
     name: string,
@@ -339,7 +352,7 @@ class Application {
     const now = current.reader.leaves(id);
     const pointers = new Set([...now.keys(), ...(applied?.keys() ?? [])]);
     const isChanged = changedSince(kind, applied, now);
-    // A rollback adds nothing that would be lost.
+    // Changes made by a rollback do not make the deletion stale.
     const rolledBack = now.get(rolledBackPointer);
     if (Array.isArray(rolledBack))
       for (const pointer of rolledBack) pointers.delete(pointer as string);

@@ -1,9 +1,12 @@
-/** Outcome of an apply: the edit, its changes object by object, and fields that somebody else has changed meanwhile. */
+/**
+ * The result of an apply: the edit, a summary of changes per object, and the fields that someone else changed in the
+ * meantime.
+ */
 import type { Edit, LeafValue } from '../document/leaves.ts';
 import type { ObjectKind } from '../kinds/kinds.ts';
 
 export interface ApplyResult {
-  /** Nothing to write when anything is stale. */
+  /** The edit to make. It has no writes if any field is stale. */
   readonly edit: Edit;
   readonly summary: readonly ChangeSummary[];
   readonly stale: readonly StaleField[];
@@ -11,8 +14,8 @@ export interface ApplyResult {
 
 export interface ChangeSummary {
   /**
-   * `absent`: of this source, no longer in the file, kept because `prune` was not given. `foreign`: fields that this file
-   * leaves out, and that stay because the object belongs to `owner`.
+   * The type of change. `absent`: the object is no longer in its file but was kept because `prune` was not set.
+   * `foreign`: the file omits these fields, and they were kept because the object belongs to `owner`.
    */
   readonly kind: 'create' | 'update' | 'delete' | 'absent' | 'foreign';
   readonly object: ObjectKind;
@@ -30,9 +33,9 @@ export interface FieldChange {
 export interface StaleField {
   readonly object: ObjectKind;
   readonly name: string;
-  /** '/deleted' when the object would go and was changed meanwhile. */
+  /** The stale field, or '/deleted' if the object would be removed but was changed in the meantime. */
   readonly pointer: string;
-  /** As the last apply left it, as it is, and as the file wants it. */
+  /** The value after the last apply. `current` is the value now, and `wanted` is the value in the file. */
   readonly applied: LeafValue;
   readonly current: LeafValue;
   readonly wanted: LeafValue;

@@ -1,4 +1,7 @@
-/** The values and files of a desired-state file against each other, its services, and what is there already. */
+/**
+ * Validates the values and configuration files in a desired-state file against each other, its services and the
+ * existing environment.
+ */
 import { hasBody, textOfValue } from '../files/model.ts';
 import type { ConfigValue } from '../files/model.ts';
 import { firstUses, meantBy, undeclaredWords } from '../files/references.ts';
@@ -12,14 +15,14 @@ import { keysIn, locate, pathOf } from './locate.ts';
 import type { Where } from './locate.ts';
 import { valuesIn } from './templates.ts';
 
-/** An `EnvView` fits. */
+/** The existing values and files to validate against. An `EnvView` can be used. */
 export interface AroundFiles {
   readonly values?: ReadonlyMap<string, Pick<ConfigValue, 'own'>>;
   readonly configFiles?: ReadonlyMap<string, unknown>;
-  /** Values that are set together with the file. Absent: nobody asks which ones are missing. */
+  /** Values that are set along with the file. If omitted, missing values are not reported. */
   readonly set?: Readonly<Record<string, string>> | undefined;
   readonly sent?: readonly SentFile[] | undefined;
-  /** Absent: templates of files are not looked into. */
+  /** Lists the names that a template uses. If omitted, file templates are not checked. */
   namesIn?(template: string): TemplateNames;
 }
 
@@ -31,14 +34,17 @@ interface Checking {
   readonly report: (where: Where, words: string) => void;
 }
 
-/** `ports`: of all services, those of the file and those that are there. */
+/**
+ * Validates references to values and configuration files. `ports` covers both the file's services and existing ones.
+ */
 export function checkFiles(
   file: SaidLists,
   { tree, errors }: Pick<Checking, 'tree' | 'errors'>,
   around: AroundFiles,
   ports: ReadonlyMap<string, ReadonlySet<string>>,
 ): void {
-  // An object with errors is not in `file`; what refers to it must not be called wrong for that.
+  // Objects with errors are missing from `file`. Take names from the tree so that references to them cause no extra
+  // errors.
   const values = [...new Set([...(around.values?.keys() ?? []), ...keysIn(tree, 'config')])];
   const files = new Set([...(around.configFiles?.keys() ?? []), ...keysIn(tree, 'files')]);
   const services = new Map([...ports].map(([name, own]) => [name, [...own]]));
@@ -89,7 +95,7 @@ function checkText(template: string | undefined, where: Where, checking: Checkin
   if ('fault' in found) return report(where, found.fault);
   const broken = keysIn(tree, 'services').filter((name) => !known.services.has(name));
   for (const { parts, line } of firstUses(found.names)) {
-    // Looking for a similar name is slow, and further errors are not shown.
+    // Stop early: searching for similar names is slow, and further errors would not be shown.
     if (errors.count > errorsMax) return;
     if (parts[0] === 'services' && broken.includes(parts[1] ?? '')) continue;
     const meant = meantBy(parts, known);

@@ -1,4 +1,4 @@
-/** The sites of a file against its services, and against the sites and services that are there already. */
+/** Validates the sites in a file against its services and against existing sites and services. */
 import type { SaidLists } from '../kinds/kinds.ts';
 import type { ImageEntry } from '../model.ts';
 import { siteFaults } from '../sites/site-faults.ts';
@@ -11,14 +11,14 @@ import { keysIn, locate, pathOf } from './locate.ts';
 
 type KnownService = NonNullable<ReturnType<SiteSurroundings['service']>>;
 
-/** An `EnvView` fits. */
+/** The existing services, images and settings to validate against. An `EnvView` can be used. */
 export interface AroundSites {
   readonly services: ReadonlyMap<string, object>;
   readonly images?: ReadonlyMap<string, ImageEntry>;
   readonly siteSettings?: SiteSettings | undefined;
 }
 
-/** Faults between its sites and those of other files are found when the file is applied. */
+/** Validates a file's sites. Conflicts with the sites of other files are detected when the file is applied. */
 export function checkSites(
   file: SaidLists,
   tree: FileNode,
@@ -28,7 +28,7 @@ export function checkSites(
   if (file.sites === undefined) return;
   const keys = writtenNames(tree, errors);
   const services = new Map((existing?.services ?? []) as Iterable<[string, KnownService | null]>);
-  // A service with errors is not in `file`; a site of it must not be called wrong for that.
+  // Services with errors are missing from `file`. Register them so that their sites get no extra errors.
   for (const name of keysIn(tree, 'services')) services.set(name, null);
   for (const service of file.services) {
     const ports = (service.ports ?? []).map(
@@ -51,13 +51,13 @@ export function checkSites(
   }
 }
 
-/** People name a service of a Compose project by one half of `PROJECT-NAME`. */
+/** Suggests a service for a mistyped name. Users often give only one half of a Compose service's `PROJECT-NAME`. */
 function meant(typed: string, names: readonly string[]): string | null {
   const whole = names.find((name) => name.endsWith(`-${typed}`) || name.startsWith(`${typed}-`));
   return whole ?? nearest(typed, names);
 }
 
-/** By the name of each site, how the file writes it. Two ways of writing one name are reported. */
+/** Maps each normalized site name to its spelling in the file, and reports two spellings of the same name. */
 function writtenNames(tree: FileNode, errors: FileErrors): ReadonlyMap<string, string> {
   const keys = new Map<string, string>();
   for (const key of keysIn(tree, 'sites')) {

@@ -1,6 +1,6 @@
 /**
- * The desired-state file: what people write, in YAML or JSON, checked completely before anything is changed. Unknown
- * fields are refused by name and line, fields that the format has and this release has not are refused one by one.
+ * Parses a desired-state file in YAML or JSON and validates all of it before anything is changed. Unknown fields, and
+ * fields that this release does not support yet, are each reported by name and line.
  */
 import { exclusiveFaults } from '../exclusive-faults.ts';
 import { splitZone } from '../schedule/schedule.ts';
@@ -30,24 +30,27 @@ import { kubernetesWords } from './syntax-words.ts';
 import { parseTemplate } from './templates.ts';
 import { noZoneWords, zonesOf } from '../window-text.ts';
 
-/** Every port of a service needs a cluster-wide number of its own. */
+/** The maximum number of ports in an environment, since each needs a unique service number. */
 export const portsMax = numberMax - numberMin + 1;
 
-/** Only what the file says, no defaults. Sorted by name. */
+/** A parsed desired-state file, without defaults. Objects are sorted by name. */
 export interface DesiredFile extends SaidLists {
   readonly fileName: string;
 }
 
-/** Services of the cluster, which a file may refer to besides its own; an `EnvView` fits. */
+/** The existing services that a file may refer to in addition to its own. An `EnvView` can be used. */
 export interface ExistingServices extends AroundSites, AroundFiles {
   readonly services: ReadonlyMap<
     string,
     StartNeeds & { readonly ports: readonly { readonly name: string }[] }
   >;
   readonly storage?: ReadonlyMap<string, Storage>;
-  /** Completes 'port N belongs to' with the user of a TCP port on hosts of this role and a way out; null: none is known. */
+  /**
+   * Returns what uses a TCP port on the role's hosts, plus a suggested fix, worded to follow 'port N belongs to'.
+   * Returns null if no owner is known.
+   */
   portOwner?(port: number, role: string): string | null;
-  /** Is there such a time zone? Absent: nobody can say. */
+  /** Whether a time zone exists. If omitted, time zones are not checked. */
   isTimeZone?(zone: string): boolean;
 }
 
@@ -55,8 +58,8 @@ const topFields = ['apiVersion', ...objectKinds.map(sectionInFile)];
 const topUnsupported = { secrets: 'secrets' };
 
 /**
- * All errors at once, sorted by line. `existing` gives the services that the environment has already, so that a file may
- * refer to them. Pure; at most `textBytesMax` of text. 10,000 services take about two seconds.
+ * Parses a desired-state file, or returns all of its errors sorted by line. `existing` lists the environment's current
+ * services, which the file may refer to. The text is limited to `textBytesMax`; 10,000 services take about two seconds.
  */
 export function parseDesiredFile(
   text: string,
@@ -95,7 +98,7 @@ export function parseDesiredFile(
   return errors.count > 0 ? { errors: errors.sorted() } : { ok: file };
 }
 
-/** Files made for other tools get one sentence instead of a list of fields that nobody knows here. */
+/** Recognizes files written for other tools, so that they get one clear error instead of a list of unknown fields. */
 function foreignFormat(tree: FileNode): string | null {
   const textOf = (name: string): string => {
     const value = tree.kind === 'map' && tree.entries.find(({ key }) => key === name)?.value;
@@ -108,7 +111,7 @@ function foreignFormat(tree: FileNode): string | null {
     : null;
 }
 
-/** Services stand at the top there, and nothing else does. */
+/** Whether a file is a version 1 Compose file, which has only services at the top level. */
 function isFirstCompose(tree: FileNode): boolean {
   const entries = tree.kind === 'map' ? tree.entries : [];
   const isService = ({ key: name, value }: MapEntry): boolean =>
@@ -151,7 +154,7 @@ function readAll<T extends { readonly name: string }>(
   return all.toSorted((a, b) => compareText(a.name, b.name));
 }
 
-/** Ports by service, of the file and of everything that exists; the file wins where both name one. */
+/** Returns the port names of each service in the file or the environment. The file takes precedence. */
 function portsByService(
   file: DesiredFile,
   existing: ExistingServices | undefined,
@@ -188,7 +191,8 @@ function checkReferences(
       `all services together have ${ports} ports; there are numbers for ${portsMax}`,
     );
   }
-  // A service with errors is not in `file`; what refers to it must not be called wrong for that.
+  // Services with errors are missing from `file`. Take names from the tree so that references to them cause no extra
+  // errors.
   const named = namesIn(tree, 'services');
   for (const service of file.services) {
     for (const reference of referencesIn(service)) {
@@ -217,7 +221,7 @@ function checkReference(
     report('a service cannot depend on itself');
   } else if (ports === undefined) {
     if (names.named.has(reference.service)) return;
-    // Near names are only looked for while anybody will read them.
+    // Search for similar names only for the first few errors.
     const near = errors.count < 20 ? nearest(reference.service, names.known.keys()) : null;
     const hint = near === null ? '' : `; did you mean ${near}?`;
     report(`there is no service named ${reference.service}${hint}`);
@@ -252,7 +256,7 @@ function* templateReferences(text: string, where: Reference['where']): Generator
   }
 }
 
-/** Of those that are there already the file is not to blame. */
+/** Reports dependency cycles that involve a service in this file. Cycles among existing services are ignored. */
 function checkCircles(
   file: DesiredFile,
   tree: FileNode,
@@ -263,7 +267,7 @@ function checkCircles(
     ...(existing?.services ?? []),
     ...file.services.map((service) => [service.name, service] as const),
   ]);
-  // Of one that needs itself that is said where it stands.
+  // Skip self-dependencies, which are reported on the field that declares them.
   const edges = new Map(
     [...services].map(([name, service]) => [
       name,
@@ -284,7 +288,10 @@ function namesIn(tree: FileNode, section: string): Set<string> {
   return new Set(keysIn(tree, section).filter((key) => labelPattern.test(key)));
 }
 
-/** Services against the storage they follow; what is there already is checked with the whole when it is applied. */
+/**
+ * Validates the file's services against the storage they follow. Existing services are checked when the file is
+ * applied.
+ */
 function checkExclusive(
   file: DesiredFile,
   tree: FileNode,
@@ -299,7 +306,8 @@ function checkExclusive(
     ...(existing?.storage ?? []),
     ...own.map((one) => [one.name, one] as const),
   ]);
-  // Storage with errors is not in `file`; who follows it must not be called wrong for that.
+  // Storage with errors is missing from `file`. Take names from the tree so that services that follow it get no extra
+  // errors.
   const named = namesIn(tree, 'storage');
   const services = file.services.flatMap((spec) => {
     const { isExclusive, follows, lease, placement, run } = spec;
@@ -321,7 +329,7 @@ function checkExclusive(
   }
 }
 
-/** Services whose containers share something, or have addresses of their own. */
+/** Validates services that share namespaces or have static addresses. */
 function checkContainers(
   file: DesiredFile,
   tree: FileNode,
@@ -333,7 +341,8 @@ function checkContainers(
     const service = objectFromLeaves('service', '' as ObjectId, objectToLeaves('service', spec));
     return isProblem(service) ? [] : [service];
   });
-  // A service with errors is not in `file`; what refers to it must not be called wrong for that.
+  // Services with errors are missing from `file`. Take names from the tree so that references to them cause no extra
+  // errors.
   const named = namesIn(tree, 'services');
   const isElsewhere = (name: string): boolean =>
     named.has(name) || existing?.services.has(name) === true;
@@ -343,7 +352,9 @@ function checkContainers(
   }
 }
 
-/** Ports that the start of a container, or the way to its host, would fail on. */
+/**
+ * Rejects host ports that are already in use, which would keep the container from starting or block access to its host.
+ */
 function checkHostPorts(
   file: DesiredFile,
   tree: FileNode,

@@ -1,4 +1,4 @@
-/** The settings of `container-settings.ts` in the desired-state file. */
+/** Reads the container settings of `container-settings.ts` from a desired-state file. */
 import { containerSettings } from '../containers/container-settings.ts';
 import type { SettingName } from '../containers/container-settings.ts';
 import { parseSize } from '../durations.ts';
@@ -7,7 +7,7 @@ import type { FileErrors, FileNode } from './file-tree.ts';
 import { settingError } from '../containers/setting-values.ts';
 import { commandWords, longPairs } from './short-forms.ts';
 
-/** Reports what is wrong with its line. */
+/** Reads one container setting, reporting any error with its line. */
 export function readSetting(
   name: SettingName,
   node: FileNode,
@@ -19,7 +19,7 @@ export function readSetting(
   return error === null ? value : wrong(node, path, errors, error);
 }
 
-/** As people write the same for `docker run` and in Compose files. */
+/** Normalizes the spellings that users know from `docker run` and Compose files. */
 const sameAs: Readonly<Record<string, (text: string) => string>> = {
   capAdd: (text) => text.toUpperCase(),
   capDrop: (text) => text.toUpperCase(),
@@ -31,7 +31,7 @@ const sameAs: Readonly<Record<string, (text: string) => string>> = {
       .replace(/^(no|false)$/, 'never'),
 };
 
-/** One text stands for a list of one, and `NAME=value` in a list for a map. */
+/** Expands short forms: a single string becomes a list, and a list of `NAME=value` becomes a map. */
 function asWritten(name: SettingName, node: FileNode): FileNode {
   const { as } = containerSettings[name];
   const same = sameAs[name];
@@ -50,7 +50,7 @@ function asWritten(name: SettingName, node: FileNode): FileNode {
   return { kind: 'list', items, line, column };
 }
 
-/** Texts as they were written, so that `1000` and `08` stay what they are. */
+/** Converts a node to a plain value. Strings keep their source text, so `1000` and `08` are not turned into numbers. */
 function plainValue(node: FileNode, as: string): unknown {
   if (node.kind === 'list') return node.items.map((item) => plainValue(item, 'text'));
   if (node.kind === 'map')

@@ -1,9 +1,9 @@
-/** The line by which people find an edit in the history. */
+/** Builds the one-line summary of an edit for the history. */
 import type { ChangeSummary } from './apply-result.ts';
 
 const namedMax = 3;
 
-/** `source`: of the file; null: people changed objects by hand. */
+/** Summarizes an edit. `source` is the applied file, or null for a manual edit. */
 export function editMessage(summary: readonly ChangeSummary[], source: string | null): string {
   const counted = { create: 0, update: 0, delete: 0, absent: 0, foreign: 0 };
   for (const { kind } of summary) counted[kind] += 1;
@@ -14,13 +14,13 @@ export function editMessage(summary: readonly ChangeSummary[], source: string | 
     : summary.map(wordsOf).join(', ');
 }
 
-/** 'change service mail', 'remove service mail'. */
+/** Describes one change, such as 'change service mail' or 'remove service mail'. */
 function wordsOf({ kind, object, name }: ChangeSummary): string {
   const verbs = { create: 'add', update: 'change', delete: 'remove', absent: '', foreign: '' };
   return `${verbs[kind]} ${object} ${name}`;
 }
 
-/** For people: the last part of a path. */
+/** Returns the last component of a source path, for display. */
 export function shortSource(source: string): string {
   return source.split('/').findLast((part) => part !== '') ?? source;
 }

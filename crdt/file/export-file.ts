@@ -1,6 +1,6 @@
 /**
- * The environment as a desired-state file: a plain object for the caller to print as YAML or JSON. Read back it gives the
- * same objects; what has its default is left out. Hosts, numbers and what commands set are not part of a file.
+ * Exports an environment as a desired-state file: a plain object that the caller prints as YAML or JSON. Parsing it
+ * yields the same objects. Default values, hosts, service numbers and fields set by commands are omitted.
  */
 import { objectKinds, objectsOf, sectionInFile } from '../kinds/kinds.ts';
 import { objectInFile } from '../kinds/object.ts';

@@ -1,6 +1,6 @@
 /**
- * The tools of the readers of the desired-state file: one field, one value at a time, each reporting what is wrong with its
- * line and going on, so that one run shows all errors.
+ * Helpers that read single fields and values from a desired-state file. Each reports errors with their line and
+ * continues, so that one run shows all errors.
  */
 import { parseDuration } from '../durations.ts';
 import { commandWords } from './short-forms.ts';
@@ -14,7 +14,7 @@ export const labelPattern = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 export const labelWords =
   'must be 1 to 63 lower-case letters, digits and dashes, and start and end with a letter or digit';
 
-/** Reports what is wrong with a value and gives nothing for it. */
+/** Reads a value from a file. If it is invalid, reports an error and returns undefined. */
 export type Reader<T> = (node: FileNode, path: string, errors: FileErrors) => T | undefined;
 
 export class FieldReader {
@@ -39,7 +39,7 @@ export class FieldReader {
     return reader(entry.value, at, this.errors);
   }
 
-  /** As an object to spread: nothing when absent or wrong. */
+  /** Reads an optional field as an object for spreading, which is empty if the field is missing or invalid. */
   field<T>(key: string, reader: Reader<T>): Record<string, T> {
     const value = this.optional(key, reader);
     return value === undefined ? {} : { [key]: value };
@@ -75,7 +75,7 @@ export function label(node: FileNode, path: string, errors: FileErrors): string 
   return fault === null ? text : wrong(node, path, errors, fault);
 }
 
-/** Says also what the name could be; null: it is good. */
+/** Returns the error for an invalid name, with a suggested correction, or null if the name is valid. */
 export function labelFault(text: string): string | null {
   if (labelPattern.test(text)) return null;
   const guess = text
@@ -93,14 +93,14 @@ export function wholeNumber(
   errors: FileErrors,
   range: { min: number; max: number },
 ): number | undefined {
-  // In quotes it is a text, as most people write a port once in their life.
+  // Accept quoted numbers, because users often put ports in quotes.
   const value = countOf(valueOf(node));
   if (Number.isInteger(value) && (value as number) >= range.min && (value as number) <= range.max)
     return value as number;
   return wrong(node, path, errors, `must be a whole number from ${range.min} to ${range.max}`);
 }
 
-/** A number in quotes is a text for the parser; everything else stays as it is. */
+/** Converts a quoted integer to a number and returns any other value unchanged. */
 export function countOf(value: string | number | boolean | null): typeof value {
   return typeof value === 'string' && /^ *\d{1,9} *$/.test(value) ? Number(value) : value;
 }
@@ -109,7 +109,7 @@ export function flag(node: FileNode, path: string, errors: FileErrors): boolean 
   return flagOf(valueOf(node)) ?? wrong(node, path, errors, 'must be true or false');
 }
 
-/** YAML 1.1 and most programs that read it take these for the same. Null: it is neither. */
+/** Parses a boolean, including the YAML 1.1 spellings such as `yes` and `off`. Returns null for other values. */
 export function flagOf(value: string | number | boolean | null): boolean | null {
   if (typeof value === 'boolean') return value;
   const word = String(value).trim().toLowerCase();
@@ -151,7 +151,7 @@ export function scalarText(node: FileNode, path: string, errors: FileErrors): st
   }
   if (node.text.length > textMax)
     return wrong(node, path, errors, `is longer than ${textMax} characters`);
-  // A zero byte cannot reach a process; engines cut or refuse it with no word on where it came from.
+  // A NUL byte cannot be passed to a process, and Docker would truncate or reject the value without naming its source.
   if (node.text.includes('\0')) return wrong(node, path, errors, 'holds a zero byte');
   return node.text;
 }

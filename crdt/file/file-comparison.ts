@@ -1,4 +1,4 @@
-/** Leaves of an object beside those of its file: which differ, and whether a difference means anything. */
+/** Compares an object's leaves with its file to find the differences that matter. */
 import { compareText } from '../codec.ts';
 import type { LeafValue } from '../document/leaves.ts';
 import { equalLeaves } from '../document/pointer.ts';
@@ -6,7 +6,7 @@ import type { ObjectId } from '../ids.ts';
 import type { ObjectKind } from '../kinds/kinds.ts';
 import { isFileLeaf, objectFromLeaves, readsTheSame } from '../kinds/object.ts';
 
-/** The object as it would be if its file said this. */
+/** Returns an object's leaves with all file-controlled fields replaced by those in `file`. */
 export function inFile(
   kind: ObjectKind,
   now: ReadonlyMap<string, LeafValue>,
@@ -16,7 +16,10 @@ export function inFile(
   return new Map([...others, ...file]);
 }
 
-/** True when the object reads the same after the edit: then a default that is written out, or left out, is no change. */
+/**
+ * Whether an object would be equivalent after the edit, so that adding or omitting a default value does not count as a
+ * change.
+ */
 export function meansTheSame(
   kind: ObjectKind,
   now: ReadonlyMap<string, LeafValue>,
@@ -29,7 +32,10 @@ export function meansTheSame(
   return readsTheSame(kind, now, after);
 }
 
-/** Which fields say something else than the last apply has left; `applied` null: there was none, and none does. */
+/**
+ * Returns a test for whether a field changed since the last apply. If there was no previous apply, no field counts as
+ * changed.
+ */
 export function changedSince(
   kind: ObjectKind,
   applied: ReadonlyMap<string, LeafValue> | null,
@@ -43,18 +49,21 @@ export function changedSince(
     if (!isOther(pointer)) return false;
     isSame ??= readsTheSame(kind, applied, now);
     if (isSame) return false;
-    // Beside a field that was changed there may be one that was only written out.
+    // Test this field in isolation, because it may only have been made explicit while another field changed.
     const alone = new Map(applied).set(pointer, now.get(pointer) ?? null);
     return !readsTheSame(kind, applied, alone);
   };
 }
 
-/** People scale a service to run it: what would be lost with it is as their file said, and may go. */
+/**
+ * Whether a leaf is a service's instance count. Scaling is routine, so it does not prevent the service from being
+ * pruned.
+ */
 export function isNumberOfInstances(kind: ObjectKind, pointer: string): boolean {
   return kind === 'service' && pointer.startsWith('/count/');
 }
 
-/** Written out, it says no more than if it was left out. */
+/** Whether a leaf has its default value, so that removing it would change nothing. */
 export function isDefault(
   kind: ObjectKind,
   now: ReadonlyMap<string, LeafValue>,
@@ -67,7 +76,10 @@ export function isDefault(
   return read(now) === read(without);
 }
 
-/** Fields that the file names. `now`: the object is the file's own, and its other fields, which go back to defaults, count as well. Sorted. */
+/**
+ * Returns the sorted fields to compare: those in the file and, if `now` is given because the file owns the object, the
+ * omitted ones that revert to defaults.
+ */
 export function pointersToCompare(
   kind: ObjectKind,
   wanted: ReadonlyMap<string, LeafValue>,

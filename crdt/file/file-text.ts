@@ -1,6 +1,6 @@
 /**
- * Bytes of a file as people save it, as text: UTF-8 with or without a byte-order mark, UTF-16 with one. A file in a legacy
- * code page cannot be told from another one, so it is refused with its line instead of losing letters. Pure.
+ * Decodes a file as UTF-8, with or without a byte order mark, or as UTF-16 with one. Legacy code pages cannot be told
+ * apart, so such files are rejected with a line number instead of being decoded incorrectly.
  */
 export type FileText =
   | { readonly text: string }
@@ -14,9 +14,9 @@ const marks = [
   { bytes: [0xfe, 0xff], label: 'utf-16be' },
 ] as const;
 
-/** So many bytes from the beginning tell whether a file is text. */
+/** How many leading bytes are inspected to detect a binary file. */
 const headBytes = 8_192;
-/** Shown of what stands around a wrong byte. */
+/** How many bytes on each side of an invalid byte are used for the hint in the error. */
 const guessBytes = 12;
 const saveIt = 'save the file as UTF-8';
 
@@ -24,7 +24,7 @@ export function decodeFile(bytes: Uint8Array): FileText {
   const mark = marks.find((one) => one.bytes.every((byte, i) => bytes[i] === byte));
   if (mark?.label === null)
     return fault(1, `the file is UTF-32, which hardly any program reads; ${saveIt}`);
-  // Every second byte of plain text in UTF-16 is zero.
+  // In UTF-16, every second byte of ASCII text is zero.
   if (mark === undefined && bytes.length > 1 && (bytes[0] === 0) !== (bytes[1] === 0))
     return fault(1, `line 1 looks like UTF-16 without its mark; ${saveIt}`);
   const label = mark?.label ?? 'utf-8';
@@ -44,17 +44,20 @@ export function decodeFile(bytes: Uint8Array): FileText {
   return invalidUtf8(bytes);
 }
 
-/** Null: the bytes are not of this encoding. The mark goes. */
+/** Decodes bytes and strips the byte order mark. Returns null if they are invalid in this encoding. */
 function decode(bytes: Uint8Array, label: string): string | null {
   try {
     return new TextDecoder(label, { fatal: true }).decode(bytes);
   } catch {
-    // The decoder says no more than that.
+    // The decoder's error has no useful details.
     return null;
   }
 }
 
-/** A line feed is never part of a longer character, so that each line can be judged by itself. */
+/**
+ * Finds the first line that is not valid UTF-8. A line feed is never part of a multibyte character, so lines can be
+ * checked separately.
+ */
 function invalidUtf8(bytes: Uint8Array): FileText {
   let line = 1;
   for (let start = 0; start <= bytes.length; line++) {
@@ -68,7 +71,10 @@ function invalidUtf8(bytes: Uint8Array): FileText {
   return fault(line, `the file is not UTF-8; ${saveIt}`);
 }
 
-/** Letter that the first wrong byte stands for where Windows or an old editor has written the file. */
+/**
+ * Shows how the word with the first invalid byte reads in Windows-1252, the likely encoding of a file from Windows or
+ * an old editor.
+ */
 function guess(line: Uint8Array): string {
   const lenient = new TextDecoder('utf-8', { ignoreBOM: true }).decode(line);
   const before = lenient.slice(0, lenient.indexOf('\ufffd'));
