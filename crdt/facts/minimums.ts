@@ -65,7 +65,7 @@ export function shortfalls(
 function engineShortfall(engine: InventoryFact['engine'], minimum: string): Shortfall | null {
   if (engine.state === 'absent') return lacking('engine', `none at ${engine.endpoint}`, minimum);
   if (engine.state === 'hung')
-    return lacking('engine', `one that does not answer at ${engine.endpoint}`, minimum);
+    return lacking('engine', `one that is not responding at ${engine.endpoint}`, minimum);
   if (engine.version !== null && isOlder(engine.version, minimum))
     return lacking('engine', engine.version, minimum);
   return null;

@@ -101,7 +101,7 @@ function checkText(template: string | undefined, where: Where, checking: Checkin
     const meant = meantBy(parts, known);
     if (parts[0] === 'secret')
       errors.notSupported(locate(tree, where), pathOf(where), '{{secret…}}');
-    else if ('fault' in meant) report(where, `in its line ${line}: ${meant.fault}`);
+    else if ('fault' in meant) report(where, `template line ${line}: ${meant.fault}`);
   }
 }
 
@@ -119,7 +119,7 @@ function checkMissing(file: SaidLists, { tree, errors, around, known }: Checking
     errors.missingValue(
       locate(tree, ['config', name]),
       { name, ...(description === undefined ? {} : { description }) },
-      `config.${name}${about} has no value here: add \`--set ${name}=VALUE\`, or give it a default`,
+      `config.${name}${about} has no value in this environment: add \`--set ${name}=VALUE\`, or give it a default`,
     );
   }
 }

@@ -66,7 +66,12 @@ function writtenNames(tree: FileNode, errors: FileErrors): ReadonlyMap<string, s
     const other = keys.get(read.name);
     const where = ['sites', key];
     if (other === undefined) keys.set(read.name, key);
-    else errors.add(locate(tree, where), pathOf(where), `${pathOf(where)} is the same as ${other}`);
+    else
+      errors.add(
+        locate(tree, where),
+        pathOf(where),
+        `${pathOf(where)} is the same site as ${other}`,
+      );
   }
   return keys;
 }

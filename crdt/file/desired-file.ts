@@ -107,7 +107,7 @@ function foreignFormat(tree: FileNode): string | null {
   const kind = textOf('kind');
   if (kind !== '' && textOf('apiVersion') !== 'trellis/v1') return kubernetesWords(kind);
   return isFirstCompose(tree)
-    ? 'is a Compose file of version 1; put all of it under `services:`, and declare its volumes under `volumes:`'
+    ? 'is a version 1 Compose file; move its contents under `services:` and declare its volumes under `volumes:`'
     : null;
 }
 
@@ -139,11 +139,11 @@ function readAll<T extends { readonly name: string }>(
   const { value } = entry;
   if (value.kind === 'scalar' && value.value === null) return [];
   if (value.kind !== 'map') {
-    notMap(value, path, errors, 'must be a map of names');
+    notMap(value, path, errors, 'must be a map of names to definitions');
     return [];
   }
   if (value.entries.length > max) {
-    errors.add(value, path, `${path} holds more than ${max} entries`);
+    errors.add(value, path, `${path} has more than ${max} entries`);
     return [];
   }
   const all: T[] = [];
@@ -188,7 +188,7 @@ function checkReferences(
     errors.add(
       tree,
       'services',
-      `all services together have ${ports} ports; there are numbers for ${portsMax}`,
+      `the services have ${ports} ports in total; the limit is ${portsMax}`,
     );
   }
   // Services with errors are missing from `file`. Take names from the tree so that references to them cause no extra
@@ -226,7 +226,7 @@ function checkReference(
     const hint = near === null ? '' : `; did you mean ${near}?`;
     report(`there is no service named ${reference.service}${hint}`);
   } else if (reference.port !== undefined && !ports.has(reference.port)) {
-    const has = ports.size === 0 ? 'it has none' : `it has ${[...ports].join(', ')}`;
+    const has = ports.size === 0 ? 'it has no ports' : `its ports are ${[...ports].join(', ')}`;
     report(`service ${reference.service} has no port named ${reference.port}; ${has}`);
   }
 }

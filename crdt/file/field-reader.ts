@@ -12,7 +12,7 @@ export const commandItemsMax = 256;
 export const textMax = 32_768;
 export const labelPattern = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 export const labelWords =
-  'must be 1 to 63 lower-case letters, digits and dashes, and start and end with a letter or digit';
+  'must be 1 to 63 lowercase letters, digits and dashes, and start and end with a letter or digit';
 
 /** Reads a value from a file. If it is invalid, reports an error and returns undefined. */
 export type Reader<T> = (node: FileNode, path: string, errors: FileErrors) => T | undefined;
@@ -33,7 +33,7 @@ export class FieldReader {
     if (entry === undefined) return undefined;
     const at = join(this.path, key);
     if (isNull(entry.value)) {
-      this.errors.add(entry.at, at, `${at} has no value; give one or remove the field`);
+      this.errors.add(entry.at, at, `${at} has no value; set one or remove the field`);
       return undefined;
     }
     return reader(entry.value, at, this.errors);
@@ -84,7 +84,7 @@ export function labelFault(text: string): string | null {
     .toLowerCase()
     .replaceAll(/[^a-z0-9]+/g, '-')
     .replaceAll(/^-|-$/g, '');
-  return `${labelWords}${labelPattern.test(guess) ? `; write ${guess}` : ''}`;
+  return `${labelWords}${labelPattern.test(guess) ? `; use ${guess}` : ''}`;
 }
 
 export function wholeNumber(
@@ -147,12 +147,12 @@ export function choice<T extends string>(
 
 export function scalarText(node: FileNode, path: string, errors: FileErrors): string | undefined {
   if (node.kind !== 'scalar' || node.value === null) {
-    return wrong(node, path, errors, 'must be a text; write "" for an empty one');
+    return wrong(node, path, errors, 'must be a string; write "" for an empty string');
   }
   if (node.text.length > textMax)
     return wrong(node, path, errors, `is longer than ${textMax} characters`);
   // A NUL byte cannot be passed to a process, and Docker would truncate or reject the value without naming its source.
-  if (node.text.includes('\0')) return wrong(node, path, errors, 'holds a zero byte');
+  if (node.text.includes('\0')) return wrong(node, path, errors, 'contains a NUL byte');
   return node.text;
 }
 
@@ -169,14 +169,14 @@ export function texts(
         node,
         path,
         errors,
-        `is run without a shell; write [sh, -c, ${JSON.stringify(node.text)}]`,
+        `uses shell syntax but is not run by a shell; write [sh, -c, ${JSON.stringify(node.text)}]`,
       );
     const items = words.map((text): FileNode => ({ ...node, value: text, text }));
     const { line, column } = node;
     return texts({ kind: 'list', items, line, column }, path, errors, options);
   }
   if (node.kind !== 'list')
-    return wrong(node, path, errors, 'must be a list of words, such as [httpd, -f]');
+    return wrong(node, path, errors, 'must be a list of arguments, such as [httpd, -f]');
   if (node.items.length > commandItemsMax)
     return wrong(node, path, errors, `has more than ${commandItemsMax} items`);
   return node.items.flatMap((item, i) => {

@@ -23,23 +23,24 @@ const saveIt = 'save the file as UTF-8';
 export function decodeFile(bytes: Uint8Array): FileText {
   const mark = marks.find((one) => one.bytes.every((byte, i) => bytes[i] === byte));
   if (mark?.label === null)
-    return fault(1, `the file is UTF-32, which hardly any program reads; ${saveIt}`);
+    return fault(1, `the file is UTF-32, which is not supported; ${saveIt}`);
   // In UTF-16, every second byte of ASCII text is zero.
   if (mark === undefined && bytes.length > 1 && (bytes[0] === 0) !== (bytes[1] === 0))
-    return fault(1, `line 1 looks like UTF-16 without its mark; ${saveIt}`);
+    return fault(1, `line 1 looks like UTF-16 without a byte order mark; ${saveIt}`);
   const label = mark?.label ?? 'utf-8';
   const text = decode(bytes, label);
   if (text !== null) {
     const zero = text.indexOf('\0');
     if (zero < 0) return { text };
     const line = text.slice(0, zero).split('\n').length;
-    return fault(line, `line ${line} holds a zero byte, as no text does; ${saveIt}`);
+    return fault(line, `line ${line} contains a NUL byte; ${saveIt}`);
   }
-  if (label !== 'utf-8') return fault(1, `the file begins as UTF-16 and is none; ${saveIt}`);
+  if (label !== 'utf-8')
+    return fault(1, `the file has a UTF-16 byte order mark but is not valid UTF-16; ${saveIt}`);
   if (bytes.subarray(0, headBytes).includes(0))
     return fault(
       1,
-      'the file is no text, but an archive, a program or the like; name the file that describes services',
+      'the file is not text, but an archive, an executable or other binary data; specify the file that defines your services',
     );
   return invalidUtf8(bytes);
 }
@@ -65,10 +66,10 @@ function invalidUtf8(bytes: Uint8Array): FileText {
     const end = feed < 0 ? bytes.length : feed;
     const part = bytes.subarray(start, end);
     if (decode(part, 'utf-8') === null)
-      return fault(line, `line ${line} is not UTF-8${guess(part)}; ${saveIt}`);
+      return fault(line, `line ${line} is not valid UTF-8${guess(part)}; ${saveIt}`);
     start = end + 1;
   }
-  return fault(line, `the file is not UTF-8; ${saveIt}`);
+  return fault(line, `the file is not valid UTF-8; ${saveIt}`);
 }
 
 /**
@@ -82,7 +83,7 @@ function guess(line: Uint8Array): string {
   const near = line.subarray(Math.max(0, at - guessBytes), at + guessBytes);
   const text = new TextDecoder('windows-1252').decode(near);
   const word = /[\p{L}\p{N}]*[^\0-\x7f][\p{L}\p{N}]*/u.exec(text)?.[0] ?? '';
-  return word === '' ? '' : ` (in Windows-1252 it says ${word})`;
+  return word === '' ? '' : ` (in Windows-1252 it reads ${word})`;
 }
 
 function fault(line: number, words: string): FileText {
