@@ -1,4 +1,4 @@
-/** Settings of an environment about its firewall, and how they are read from leaves that anybody may have written. Pure. */
+/** Defines an environment's firewall settings and reads them from untrusted document leaves. */
 import { isNetwork } from './addresses/networks.ts';
 import { compareText } from './codec.ts';
 import type { LeafValue } from './document/leaves.ts';
@@ -7,12 +7,15 @@ import { pointerOf, segmentsOf } from './document/pointer.ts';
 export const firewallPolicies = ['own', 'declared', 'closed', 'off'] as const;
 export type FirewallPolicy = (typeof firewallPolicies)[number];
 
-/** No part of a plan: each holds as soon as a host has heard of it. */
+/**
+ * An environment's firewall settings. They are not part of a plan, so each host applies them as soon as it receives
+ * them.
+ */
 export interface FirewallSettings {
   readonly policy: FirewallPolicy;
-  /** Hosts that count for a service: all that may run it, or those that do. */
+  /** Which hosts count as a service's hosts: all that could run it (`potential`), or those that do (`actual`). */
   readonly hosts: 'potential' | 'actual';
-  /** Sorted by pointer. */
+  /** The operator's port rules, sorted by pointer. */
   readonly ports: readonly PortSetting[];
 }
 
@@ -22,11 +25,11 @@ export interface PortRange {
   readonly last: number;
 }
 
-/** An operator's word on ports that are none of Trellis'. */
+/** An operator's firewall rule for ports that Trellis does not manage. */
 export interface PortSetting extends PortRange {
-  /** 'all', 'role NAME' or 'host ID'. */
+  /** The hosts that the rule applies to: 'all', 'role NAME' or 'host ID'. */
   readonly scope: string;
-  /** True: everybody. False: struck out. */
+  /** The allowed source networks, true to allow everyone, or false to close the port. */
   readonly from: boolean | readonly string[];
 }
 
@@ -41,7 +44,7 @@ export const portNetworksMax = 200;
 
 const scopePattern = /^(all|(role|host) [\w.-]{1,63})$/;
 
-/** Of '8080', '53/udp', '60000-61000/udp'. Null: it is none. */
+/** Parses a port range such as '8080', '53/udp' or '60000-61000/udp'. Returns null if it is invalid. */
 export function readPortRange(text: string): PortRange | null {
   const [, from, to = from, protocol] =
     /^([1-9]\d{0,4})(?:-([1-9]\d{0,4}))?(?:\/(tcp|udp))?$/.exec(text) ?? [];
@@ -58,7 +61,7 @@ export function portPointer(scope: string, range: PortRange): string {
   return pointerOf(firewallGroup, 'ports', scope, portRangeText(range));
 }
 
-/** Undefined: nothing is set. Values that make no sense are passed over. */
+/** Reads the firewall settings, ignoring invalid values. Returns undefined if all of them are defaults. */
 export function readFirewallSettings(
   leaves: ReadonlyMap<string, LeafValue>,
 ): FirewallSettings | undefined {

@@ -1,9 +1,9 @@
 /**
- * A fast 32-bit hash for choices that only have to be even and the same on every host: which number a port gets, which
- * host a tie goes to. Never for anything that somebody may want to forge; that is sha-256's.
+ * A fast 32-bit hash for choices that only need to be evenly distributed and the same on every host, such as a port's
+ * service number or a tie-break between hosts. It is not secure; use SHA-256 for anything that could be forged.
  *
- * FNV-1a over UTF-16 code units, then the finaliser of MurmurHash3, because FNV alone barely mixes its last bytes and
- * names of slots differ exactly there.
+ * It is FNV-1a over UTF-16 code units followed by the MurmurHash3 finalizer, because FNV alone barely mixes the last
+ * bytes, which is where slot names differ.
  */
 export function hash32(text: string): number {
   let h = 0x811c9dc5;
@@ -15,7 +15,9 @@ export function hash32(text: string): number {
   return mix32(h);
 }
 
-/** Weight of a pair in rendezvous hashing (Thaler and Ravishankar 1998): the highest weight wins. */
+/**
+ * Returns the weight of a pair for rendezvous hashing (Thaler and Ravishankar 1998), in which the highest weight wins.
+ */
 export function pairWeight(a: number, b: number): number {
   return mix32(Math.imul(a, 0x9e3779b1) ^ b);
 }

@@ -1,23 +1,32 @@
-/** Branded identifiers: zero cost at run time, and a host id can no longer be passed where a node id is meant. */
+/**
+ * Branded ID types. They cost nothing at run time and let the compiler reject, for example, a host ID passed as a node
+ * ID.
+ */
 type Brand<T, B extends string> = T & { readonly __brand: B };
 
-/** A daemon on the wire: its host's Ed25519 public key, 64 lower-case hex digits. */
+/** Identifies a daemon on the network: its host's Ed25519 public key, as 64 lowercase hex digits. */
 export type NodeId = Brand<string, 'NodeId'>;
-/** A host in the configuration: 32 lower-case hex digits from a file of their own. Survives a change of key. */
+/**
+ * Identifies a host in the configuration: 32 lowercase hex digits, stored in a separate file so that the ID survives a
+ * key change.
+ */
 export type HostId = Brand<string, 'HostId'>;
-/** First 32 hex digits of sha-256 of the authority's public key. */
+/** Identifies a cluster: the first 32 hex digits of the SHA-256 of its certificate authority's public key. */
 export type ClusterId = Brand<string, 'ClusterId'>;
-/** Hash of a session's public key, 32 hex digits: also the Automerge actor. */
+/** Identifies a session: a hash of its public key, as 32 hex digits. It is also the Automerge actor ID. */
 export type SessionId = Brand<string, 'SessionId'>;
-/** A configuration object: 16 hex digits, made once, never used again. */
+/** Identifies a configuration object: 16 hex digits, never reused. */
 export type ObjectId = Brand<string, 'ObjectId'>;
-/** sha-256 of the signed bytes, 64 hex digits. Names envelopes, records, blobs and plans. */
+/** A SHA-256 hash of signed bytes, as 64 hex digits. It identifies envelopes, records, blobs and plans. */
 export type Hash = Brand<string, 'Hash'>;
 
 const digitCodes = Uint8Array.from('0123456789abcdef', (digit) => digit.charCodeAt(0));
 const piece = new Uint8Array(128);
 
-/** In one piece: a string that was put together digit by digit keeps thirty small ones in memory for as long as it lives. */
+/**
+ * Encodes bytes as hex, in large chunks. A string built digit by digit would keep about thirty small strings in memory
+ * for its lifetime.
+ */
 export function hex(bytes: Uint8Array): string {
   let out = '';
   for (let start = 0; start < bytes.length; start += piece.length / 2) {
@@ -34,7 +43,7 @@ export function hex(bytes: Uint8Array): string {
   return out;
 }
 
-/** Returns null unless `text` is an even number of hex digits. */
+/** Decodes hex. Returns null unless `text` is an even number of lowercase hex digits. */
 export function unhex(text: string): Uint8Array | null {
   if (text.length % 2 !== 0 || !/^[0-9a-f]*$/.test(text)) return null;
   const out = new Uint8Array(text.length / 2);

@@ -1,7 +1,7 @@
 /**
- * YAML or JSON text as a small tree that knows its lines, and the tools to walk it strictly. Errors are collected, not
- * thrown: a person wants all of them at once. Bounds: `textBytesMax`, `nodesMax` after aliases are expanded (so a few
- * lines of nested aliases cannot grow without end), `depthMax`, `errorsMax`.
+ * Parses YAML or JSON into a small tree with source positions, and provides helpers to validate it strictly. Errors are
+ * collected instead of thrown so that users see all of them at once. Input is limited by `textBytesMax`, `depthMax`,
+ * `errorsMax` and `nodesMax`, which applies after aliases are expanded.
  */
 import { firstOf } from '../listed.ts';
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
@@ -22,32 +22,32 @@ export const errorsMax = 200;
 
 export interface FileError {
   readonly file: string;
-  /** From 1. */
+  /** The line number, starting at 1. */
   readonly line: number;
   readonly column: number;
-  /** 'services.site.ports[0].host'; '' for the whole file. */
+  /** The field with the error, such as 'services.site.ports[0].host', or '' for the entire file. */
   readonly path: string;
-  /** NOT_SUPPORTED: the format knows it, this release does not. */
+  /** NOT_SUPPORTED means that the field is part of the format but this release does not implement it. */
   readonly code: 'FILE_INVALID' | 'NOT_SUPPORTED';
   readonly message: string;
-  /** A value that is required and not set: whoever is at a terminal can be asked for it. */
+  /** Set if a required value is missing, so that an interactive client can prompt for it. */
   readonly missing?: { readonly name: string; readonly description?: string };
 }
 
 export interface Place {
   readonly line: number;
   readonly column: number;
-  /** Where a reader has several files. Absent: the one whose errors are collected. */
+  /** The file name, when several files are read. Defaults to the file whose errors are being collected. */
   readonly file?: string;
 }
 interface Tagged extends Place {
-  /** '!reset': one of those that the reader asked for. */
+  /** The node's YAML tag, such as '!reset', if it is one that the caller allowed. */
   readonly tag?: string;
 }
 export interface ScalarNode extends Tagged {
   readonly kind: 'scalar';
   readonly value: string | number | boolean | null;
-  /** As written, so that `08` and `1.10` stay what they are. */
+  /** The source text, which preserves values such as `08` and `1.10`. */
   readonly text: string;
   /** Set for a string without quotes, which other YAML parsers may read as a number or a date. */
   readonly isPlain?: boolean;
@@ -62,13 +62,13 @@ export interface MapNode extends Tagged {
 }
 export interface MapEntry {
   readonly key: string;
-  /** Where the key stands. */
+  /** The source position of the key. */
   readonly at: Place;
   readonly value: FileNode;
 }
 export type FileNode = ScalarNode | ListNode | MapNode;
 
-/** Where errors go. Sorted by line when read. */
+/** Collects the errors of a file and returns them sorted by line. */
 export class FileErrors {
   readonly #file: string;
   readonly #errors: FileError[] = [];
@@ -81,7 +81,7 @@ export class FileErrors {
     return this.#errors.length;
   }
 
-  /** Texts of another file that belongs to this one. */
+  /** Adds the errors of a related file. */
   take(errors: readonly FileError[]): void {
     this.#errors.push(...errors);
   }
@@ -90,7 +90,7 @@ export class FileErrors {
     this.#push(at, path, 'FILE_INVALID', message);
   }
 
-  /** `todo`: what people can do instead. */
+  /** Reports an unsupported feature. `todo` suggests an alternative. */
   notSupported(at: Place, path: string, feature: string, todo = 'remove it'): void {
     this.#push(at, path, 'NOT_SUPPORTED', `${feature} is not supported yet; ${todo}`);
   }
@@ -123,15 +123,15 @@ export class FileErrors {
 }
 
 interface TreeOptions {
-  /** '!reset': tags that the reader knows. */
+  /** The YAML tags to allow, such as '!reset'. */
   readonly tags?: readonly string[];
-  /** Every value says that it is from there. */
+  /** The file name to record in every node's position. */
   readonly file?: string;
 }
 
 /**
- * Null when the text is no YAML at all, or empty; `errors` says why. Merge keys (`<<: *common`) are resolved: a map's own
- * keys win, then the first of those merged.
+ * Parses YAML or JSON. Returns null and reports an error if the text is invalid or empty. Merge keys (`<<: *common`)
+ * are resolved: a map's own keys take precedence, followed by the first merged map.
  */
 export function parseTree(
   given: string,
@@ -149,15 +149,16 @@ export function parseTree(
     errors.add(start, '', unfit);
     return null;
   }
-  // Some editors end lines with a lone carriage return. Offsets stay the same.
+  // Some editors end lines with a lone carriage return. Replacing it keeps offsets unchanged.
   const text = given.replaceAll(/\r(?!\n)/g, '\n');
   const lines = new LineCounter();
   let document: Document;
   try {
-    // The parser's own search for twin keys compares all pairs, which takes minutes for a large map; ours is a set.
+    // The parser's duplicate key check is quadratic and takes minutes on a large map, so duplicates are detected later
+    // with a set.
     document = parseDocument(text, { lineCounter: lines, uniqueKeys: false });
   } catch {
-    // The only throw of the parser is its own stack running out.
+    // The parser only throws on a stack overflow.
     errors.add(start, '', 'is nested too deeply');
     return null;
   }
@@ -184,19 +185,22 @@ export function parseTree(
 interface FieldRules {
   readonly known: readonly string[];
   readonly unsupported?: Readonly<Record<string, string>>;
-  /** For those that have a better next step than to go. */
+  /** Suggested alternatives for unsupported fields. The default suggestion is to remove the field. */
   readonly instead?: Readonly<Record<string, string>>;
-  /** Names of other formats, each with ours. */
+  /** Maps field names from other formats to the Trellis equivalent. */
   readonly otherNames?: Readonly<Record<string, string>>;
-  /** Fields of the map that this one is in: whoever writes them here has indented them too far. */
+  /** The fields of the enclosing map. One of them at this level is probably indented too far. */
   readonly outer?: readonly string[];
-  /** Fields one level deeper, each with words for what it belongs to. */
+  /** The fields one level deeper, each with a description of its parent. */
   readonly inner?: Readonly<Record<string, string>>;
-  /** Command that prints all of them. */
+  /** The command that lists all valid fields. */
   readonly allIn?: string;
 }
 
-/** The entries of a map that may only have these keys; each unknown or unsupported one is reported. Null: not a map. */
+/**
+ * Returns the known entries of a map and reports each unknown or unsupported key. Returns null if the node is not a
+ * map.
+ */
 export function fieldsOf(
   node: FileNode,
   path: string,
@@ -216,7 +220,7 @@ export function fieldsOf(
       ? rules.unsupported?.[entry.key]
       : undefined;
     if (rules.known.includes(entry.key)) fields.set(entry.key, entry);
-    // For anchors and notes of people, as in Compose files.
+    // As in Compose files, `x-` keys are free for anchors and notes.
     else if (entry.key.startsWith('x-')) continue;
     else if (feature !== undefined)
       errors.notSupported(entry.at, at, feature, rules.instead?.[entry.key]);
@@ -233,7 +237,7 @@ export function fieldsOf(
 const noServices =
   'describes no services: such a file begins with `apiVersion: trellis/v1`, or with `services:` as Compose files do';
 
-/** A map that is none may be one whose blank after the colon is no blank. */
+/** Reports a node that should be a map. A common cause is a missing or non-breaking space after a colon. */
 export function notMap(node: FileNode, path: string, errors: FileErrors, words: string): void {
   const text = node.kind === 'scalar' ? node.text : '';
   const odd = oddBlankIn(text);
@@ -246,7 +250,7 @@ export function join(path: string, key: string): string {
   return path === '' ? key : `${path}.${key}`;
 }
 
-/** The candidate at most two typing errors away, null when none is near. */
+/** Returns the closest candidate within two typos, or null if there is none. */
 export function nearest(word: string, candidates: Iterable<string>): string | null {
   let best: string | null = null;
   let bestDistance = Math.min(3, Math.ceil(word.length / 2) + 1);
@@ -258,17 +262,17 @@ export function nearest(word: string, candidates: Iterable<string>): string | nu
   return best;
 }
 
-/** More than that nobody reads. */
+/** The maximum number of field names to list in an error. */
 const namedMax = 20;
 
-/** `before`: the known field above it. */
+/** Suggests a fix for an unknown field. `before` is the preceding known field. */
 function suggestion({ key, at }: MapEntry, rules: FieldRules, before: MapEntry | null): string {
   const { otherNames = {}, outer = [], inner = {} } = rules;
   if (Object.hasOwn(otherNames, key)) return `; here it is \`${otherNames[key]}\``;
   if (outer.includes(key)) return '; it belongs one level higher: indent it less';
   if (Object.hasOwn(inner, key)) return `; it belongs to ${inner[key]}: indent it below that`;
   const near = nearest(key, [...rules.known, ...Object.keys(rules.unsupported ?? {})]);
-  // A map whose fields stand beside it is empty.
+  // A map whose fields were not indented ends up empty.
   const isEmpty = before?.value.kind === 'scalar' && before.value.value === null;
   const isBelow = isEmpty && before.at.line < at.line;
   const deeper = `if it belongs to \`${before?.key}\` above, which is empty, indent it`;
@@ -284,7 +288,7 @@ class TreeBuilder {
   readonly #tags: readonly string[];
   readonly #file: { readonly file?: string };
   readonly #anchors = new Map<string, { node: FileNode; size: number }>();
-  /** Texts that should have been maps, each reported once however often it is merged. */
+  /** Strings that should have been maps. Each is reported once, however often it is merged. */
   readonly #misread = new Set<FileNode>();
   #size = 0;
   #isTooLarge = false;
@@ -301,7 +305,10 @@ class TreeBuilder {
     return this.#errors.count > 0 ? null : tree;
   }
 
-  /** An alias shares the node of its anchor, so expanding costs nothing here; its size is counted all the same. */
+  /**
+   * Converts a YAML node. An alias shares its anchor's node, so expansion is free, but its size still counts toward the
+   * limit.
+   */
   #convert(node: Node | null, depth: number): FileNode {
     const at = this.#placeOf(node);
     const nothing: FileNode = { kind: 'scalar', value: null, text: '', ...at };
@@ -372,7 +379,7 @@ class TreeBuilder {
       if (/^\/[/*]/.test(name) && /[\s"]/.test(name)) this.#errors.add(at, '', commentWords);
       if (seen.has(name)) this.#errors.add(at, name, `${name} is there twice`);
       seen.add(name);
-      // An empty value has no place of its own.
+      // An empty value has no source position, so use the key's.
       return [{ key: name, at, value: value.line === 0 ? { ...value, ...at } : value }];
     });
     const added = merged.filter(({ key }) => !seen.has(key) && seen.add(key));
@@ -384,7 +391,8 @@ class TreeBuilder {
     const maps = value.kind === 'list' ? value.items : [value];
     return maps.flatMap((map) => {
       if (map.kind === 'map') return map.entries;
-      // A map whose blank after a colon is none, or is missing, is a text: the fault lies there, not where it is merged.
+      // A map with a missing or non-breaking space after a colon parses as a string. Report the error there, not where
+      // it is merged.
       const text = map.kind === 'scalar' ? map.text : '';
       const fault = oddBlankIn(text) ?? blankMissing(text);
       if (fault !== null && !this.#misread.has(map)) this.#errors.add(map, '', fault);
@@ -421,9 +429,9 @@ function textOf(scalar: { value: unknown; source?: string }): string {
 }
 
 /**
- * The parser needs seconds to run out of stack and minutes for a line of nothing but anchors, so what no person writes
- * never reaches it. Generous, because the same characters inside texts count too: brackets left open, markers of nested
- * lists and keys on one line, and anchors and tags in the whole file.
+ * Rejects pathological input before parsing, because the parser takes seconds to overflow its stack and minutes on a
+ * line of anchors. It counts open brackets, nested list and key markers on one line, and anchors and tags. The limits
+ * are generous because the same characters inside strings are counted too.
  */
 function tooMuch(text: string): string | null {
   let open = 0;
@@ -444,7 +452,10 @@ function tooMuch(text: string): string | null {
   return null;
 }
 
-/** Damerau-Levenshtein with swaps of neighbours (optimal string alignment). */
+/**
+ * Computes the Damerau-Levenshtein distance (optimal string alignment), in which swapping adjacent characters is one
+ * edit.
+ */
 function editDistance(a: string, b: string): number {
   let older: number[] = [];
   let previous = Array.from({ length: b.length + 1 }, (_, i) => i);

@@ -1,15 +1,15 @@
 /**
- * `{ from: FILE }` in the section `files`. Whoever sends a desired-state file sends those files along: no daemon opens a path that a
- * text names. Pure.
+ * Resolves `{ from: FILE }` in the `files` section. The client uploads these files with the desired-state file, so the
+ * daemon never opens a path named in it.
  */
 import { flagOf, valueOf } from './field-reader.ts';
 import type { FileErrors, FileNode, MapEntry } from './file-tree.ts';
 
-/** A file that came with the text: as text, or as the name of a blob. */
+/** A file uploaded with a desired-state file, either as text or as a blob hash. */
 export interface SentFile {
-  /** As the text names it. */
+  /** The path as written in the desired-state file. */
   readonly from: string;
-  /** For `{ from: FILE, exact: true }`. */
+  /** Set if the file was referenced as `{ from: FILE, exact: true }`. */
   readonly isExact?: boolean | undefined;
   readonly text?: string | undefined;
   readonly blob?: string | undefined;
@@ -22,7 +22,7 @@ export interface FromFile {
   readonly node: FileNode;
 }
 
-/** The same tree with what `replace` gives in the place of each `{ from: FILE }`. */
+/** Returns the tree with each `{ from: FILE }` replaced by the result of `replace`. */
 export function mapFromFiles(tree: FileNode, replace: (named: FromFile) => FileNode): FileNode {
   const body = (node: FileNode): FileNode =>
     mapEntries(node, ({ key, value }) => {

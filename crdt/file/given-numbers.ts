@@ -1,4 +1,4 @@
-/** Cluster-wide numbers of ports, and addresses of services, as an apply gives them out and takes them back. */
+/** Allocates and frees service numbers and service addresses during an apply. */
 import { chosenNumber, freeNumber, isServiceNumber } from '../addresses/numbers.ts';
 import { addressPlaces } from '../addresses/service-address.ts';
 import type { LeafPut, LeafReader } from '../document/leaves.ts';
@@ -12,7 +12,10 @@ interface Given {
   readonly current: { readonly view: EnvView; readonly reader: LeafReader };
 }
 
-/** Numbers are for good: a port keeps the one it has, also when it went and came back. */
+/**
+ * Allocates service numbers for a file's ports. Numbers are stable: a port keeps its number, even if it was removed and
+ * added again.
+ */
 export function numberPuts(
   { file: { services }, current }: Given,
   summary: readonly ChangeSummary[],
@@ -41,7 +44,7 @@ export function numberPuts(
   return [...puts, ...freedNumbers(current, summary, wanted)];
 }
 
-/** Of ports that the edit takes away. `wanted`: '<service>/<port>' of those that the file has. */
+/** Frees the service numbers of ports that the edit removes. `wanted` lists the file's ports as '<service>/<port>'. */
 function freedNumbers(
   { view, reader }: Given['current'],
   summary: readonly ChangeSummary[],
@@ -66,7 +69,9 @@ function freedNumbers(
   });
 }
 
-/** Addresses stay with the name of a service, also while there is none of that name. */
+/**
+ * Allocates addresses for a file's services. An address stays with the service name, even while no such service exists.
+ */
 export function addressPuts({ file, current }: Given): readonly LeafPut[] {
   const { addresses } = current.view;
   if (addresses === undefined) return [];

@@ -1,4 +1,4 @@
-/** The configuration as viewers see it: without the text of fields that often hold passwords. */
+/** Redacts the fields that often contain passwords, for operators who only have view permission. */
 import type { Described } from '../kinds/field.ts';
 import { objectKinds, objectsOf, tableOf } from '../kinds/kinds.ts';
 import type { ObjectKind, ObjectMaps, ObjectOf } from '../kinds/kinds.ts';
@@ -33,7 +33,7 @@ function hideIn(parts: Described, value: unknown): unknown {
   });
 }
 
-/** Keeps the keys of maps, such as the names of variables. */
+/** Redacts all strings in a value but keeps map keys, such as variable names. */
 function hide(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(hide);
   return typeof value === 'string' ? hiddenText : mapValues(value, hide);

@@ -1,7 +1,7 @@
-/** Places in a file by their keys, for faults that are found after it was read. */
+/** Finds source positions by key path, for errors that are detected after parsing. */
 import type { FileNode, MapEntry } from './file-tree.ts';
 
-/** Keys and indexes from the root of the file. */
+/** A path of keys and list indexes from the root of the file. */
 export type Where = readonly (string | number)[];
 
 export function pathOf(where: Where): string {
@@ -11,14 +11,14 @@ export function pathOf(where: Where): string {
     .slice(1);
 }
 
-/** Names in a section as they are written, also of objects that have errors. */
+/** Returns the keys of a section as written, including those of objects with errors. */
 export function keysIn(tree: FileNode, section: string): readonly string[] {
   const found =
     tree.kind === 'map' ? tree.entries.find((entry) => entry.key === section) : undefined;
   return found?.value.kind === 'map' ? found.value.entries.map((entry) => entry.key) : [];
 }
 
-/** The deepest place that exists on the way. */
+/** Returns the source position of a path, or of its deepest existing ancestor. */
 export function locate(tree: FileNode, where: Where): { line: number; column: number } {
   let node: FileNode = tree;
   let place: { line: number; column: number } = tree;

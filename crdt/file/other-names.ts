@@ -1,4 +1,4 @@
-/** Fields of our own format under the names that Compose, Kubernetes and others have for them, by the place where they stand. */
+/** Maps field names from Compose, Kubernetes and other formats to their Trellis equivalents, for use in error hints. */
 
 export const serviceNames: Readonly<Record<string, string>> = {
   args: 'command',

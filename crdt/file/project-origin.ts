@@ -1,7 +1,7 @@
 /**
- * Notes on a Compose project that are kept with its storage, besides what its file says: `/origin` is from where it was applied last, one
- * atomic list of a host's identifier and a directory there. Two directories of one name make one project, and people are told before
- * one takes over the other's. `/profiles` is the list of those whose services it has.
+ * Metadata about a Compose project that is stored with its storage. `/origin` is the host ID and directory from which
+ * it was last applied, stored as one atomic list. Two directories with the same name map to the same project, so users
+ * are warned before one replaces the other. `/profiles` lists the enabled profiles.
  */
 import type { HostId } from '../ids.ts';
 import type { LeafValue } from '../document/leaves.ts';
@@ -17,7 +17,7 @@ export function originLeaf({ host, directory }: ProjectOrigin): LeafValue {
   return [host, directory];
 }
 
-/** Null: nobody has said, or in words of a later release. */
+/** Parses a project's origin. Returns null if it is unset or in a format from a later release. */
 export function originOf(value: LeafValue): ProjectOrigin | null {
   const [host, directory] = Array.isArray(value) ? (value as readonly unknown[]) : [];
   return typeof host === 'string' && typeof directory === 'string'
@@ -27,7 +27,7 @@ export function originOf(value: LeafValue): ProjectOrigin | null {
 
 export const profilesPointer = '/profiles';
 
-/** None where nobody has said any, or in words of a later release. */
+/** Parses a project's profiles. Returns an empty list if they are unset or in a format from a later release. */
 export function profilesOf(value: LeafValue): readonly string[] {
   const all: readonly unknown[] = Array.isArray(value) ? value : [];
   return all.filter((name) => typeof name === 'string');

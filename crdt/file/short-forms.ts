@@ -1,6 +1,6 @@
 /**
- * Short forms that people know from `docker run` and from Compose, written out as maps with the places of what was written, so that
- * the readers of fields know one form only. What is no short form comes back as it is. Pure.
+ * Expands the short forms known from `docker run` and Compose into maps, keeping source positions, so that field
+ * readers only handle one form. Other nodes are returned unchanged.
  */
 import { splitWords } from '../compose/words.ts';
 import type { FileErrors, FileNode, ListNode, MapEntry, ScalarNode } from './file-tree.ts';
@@ -8,7 +8,10 @@ import { addressWords, isHostAddress, readHostAddress } from '../addresses/host-
 
 type Value = string | number;
 
-/** `8080:80`, `53:53/udp`, `127.0.0.1:8080:80` or `80`, alone or in a list; ports without a name get one. */
+/**
+ * Expands ports such as `8080:80`, `53:53/udp`, `127.0.0.1:8080:80` or `80`, alone or in a list. Unnamed ports get a
+ * generated name.
+ */
 export function longPorts(given: FileNode, path: string, errors: FileErrors): FileNode {
   const node = asPortText(given);
   if (node.kind === 'map') return isPort(node) ? longPorts(listOfOne(node), path, errors) : node;
@@ -25,7 +28,7 @@ export function longPorts(given: FileNode, path: string, errors: FileErrors): Fi
   return { ...node, items };
 }
 
-/** `8080: 80`: with a blank after the colon it is a map for the parser, and means the same. */
+/** Treats `8080: 80`, which YAML parses as a map because of the space, as the port string '8080:80'. */
 export function asPortText(node: FileNode): FileNode {
   const [entry, ...others] = node.kind === 'map' ? node.entries : [];
   if (entry === undefined || others.length > 0 || !/^\d+$/.test(entry.key)) return node;
@@ -36,7 +39,10 @@ export function asPortText(node: FileNode): FileNode {
 
 const portPattern = /^(?:(?:(\[[^\]]*\]|[^:]*):)?(\d*(?:-\d+)?):)?(\d+(?:-\d+)?)(?:\/(tcp|udp))?$/i;
 
-/** Null: reported. A port with a number outside is answered by every host, as the same text is in a Compose file. */
+/**
+ * Expands one port string, or returns null after reporting an error. As in a Compose file, a host port is published on
+ * every host.
+ */
 function longPort(node: ScalarNode, path: string, errors: FileErrors): FileNode | null {
   const text = node.text.trim();
   const match = portPattern.exec(text);
@@ -61,7 +67,7 @@ function longPort(node: ScalarNode, path: string, errors: FileErrors): FileNode 
   });
 }
 
-/** 'p80', 'p53-udp'; where that is taken, with the port outside. */
+/** Generates a port name such as 'p80' or 'p53-udp', adding the host port or address if that name is taken. */
 function portName(port: FileNode, taken: ReadonlySet<string>): string {
   const protocol = textIn(port, 'protocol')?.toLowerCase() ?? 'tcp';
   const plain = `p${textIn(port, 'container') ?? ''}${protocol === 'tcp' ? '' : `-${protocol}`}`;
@@ -74,7 +80,7 @@ function isPort(node: FileNode): boolean {
   return textIn(node, 'container') !== undefined;
 }
 
-/** `[NAME=value]` as a map. */
+/** Converts a list of `NAME=value` to a map. */
 export function longPairs(node: FileNode): FileNode {
   if (node.kind !== 'list') return node;
   const entries = node.items.map((item): MapEntry | null => {
@@ -86,13 +92,13 @@ export function longPairs(node: FileNode): FileNode {
   return { kind: 'map', entries: entries as MapEntry[], ...placeOf(node) };
 }
 
-/** `count: 3` is so many in all. */
+/** Expands `count: 3` to three instances across the role. */
 export function longCount(node: FileNode): FileNode {
   if (node.kind !== 'scalar') return node;
   return { kind: 'map', entries: [{ key: 'perRole', at: node, value: node }], ...placeOf(node) };
 }
 
-/** `dependsOn: [db]`. */
+/** Expands the short form `dependsOn: [db]`. */
 export function longDependencies(node: FileNode): FileNode {
   const list = node.kind === 'scalar' ? listOfOne(node) : node;
   if (list.kind !== 'list') return node;
@@ -102,15 +108,15 @@ export function longDependencies(node: FileNode): FileNode {
   return { ...list, items };
 }
 
-/** `http: /healthz`; `http: web` names the port. */
+/** Expands a short health check: `http: /healthz` sets the path, and `http: web` sets the port. */
 export function longCheck(node: FileNode): FileNode {
   if (node.kind !== 'scalar') return node;
   return mapOf(node, { [node.text.startsWith('/') ? 'path' : 'port']: node.text });
 }
 
 /**
- * A command as one text: split into words as a shell does, but run by none. Null: it cannot do without a shell, or a quote is
- * not closed.
+ * Splits a command string into arguments using shell quoting rules. Returns null if it needs a real shell or has an
+ * unclosed quote.
  */
 export function commandWords(text: string): string[] | null {
   const words = splitWords(text);

@@ -1,9 +1,9 @@
 /**
- * Faults of a text that is no YAML or JSON, in words that say what to change. The parser's own words are for
- * programmers of parsers.
+ * Turns YAML and JSON syntax errors into messages that say what to fix. The parser's own messages assume knowledge of
+ * its internals.
  */
 
-/** A problem as the parser reports it. */
+/** A syntax error as reported by the YAML parser. */
 export interface SyntaxProblem {
   readonly code: string;
   readonly message: string;
@@ -11,19 +11,19 @@ export interface SyntaxProblem {
 }
 
 export interface Explained {
-  /** Offset in the text. */
+  /** The character offset of the error in the text. */
   readonly at: number;
   readonly words: string;
 }
 
-/** Blanks that look like one and are none: they come with text that was copied from a web page or a word processor. */
+/** Matches special and invisible spaces, which often come from text copied from a web page or word processor. */
 const oddBlank = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u2060\u3000\ufeff]/;
 const oddBlankWords =
   'has a blank here that is none (a no-break space, as web pages have them); type an ordinary one';
 
 const image = 'name an image in a Compose file: `services: { app: { image: … } }`';
 
-/** Files of other kinds, each told by its first line that says anything. */
+/** Other file types, each recognized by its first significant line. */
 const otherKinds: readonly (readonly [RegExp, string])[] = [
   [
     /^<(!doctype html|html|head|body|div|script|meta)\b/i,
@@ -66,7 +66,7 @@ const otherKinds: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-/** Of another kind altogether; null: it may be a file of ours. */
+/** Returns an error if the text is clearly another type of file, or null if it could be a Trellis or Compose file. */
 export function otherKind(text: string): string | null {
   const lines = text.slice(0, 4_000).split(/\r\n|\r|\n/);
   const isProgram = lines[0]?.startsWith('#!') === true;
@@ -77,7 +77,7 @@ export function otherKind(text: string): string | null {
   return known?.[1] ?? kubernetes(text);
 }
 
-/** One or several documents; what is written in JSON is found later. */
+/** Detects a Kubernetes manifest with one or more YAML documents. JSON manifests are detected after parsing. */
 function kubernetes(text: string): string | null {
   const version = /^apiVersion:\s*["']?([^\s"']*)/m.exec(text)?.[1] ?? 'trellis/v1';
   const kind = /^kind:\s*["']?(\w+)/m.exec(text)?.[1];
@@ -91,7 +91,10 @@ export function kubernetesWords(kind: string): string {
   );
 }
 
-/** Faults of single values, up to the first one of the structure: everything after that is read wrongly. */
+/**
+ * Explains syntax errors up to and including the first structural one. Everything after that is misparsed, so later
+ * errors are dropped.
+ */
 export function explain(text: string, problems: readonly SyntaxProblem[]): Explained[] {
   const sorted = problems
     .filter((problem) => !isEmptyDocument(text, problem))
@@ -110,12 +113,12 @@ const ofValues: ReadonlySet<string> = new Set([
   'BAD_DQ_ESCAPE',
 ]);
 
-/** Where a key or a value that should have been one holds an odd blank. */
+/** Returns an error if a key or value contains a non-breaking or other special space, or null. */
 export function oddBlankIn(text: string): string | null {
   return oddBlank.test(text) ? oddBlankWords : null;
 }
 
-/** A last `---` with nothing below it. */
+/** Whether an error is only a trailing `---` with nothing after it. */
 function isEmptyDocument(text: string, { code, pos }: SyntaxProblem): boolean {
   return code === 'MULTIPLE_DOCS' && /^---[ \t]*(\s|#.*|---|\.\.\.)*$/.test(text.slice(pos[0]));
 }
@@ -136,7 +139,7 @@ function explainOne(text: string, problem: SyntaxProblem): Explained {
 export const commentWords = 'a comment begins with `#` here';
 export const bracesWords = 'a value that begins with `{{` needs quotes, as in "{{…}}"';
 
-/** Lines that other programs take, or leave behind. */
+/** Lines that are valid in other tools, or left behind by them, with an explanation for each. */
 const habits: readonly (readonly [RegExp, string])[] = [
   [
     /^(<{7}|={7}|>{7}|\|{7})( |$)/,
@@ -151,13 +154,13 @@ const habits: readonly (readonly [RegExp, string])[] = [
 ];
 
 interface Spot {
-  /** Whole, and from the place of the problem on. */
+  /** The entire line. `rest` is the part that starts at the error. */
   readonly line: string;
   readonly rest: string;
   readonly message: string;
 }
 
-/** Up to a comment, or to what ends a value in a short form. */
+/** Quotes the offending value, up to a comment or the end of its flow-style entry. */
 const quoted = (rest: string): string =>
   JSON.stringify(rest.replace(/( #| ?[,}\]][ ,}\]]*($|[^ ]*:)).*$/, '').trimEnd());
 
@@ -208,9 +211,9 @@ function unclosed(message: string): string {
     : 'a `[` that was opened above is not closed; write `]`';
 }
 
-/** Null: it is good JSON, or not meant to be any. */
+/** Explains a JSON syntax error. Returns null if the text is valid JSON or is not meant to be JSON. */
 function jsonProblem(text: string): Explained | null {
-  // Text that begins with a bracket and has no quoted name is YAML in its short form.
+  // Text that starts with a bracket but no quoted key is flow-style YAML.
   if (!/^\s*[{[]\s*(["\]}{[]|$)/.test(text)) return null;
   try {
     JSON.parse(text.replace(/^\ufeff/, ' '));
@@ -235,7 +238,7 @@ function lineOf(text: string, at: number): string {
   return text.slice(lineStart(text, at), end < 0 ? text.length : end);
 }
 
-/** `role:web`; null: that is not what is wrong. */
+/** Returns an error for a missing space after a colon, as in `role:web`, or null if that is not the problem. */
 export function blankMissing(text: string): string | null {
   const [, name, value] = /^([A-Za-z][\w-]*):([^\s/:][^\s:]*)/.exec(text) ?? [];
   return name === undefined
@@ -244,7 +247,7 @@ export function blankMissing(text: string): string | null {
 }
 
 function whereItEnds(message: string, rest: string): string {
-  // The parser reports its own exhausted stack as an error of the file.
+  // The parser reports its own stack overflow as a syntax error.
   if (message.includes('call stack')) return 'is nested too deeply';
   return rest.trim() === ''
     ? 'ends where more is expected'

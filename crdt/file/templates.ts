@@ -1,6 +1,6 @@
 /**
- * `{{…}}` in environment values and command arguments. Only what starts with a letter is a template, so that
- * `{{.Names}}` of other tools passes through untouched.
+ * Parses `{{…}}` templates in environment values and command arguments. Only expressions that start with a letter are
+ * templates, so other tools' syntax, such as `{{.Names}}`, passes through unchanged.
  */
 import { valueNameFault } from '../files/names.ts';
 
@@ -11,24 +11,24 @@ export type TemplateRef =
   | { readonly kind: 'host-name' }
   | { readonly kind: 'host-meta'; readonly key: string }
   | { readonly kind: 'value'; readonly name: string }
-  /** Two braces that begin no template, see `literal`. */
+  /** Two literal opening braces; see `literal`. */
   | { readonly kind: 'braces' }
-  /** Known to the format, not honoured by this release. */
+  /** A reference that is part of the format but not supported by this release. */
   | { readonly kind: 'unsupported'; readonly feature: string };
 
-/** Literal text and references in order. */
+/** A piece of a template: literal text or a reference. */
 export type TemplatePart = string | TemplateRef;
 
 export interface ParsedTemplate {
   readonly parts: readonly TemplatePart[];
-  /** Faults, in words for the author; a faulty part stays as it was written. */
+  /** Error messages for the author. Invalid expressions are kept as literal text. */
   readonly errors: readonly string[];
 }
 
 const expression = /\{\{\s*([A-Za-z][^{}]*?)\s*\}\}/g;
 const unclosed = /\{\{\s*(services|host|config|secret)\b(?![^{}]*\}\})/;
 
-/** Plain text costs one search. */
+/** Splits a string into literal text and references. A string without templates costs a single search. */
 export function parseTemplate(text: string): ParsedTemplate {
   if (!text.includes('{{')) return { parts: [text], errors: [] };
   const parts: TemplatePart[] = [];
@@ -51,7 +51,7 @@ export function parseTemplate(text: string): ParsedTemplate {
   return { parts, errors };
 }
 
-/** The text with every reference replaced by what `resolve` says. */
+/** Replaces every reference in a string with the result of `resolve`. */
 export function renderTemplate(text: string, resolve: (ref: TemplateRef) => string): string {
   if (!text.includes('{{')) return text;
   return parseTemplate(text)
@@ -61,12 +61,12 @@ export function renderTemplate(text: string, resolve: (ref: TemplateRef) => stri
 
 const braces = '{{braces}}';
 
-/** A text that says itself when it is rendered, whatever is in it. */
+/** Escapes a string so that rendering it as a template returns it unchanged. */
 export function literal(text: string): string {
   return text.replaceAll(/\{\{(?=\s*[A-Za-z])/g, braces);
 }
 
-/** References of all texts, duplicates included. */
+/** Returns the references in all strings, including duplicates. */
 export function referencesOf(texts: Iterable<string>): TemplateRef[] {
   const refs: TemplateRef[] = [];
   for (const text of texts) {
@@ -76,7 +76,7 @@ export function referencesOf(texts: Iterable<string>): TemplateRef[] {
   return refs;
 }
 
-/** Names of the values that the texts use. */
+/** Returns the names of the configuration values that the strings refer to. */
 export function valuesIn(texts: Iterable<string>): string[] {
   return referencesOf(texts).flatMap((ref) => (ref.kind === 'value' ? ref.name : []));
 }

@@ -1,4 +1,4 @@
-/** Values and files as everybody sees them, and the copy of them that a plan keeps with each service. */
+/** Types for configuration values and files, and for the snapshot of them that a plan keeps with each service. */
 import type { Hash, ObjectId } from '../ids.ts';
 
 interface Declared {
@@ -10,57 +10,58 @@ interface Declared {
 
 export interface ConfigValue extends Declared {
   readonly default?: string;
-  /** Absent: it is required unless it has a default. */
+  /** Whether the value must be set. By default it is required unless it has a default. */
   readonly isRequired?: boolean;
   readonly description?: string;
-  /** Refused wherever it is set, until secrets can be sealed. */
+  /** Marks the value as secret. Setting it is rejected until encrypted secrets are supported. */
   readonly isSecret?: true;
-  /** The environment's own value, set by a command. */
+  /** The value for this environment, set by a command. */
   readonly own?: string;
 }
 
-/** At most one of the three is there. */
+/** The contents of a configuration file. At most one field is set. */
 export interface FileBody {
   readonly template?: string;
   readonly content?: string;
-  /** Content that is too large for a document, or no text. */
+  /** The hash of contents that are binary or too large to store in the document. */
   readonly blob?: Hash;
 }
 
 export interface FileVariant extends FileBody {
-  /** Metadata that a host must have, all of it. */
+  /** The metadata that a host must have to get this variant. All entries must match. */
   readonly when: Readonly<Record<string, string>>;
 }
 
-/** A file without the place where it lies. */
+/** A configuration file's contents and options, without its location. */
 export interface FileMaking extends FileBody {
   readonly variants?: readonly FileVariant[];
   readonly onChange: 'restart' | 'reload' | 'none';
-  /** Four octal digits. */
+  /** The file mode, as four octal digits. */
   readonly mode: string;
-  /** USER or USER:GROUP. */
+  /** The file's owner, as USER or USER:GROUP. */
   readonly owner: string;
   readonly drift: 'restore' | 'keep';
 }
 
 export interface ConfigFile extends Declared, FileMaking {
-  /** Where it lies on the hosts of `role`. Both are there, or neither. */
+  /** The file's path on the hosts of `role`. Either both fields are set or neither. */
   readonly path?: string;
   readonly role?: string;
 }
 
 export interface FileMount {
   readonly file: string;
-  /** Path in the container. With a slash at its end: a directory, in which the file has its own name. */
+  /** The path in the container. With a trailing slash it is a directory, in which the file keeps its own name. */
   readonly mount: string;
 }
 
 /**
- * Values, ports and files that a service or a file refers to, as they were when a plan was made. Being part of a service's description, a
- * change of them is rolled out like any other, and the former description has the former content. All lists are sorted by name.
+ * A snapshot of the values, ports and files that a service or file refers to, taken when a plan is made. It is part of
+ * the service's spec, so changes are rolled out like any other and a rollback restores the previous contents. All lists
+ * are sorted by name.
  */
 export interface Given {
-  /** Null: an optional value that nobody has set. */
+  /** Pairs of name and value. The value is null if it is optional and not set. */
   readonly values: readonly (readonly [name: string, text: string | null])[];
   readonly services: readonly GivenService[];
   readonly files: readonly GivenFile[];
@@ -76,17 +77,19 @@ export interface GivenFile extends FileMaking {
 }
 
 export const filesLevel = 6;
-/** Of a template, and of content that is kept in the document. */
+/** The maximum size of a template, or of contents stored in the document. */
 export const inlineBytesMax = 64 << 10;
 
-/** Null: it is optional and not set. Undefined: it is missing. */
+/**
+ * Returns the effective text of a value: null if it is optional and unset, or undefined if it is required and unset.
+ */
 export function textOfValue(
   value: Pick<ConfigValue, 'own' | 'default' | 'isRequired'>,
 ): string | null | undefined {
   return value.own ?? value.default ?? (value.isRequired === false ? null : undefined);
 }
 
-/** The file's own text first, where it has one. */
+/** Lists a file's possible contents: its default contents, if any, followed by its variants. */
 export function bodiesOf(file: FileBody & Pick<FileMaking, 'variants'>): readonly FileBody[] {
   return [...(hasBody(file) ? [file] : []), ...(file.variants ?? [])];
 }
@@ -95,7 +98,10 @@ export function hasBody({ template, content, blob }: FileBody): boolean {
   return (template ?? content ?? blob) !== undefined;
 }
 
-/** The first variant that fits the host, else the file's own text; null: it has none. */
+/**
+ * Returns the first variant that matches a host's metadata, or else the file's default contents, or null if it has
+ * none.
+ */
 export function bodyFor(file: FileMaking, meta: Readonly<Record<string, string>>): FileBody | null {
   const variant = file.variants?.find(({ when }) => hasMeta(meta, when));
   return variant ?? (hasBody(file) ? file : null);

@@ -1,4 +1,7 @@
-/** Names and paths of values and files. Each passes one strict pattern, so that nothing has to be escaped later. Faults complete a sentence. */
+/**
+ * Validates the names and paths of values and files with strict patterns, so that they never need escaping. Errors are
+ * worded to follow the field name.
+ */
 
 const valueNameCharsMax = 128;
 const pathCharsMax = 512;
@@ -47,7 +50,10 @@ export function hostPathFault(path: string): string | null {
   return pathFault(path, [...ofKernel, ...ours]);
 }
 
-/** Two names of which one is a group of the other, as shop and shop.currency: a template could reach only one. */
+/**
+ * Finds pairs of names in which one is a prefix group of the other, such as shop and shop.currency. A template could
+ * only reach one of them.
+ */
 export function nameClashes(names: Iterable<string>): readonly (readonly [string, string])[] {
   const all = new Set(names);
   return [...all].flatMap((name) => {

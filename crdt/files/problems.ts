@@ -1,4 +1,4 @@
-/** Values and files that are each valid, and cannot be used as they are together. Pure. */
+/** Detects values and files that are valid individually but conflict with each other. */
 import type { Problem } from '../document/problem.ts';
 import { textOfValue } from './model.ts';
 import type { ConfigFile, ConfigValue } from './model.ts';
@@ -28,7 +28,7 @@ export function fileProblems({
   return problems;
 }
 
-/** Null: the value is there, or need not be. */
+/** Returns the error for a required value that is not set, or null if it is set or optional. */
 export function missingWords(value: ConfigValue): string | null {
   if (textOfValue(value) !== undefined) return null;
   return `value ${value.name} is not set: \`trellis config set ${value.name} VALUE\``;

@@ -1,10 +1,10 @@
-/** The names that a template uses, against the values and services that there are. Pure. */
+/** Resolves the names that a template uses against the existing values and services. */
 import { nearest } from '../file/file-tree.ts';
 
-/** A name as far as it is written out: ['config', 'shop'] of `config.shop[key]`. */
+/** The static part of a name in a template: ['config', 'shop'] for `config.shop[key]`. */
 export interface TemplateName {
   readonly parts: readonly string[];
-  /** In the template, from 1. */
+  /** The line in the template, starting at 1. */
   readonly line: number;
 }
 
@@ -14,7 +14,7 @@ export type TemplateNames =
 
 export interface Known {
   readonly values: readonly string[];
-  /** Names of ports by service. */
+  /** The port names of each service. */
   readonly services: ReadonlyMap<string, readonly string[]>;
 }
 
@@ -22,7 +22,7 @@ export type Meant =
   | { readonly values: readonly string[]; readonly services: readonly string[] }
   | { readonly fault: string };
 
-/** Each name once, where it first occurs. */
+/** Returns the first occurrence of each name. */
 export function firstUses(names: readonly TemplateName[]): readonly TemplateName[] {
   const groups = Map.groupBy(names, ({ parts }) => parts.join('.'));
   return [...groups.values()].flatMap((uses) => uses.slice(0, 1));
@@ -40,7 +40,7 @@ export function meantBy(parts: readonly string[], known: Known): Meant {
   };
 }
 
-/** A group of values stands for all that are in it. */
+/** Resolves a value name. A group name refers to all values in the group. */
 function valuesMeant(parts: readonly string[], names: readonly string[]): Meant {
   const name = parts.join('.');
   const values = names.filter(

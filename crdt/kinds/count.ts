@@ -1,4 +1,4 @@
-/** How many instances a service has: `count` of a file. */
+/** Defines a service's `count` field, which sets its number of instances. */
 import { FieldReader, wholeNumber } from '../file/field-reader.ts';
 import { fieldsOf } from '../file/file-tree.ts';
 import type { Range, Service } from '../objects.ts';
@@ -26,7 +26,7 @@ function range(max: number): Form<Range, Partial<Range>> {
     },
     leaves: '/(min|max)',
     read: (node, path, errors) => {
-      // `4` is short for exactly four.
+      // A plain number sets both min and max.
       if (node.kind === 'scalar') {
         const exact = wholeNumber(node, path, errors, limits);
         return exact === undefined ? undefined : { min: exact, max: exact };
@@ -94,7 +94,10 @@ export const countForm: Form<Service['count'], CountSpec> = {
   },
 };
 
-/** More than `most` is as much as that: whoever plans must come to an end. `max` below `min` counts as `min`. */
+/**
+ * Fills in a range's defaults and clamps it to `most`, so that planning always terminates. A `max` below `min` is
+ * raised to `min`.
+ */
 function rangeOf(
   said: { min: number | undefined; max: number | undefined },
   minDefault: number,

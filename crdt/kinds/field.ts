@@ -1,6 +1,6 @@
 /**
- * Fields of configuration objects, each said once. The reader of files, the leaves of documents, `trellis export`, the check
- * of plans that peers send, the words of plans, and the reference of the file format all follow from it.
+ * Types for declaring the fields of configuration objects. One declaration drives file parsing, document storage,
+ * `trellis export`, validation of plans from peers, plan descriptions and the file format reference.
  */
 import type { Privilege } from '../privileges/privilege.ts';
 import type { FieldReader } from '../file/field-reader.ts';
@@ -8,65 +8,70 @@ import type { FileErrors, FileNode } from '../file/file-tree.ts';
 import type { ObjectId } from '../ids.ts';
 import type { LeafSet, Reading } from '../document/leaf-reading.ts';
 
-/** Looks of a value in a file. */
+/** Describes how a value is written in a file. */
 export interface Shape {
-  /** For people, with its limits: 'a whole number from 0 to 64'. */
+  /** A readable description of the type and its limits, such as 'a whole number from 0 to 64'. */
   readonly type: string;
   readonly schema: Schema;
-  /** Fields of its own. */
+  /** The nested fields of the value. */
   readonly parts?: Described;
-  /** True: a list, and `parts` are those of each item. */
+  /** Set if the value is a list, in which case `parts` describes each item. */
   readonly isList?: true;
 }
 
-/** JSON Schema. */
+/** A JSON Schema. */
 export type Schema = Readonly<Record<string, unknown>>;
 
-/** How values of one sort are written, kept and judged. `Said` is what somebody has set; `Value` has defaults for the rest. */
+/**
+ * Defines how one type of value is parsed, stored and validated. `Said` is the value as the user set it, and `Value`
+ * has defaults filled in.
+ */
 export interface Form<Value = unknown, Said = Value> extends Shape {
-  /** From a file. Reports what is wrong, and gives nothing for it. `beside`: the other fields, for the few that name one. */
+  /**
+   * Reads the value from a file, or reports an error and returns undefined. `beside` gives access to sibling fields.
+   */
   read(node: FileNode, path: string, errors: FileErrors, beside: FieldReader): Said | undefined;
-  /** To the leaf `at`, or to leaves below it. */
+  /** Writes the value to the leaf `at` or to leaves below it. */
   store(leaves: LeafSet, at: string, said: Said): void;
-  /** From leaves that anybody may have written. Undefined: they say nothing. */
+  /** Reads the value from untrusted leaves. Returns undefined if it is not set. */
   find(leaves: Reading, at: string): Value | undefined;
-  /** As files have it. Undefined: it is left out. `of`: all that has the field. */
+  /** Converts the value to file format, or returns undefined to omit it. `of` is the object that has the field. */
   print(value: Value, of: object): unknown;
-  /** Of a plan that a peer sends. */
+  /** Whether a value in a plan from a peer is valid. */
   fits(value: unknown): boolean;
-  /** Pattern of the leaves that it has, from `at` on. */
+  /** A regular expression for the value's leaf pointers, relative to `at`. */
   readonly leaves: string;
 }
 
 export interface Part<Value = unknown, Said = Value> {
-  /** A sentence or two, for whoever writes a file. */
+  /** One or two sentences for the file format reference. */
   readonly about: string;
-  /** As in a file, in one line of YAML. */
+  /** An example value, as one line of YAML. */
   readonly example?: string;
   readonly form: Form<Value, Said>;
   readonly isRequired?: true;
-  /** Applied when it is read, and never stored. */
+  /** The default value. It is applied on reading and never stored. */
   readonly default?: Value;
-  /** Name in files. Null: commands set it, and no file. Absent: the name that it has here. */
+  /** The field's name in files, if it differs from its key. Null if only commands can set the field. */
   readonly inFile?: string | null;
-  /** Name of its leaf, where that is another one. */
+  /** The name of the field's leaf, if it differs from its key. */
   readonly leaf?: string;
-  /** Of the first release that knew it, see `levels.ts`. Absent: all know it. */
+  /** The feature level of the first release that supported the field; see `levels.ts`. Omitted if all releases do. */
   readonly level?: number;
-  /** People write passwords into it: the history does not show it. */
+  /** Set if the value may contain passwords, so that the history hides it. */
   readonly isFreeText?: true;
   readonly privilege: Privilege;
 }
 
 export type Parts = Readonly<Record<string, Part>>;
 
-/** All that people are told of parts. */
+/** The subset of field declarations that is needed for documentation. */
 export type Described = Readonly<Record<string, Omit<Part, 'form'> & { readonly form: Shape }>>;
 
 export interface Field<Value = unknown, Said = Value> extends Part<Value, Said> {
-  /** Short, for the reasons of plans: 'changed: number of instances'. */
+  /** A short name for the field, used in plan reasons such as 'changed: number of instances'. */
   readonly title: string;
-  /** Effect of a change on containers that run. Absent: it depends on what else the plan finds. */
+  /** How changing the field affects running containers. If omitted, the planner decides. */
   readonly change?: 'nothing' | 'restart';
 }
 
@@ -75,67 +80,72 @@ export type Fields = Readonly<Record<string, Field>>;
 /** The type of a property without `undefined`. */
 type Given<Of, Key> = Key extends keyof Of ? Exclude<Of[Key], undefined> : never;
 
-/** A part for each property, so that none is forgotten. */
+/** Requires a declaration for every property of a type, so that none is forgotten. */
 export type PartsOf<Value, Said = Value> = {
   readonly [Key in keyof Value]-?: Part<Given<Value, Key>, Given<Said, Key>>;
 };
 
-/** Of every kind of object, and in no table. */
+/** The fields that every kind of object has. They are not listed in the field tables. */
 export interface Named {
   readonly id: ObjectId;
   readonly name: string;
-  /** The file or command that made it, for `apply --prune`. */
+  /** The file or command that created the object, used by `apply --prune`. */
   readonly source: string;
-  /** Level that a host must know to use it, see `levels.ts`. Absent: every host does. */
+  /** The feature level that a host needs to use the object; see `levels.ts`. Omitted if every host can. */
   readonly needs?: number;
 }
 
-/** An object as somebody has set it; all that is absent has its default. */
+/** An object as the user defined it. Omitted fields have their defaults. */
 export interface SaidObject {
   readonly name: string;
   readonly source?: string;
 }
 
-/** A kind of object, for code that treats all kinds alike. */
+/** An object kind without its specific types, for code that handles all kinds alike. */
 export interface AnyKind extends Omit<Kind, 'fields'> {
   readonly fields: Fields;
 }
 
-/** One kind of object. */
+/** Declares one kind of configuration object, such as services or storage. */
 export interface Kind<
   Value extends Named = Named,
   Said extends SaidObject = SaidObject,
   Section extends string = string,
 > {
-  /** Where files, views and plans keep its objects. */
+  /** The property under which files, views and plans list objects of this kind. */
   readonly section: Section;
-  /** Name of its section in files, where that is another one. */
+  /** The section name in files, if it differs from `section`. */
   readonly inFile?: string;
-  /** One sentence. */
+  /** One sentence for the file format reference. */
   readonly about: string;
-  /** In one file. */
+  /** The maximum number of these objects in one file. */
   readonly countMax: number;
-  /** In the order of files. */
+  /** The kind's fields, in the order in which files list them. */
   readonly fields: {
     readonly [Key in Exclude<keyof Value, keyof Named>]-?: Field<
       Given<Value, Key>,
       Given<Said, Key>
     >;
   };
-  /** Written after the others, as always: the hash of an edit covers their order. */
+  /** Fields that are stored after the others. The order must not change, because an edit's hash depends on it. */
   readonly storedLast?: readonly string[];
-  /** Leaves that commands keep beside the fields, with their levels. */
+  /** Extra leaves that commands store next to the fields, with their feature levels. */
   readonly notes?: Readonly<Record<string, { readonly level: number }>>;
-  /** Fields that the format has and this release has not, with words for them. */
+  /** Fields that are part of the format but not supported by this release, with a description for the error. */
   readonly later?: Readonly<Record<string, string>>;
-  /** Names of other formats, each with ours. */
+  /** Maps field names from other formats to the Trellis equivalent. */
   readonly otherNames?: Readonly<Record<string, string>>;
-  /** Of the first release that knew the kind. Absent: all know it. */
+  /** The feature level of the first release that supported this kind. Omitted if all releases do. */
   readonly level?: number;
-  /** A name as people type it, in the form in which it is kept; `fault` completes 'its name …'. Absent: names are labels. */
+  /**
+   * Normalizes a name to its stored form, or returns an error worded to follow 'its name'. By default, names must be
+   * DNS labels.
+   */
   readName?(text: string): { readonly name: string } | { readonly fault: string };
-  /** Fields of a file that do not go together. */
+  /** Reports fields in a file that contradict each other. */
   check?(said: Partial<Said>, file: FieldReader): void;
-  /** The same where edits met in one object: `leaves.refuse` makes it unusable. */
+  /**
+   * Checks an object for contradictions after concurrent edits were merged. Call `leaves.refuse` to mark it unusable.
+   */
   judge?(object: Value, leaves: Reading): void;
 }

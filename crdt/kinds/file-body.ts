@@ -1,4 +1,4 @@
-/** Forms of the text of a file, and of its variants. */
+/** Field types for the contents of a configuration file and its variants. */
 import { compareText } from '../codec.ts';
 import { listOf, scalarText, wrong } from '../file/field-reader.ts';
 import type { FieldReader } from '../file/field-reader.ts';
@@ -14,7 +14,7 @@ import { group } from './group.ts';
 const variantsMax = 16;
 const conditionsMax = 16;
 
-/** Why a text cannot be kept in a document; completes 'it …'. */
+/** Explains why a string cannot be stored in a document, as a phrase that follows 'it'. Returns null if it can. */
 export function inlineFault(text: string): string | null {
   if (text.includes('\0')) return 'holds a zero byte';
   if (!text.isWellFormed()) return 'holds half of a character';
@@ -49,7 +49,7 @@ const text: Form<string> = oneLeaf({
 export const isBlobName = (value: unknown): value is Hash =>
   isText(value) && /^[0-9a-f]{64}$/.test(value);
 
-/** `{ blob: HASH }`, as `export` writes content that the cluster holds. */
+/** Returns the hash in `{ blob: HASH }`, which is how `export` refers to contents stored in the cluster. */
 function blobIn(node: FileNode): FileNode | undefined {
   const [only, ...more] = node.kind === 'map' ? node.entries : [];
   return only?.key === 'blob' && more.length === 0 ? only.value : undefined;
@@ -108,7 +108,7 @@ export function bodiesIn({ template, content, blob: hash }: FileBody): number {
   return [template, content, hash].filter((one) => one !== undefined).length;
 }
 
-/** `isNeeded`: nothing else gives the file a text. */
+/** Checks that at most one of `template` and `content` is set. With `isNeeded`, one of them is required. */
 export function checkBody(
   { fields, path, errors }: FieldReader,
   at: Parameters<FileErrors['add']>[0],
@@ -157,12 +157,12 @@ function parsed(json: string): unknown {
   try {
     return JSON.parse(json);
   } catch {
-    // The caller refuses whatever is no variant.
+    // The caller rejects anything that is not a valid variant.
     return null;
   }
 }
 
-/** One leaf, because their order decides: a list with each variant as JSON. */
+/** The `variants` field. Order matters, so it is stored as one leaf: a list of JSON strings. */
 export const variantsForm: Form<readonly FileVariant[]> = {
   type: `a list of at most ${variantsMax} maps`,
   schema: { type: 'array', maxItems: variantsMax, items: variant.schema },
