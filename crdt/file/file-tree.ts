@@ -112,7 +112,12 @@ export class FileErrors {
     const last = sorted[errorsMax] as FileError;
     return [
       ...sorted.slice(0, errorsMax),
-      { ...last, path: '', code: 'FILE_INVALID', message: `and ${more} more errors from here on` },
+      {
+        ...last,
+        path: '',
+        code: 'FILE_INVALID',
+        message: `and ${more} more errors after this line`,
+      },
     ];
   }
 
@@ -175,7 +180,7 @@ export function parseTree(
     errors.add(
       start,
       '',
-      'is empty; it starts with `apiVersion: trellis/v1`, or with `services:` as Compose files do',
+      'is empty; a Trellis file starts with `apiVersion: trellis/v1`, and a Compose file with `services:`',
     );
     return null;
   }
@@ -235,7 +240,7 @@ export function fieldsOf(
 }
 
 const noServices =
-  'describes no services: such a file begins with `apiVersion: trellis/v1`, or with `services:` as Compose files do';
+  'defines no services: a Trellis file starts with `apiVersion: trellis/v1`, and a Compose file with `services:`';
 
 /** Reports a node that should be a map. A common cause is a missing or non-breaking space after a colon. */
 export function notMap(node: FileNode, path: string, errors: FileErrors, words: string): void {
@@ -268,18 +273,18 @@ const namedMax = 20;
 /** Suggests a fix for an unknown field. `before` is the preceding known field. */
 function suggestion({ key, at }: MapEntry, rules: FieldRules, before: MapEntry | null): string {
   const { otherNames = {}, outer = [], inner = {} } = rules;
-  if (Object.hasOwn(otherNames, key)) return `; here it is \`${otherNames[key]}\``;
-  if (outer.includes(key)) return '; it belongs one level higher: indent it less';
-  if (Object.hasOwn(inner, key)) return `; it belongs to ${inner[key]}: indent it below that`;
+  if (Object.hasOwn(otherNames, key)) return `; use \`${otherNames[key]}\` instead`;
+  if (outer.includes(key)) return '; it belongs one level up: reduce its indentation';
+  if (Object.hasOwn(inner, key)) return `; it belongs to ${inner[key]}: indent it under that`;
   const near = nearest(key, [...rules.known, ...Object.keys(rules.unsupported ?? {})]);
   // A map whose fields were not indented ends up empty.
   const isEmpty = before?.value.kind === 'scalar' && before.value.value === null;
   const isBelow = isEmpty && before.at.line < at.line;
-  const deeper = `if it belongs to \`${before?.key}\` above, which is empty, indent it`;
+  const deeper = `if it belongs to the empty \`${before?.key}\` above, indent it`;
   if (near !== null) return `; did you mean ${near}?${isBelow ? ` Or ${deeper}` : ''}`;
   if (isBelow) return `; ${deeper}`;
   const isCut = rules.known.length > namedMax && rules.allIn !== undefined;
-  return `; known are ${firstOf(rules.known, namedMax)}${isCut ? `: \`${rules.allIn}\`` : ''}`;
+  return `; valid fields are ${firstOf(rules.known, namedMax)}${isCut ? `: \`${rules.allIn}\`` : ''}`;
 }
 
 class TreeBuilder {
@@ -319,7 +324,7 @@ class TreeBuilder {
       if (target === undefined)
         return this.#refuse(
           nothing,
-          `*${node.source} stands for nothing above it; a text that begins with \`*\` needs quotes`,
+          `alias *${node.source} has no anchor above it; a string that starts with \`*\` needs quotes`,
         );
       this.#grow(at, target.size);
       return target.node;
@@ -354,7 +359,7 @@ class TreeBuilder {
     }
     return this.#refuse(
       { kind: 'scalar', value: null, text: '', ...at },
-      'holds a value of a kind that is not allowed here',
+      'contains a value of an unsupported type',
     );
   }
 
@@ -366,7 +371,7 @@ class TreeBuilder {
       const at = this.#placeOf(key ?? map);
       const value = this.#convert(pair.value as Node | null, depth + 1);
       if (!isScalar(key)) {
-        this.#errors.add(at, '', isMap(key) ? bracesWords : 'a key must be a plain word');
+        this.#errors.add(at, '', isMap(key) ? bracesWords : 'a key must be a plain string');
         return [];
       }
       if (key.value === '<<' && key.type === 'PLAIN') {
@@ -377,7 +382,7 @@ class TreeBuilder {
       const odd = oddBlankIn(name);
       if (odd !== null) this.#errors.add(at, name, odd);
       if (/^\/[/*]/.test(name) && /[\s"]/.test(name)) this.#errors.add(at, '', commentWords);
-      if (seen.has(name)) this.#errors.add(at, name, `${name} is there twice`);
+      if (seen.has(name)) this.#errors.add(at, name, `duplicate key ${name}`);
       seen.add(name);
       // An empty value has no source position, so use the key's.
       return [{ key: name, at, value: value.line === 0 ? { ...value, ...at } : value }];
@@ -407,7 +412,11 @@ class TreeBuilder {
     this.#size += by;
     if (this.#size <= nodesMax || this.#isTooLarge) return;
     this.#isTooLarge = true;
-    this.#errors.add(at, '', `grows to more than ${nodesMax} values when its aliases are expanded`);
+    this.#errors.add(
+      at,
+      '',
+      `expands to more than ${nodesMax} values when its aliases are resolved`,
+    );
   }
 
   #refuse(node: FileNode, message: string): FileNode {

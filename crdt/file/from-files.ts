@@ -63,8 +63,8 @@ export function withSentFiles(
       return { ...at, kind: 'map', entries: [{ key: 'blob', at, value: scalar(found.blob) }] };
     const words =
       found === undefined
-        ? 'was not sent along; use `trellis apply -f`, or write its text here'
-        : 'is no text of at most 64 kB, as a template must be; name it under content';
+        ? 'was not uploaded; use `trellis apply -f`, or put its contents inline'
+        : 'cannot be a template, which must be text of at most 64 kB; use content instead';
     errors.add(at, 'files', `files: ${JSON.stringify(from.slice(0, 200))} ${words}`);
     return scalar('');
   });

@@ -51,14 +51,16 @@ function longPort(node: ScalarNode, path: string, errors: FileErrors): FileNode 
     return null;
   };
   if (match === null)
-    return report("is no port; write '8080:80' for port 80 inside and 8080 outside, or 80");
+    return report(
+      "is not a valid port; write '8080:80' to publish container port 80 as host port 8080, or just 80",
+    );
   const [, address = '', outside = '', inside = '', protocol = 'tcp'] = match;
-  if (`${outside}${inside}`.includes('-')) return report('is a range; write each port by itself');
+  if (`${outside}${inside}`.includes('-')) return report('is a range; list each port separately');
   const isLoopback = /^(127\..*|localhost|\[::1\])$/.test(address);
   const isAny = ['', '0.0.0.0', '[::]'].includes(address);
   const bound = isLoopback || isAny ? null : readHostAddress(address);
   if (!isLoopback && !isAny && bound === null)
-    return report(`has ${address}, which is no ${addressWords.replace(/^an /, '')}`);
+    return report(`contains ${address}, which is not ${addressWords}`);
   const reach = isAny ? { expose: 'public', reach: 'cluster' } : { reach: bound ?? 'loopback' };
   return mapOf(node, {
     container: Number(inside),

@@ -19,50 +19,47 @@ export interface Explained {
 /** Matches special and invisible spaces, which often come from text copied from a web page or word processor. */
 const oddBlank = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u2060\u3000\ufeff]/;
 const oddBlankWords =
-  'has a blank here that is none (a no-break space, as web pages have them); type an ordinary one';
+  'contains a non-breaking or other special space, often copied from a web page; replace it with a regular space';
 
-const image = 'name an image in a Compose file: `services: { app: { image: … } }`';
+const image = 'specify an image in a Compose file: `services: { app: { image: … } }`';
 
 /** Other file types, each recognized by its first significant line. */
 const otherKinds: readonly (readonly [RegExp, string])[] = [
   [
     /^<(!doctype html|html|head|body|div|script|meta)\b/i,
-    'is a web page, not a file that describes services; download the file itself (its "raw" form)',
+    'is a web page, not a service definition; download the file itself (the "raw" version)',
   ],
-  [/^<\?xml/i, 'is an XML file, not one that describes services'],
-  [
-    /^(```|~~~)/,
-    'begins with the mark of a text block in Markdown; leave that line and the last one out',
-  ],
+  [/^<\?xml/i, 'is an XML file, not a service definition'],
+  [/^(```|~~~)/, 'starts with a Markdown code fence; remove the first and last lines'],
   [
     /^(FROM|ARG)\s+\S/,
-    'is a Dockerfile, which says how an image is made; run `docker build -t NAME .` beside it, and ' +
+    'is a Dockerfile, which builds an image; run `docker build -t NAME .` in its directory, and ' +
       image.replace('an image', 'that image'),
   ],
   [
     /^(\$ ?)?(sudo )?(docker|podman) (run|create|compose)\b/,
-    'is a command line, and no file; the web page takes a `docker run` line where services are added',
+    'is a command line, not a service definition; to use a `docker run` command, paste it into the web UI when adding a service',
   ],
-  [/^#!/, `is a program, and no file that describes services; ${image}`],
+  [/^#!/, `is a script, not a service definition; ${image}`],
   [
     /^\[(Unit|Service|Install|Timer|Socket|Container|Pod|Kube)\]\s*$/,
-    `is a unit of systemd, which starts programs of one host; here they run in containers: ${image}`,
+    `is a systemd unit, but Trellis runs services in containers: ${image}`,
   ],
   [
     /^(\[+[A-Za-z][\w .-]*\]+\s*$|[\w.-]+\s+=\s)/,
-    'is an INI or TOML file; services are described in YAML or JSON',
+    'is an INI or TOML file; services must be defined in YAML or JSON',
   ],
   [
     /^(export\s+)?[A-Za-z_][\w.]*\s*=/,
-    'is a list of variables, such as an .env; name the Compose file that uses them, which finds an .env beside it',
+    'is a list of variables, such as an .env file; specify the Compose file instead, and the .env file next to it is read automatically',
   ],
   [
     /^(job|resource|terraform|provider|variable|module|data)\b[^:]*\{\s*$/,
-    `is a file for Nomad or Terraform, which is not read here; ${image}`,
+    `is a Nomad or Terraform file, which Trellis cannot read; ${image}`,
   ],
   [
     /^(diff --git |--- a\/|Index: )/,
-    'is a patch; apply it to the file with `patch`, and take that',
+    'is a patch; apply it with `patch` and use the resulting file',
   ],
 ];
 
@@ -86,8 +83,8 @@ function kubernetes(text: string): string | null {
 
 export function kubernetesWords(kind: string): string {
   return (
-    `is a file for Kubernetes (${kind}), which is not read here; write its containers as services, ` +
-    'as `trellis export` shows them'
+    `is a Kubernetes manifest (${kind}), which Trellis cannot read; define its containers as services, ` +
+    'in the format that `trellis export` prints'
   );
 }
 
@@ -136,20 +133,20 @@ function explainOne(text: string, problem: SyntaxProblem): Explained {
   return { at, words: words ?? whereItEnds(problem.message, rest) };
 }
 
-export const commentWords = 'a comment begins with `#` here';
-export const bracesWords = 'a value that begins with `{{` needs quotes, as in "{{…}}"';
+export const commentWords = 'comments must start with `#`';
+export const bracesWords = 'a value that starts with `{{` needs quotes, as in "{{…}}"';
 
 /** Lines that are valid in other tools, or left behind by them, with an explanation for each. */
 const habits: readonly (readonly [RegExp, string])[] = [
   [
     /^(<{7}|={7}|>{7}|\|{7})( |$)/,
-    'holds both sides of a merge (`<<<<<<<`, `=======`, `>>>>>>>`); keep one of them, and no mark',
+    'contains merge conflict markers (`<<<<<<<`, `=======`, `>>>>>>>`); keep one side and remove the markers',
   ],
   [/^\s*(\/\/|\/\*)/, commentWords],
   [/(: |- |, ?|\[)\{\{/, bracesWords],
   [
     /^[^'"#]*: +\*(\/\d+)? +[\d*]/,
-    "a schedule that begins with `*` needs quotes, as in '*/5 * * * *'",
+    "a schedule that starts with `*` needs quotes, as in '*/5 * * * *'",
   ],
 ];
 
@@ -166,49 +163,46 @@ const quoted = (rest: string): string =>
 
 const wordsOf: Readonly<Record<string, (spot: Spot) => string | undefined>> = {
   MULTIPLE_DOCS: () =>
-    'a second document begins here (`---`); put everything into one, or apply each from a file of its own',
+    'a second YAML document starts here (`---`); merge the documents, or apply each from a separate file',
   BLOCK_AS_IMPLICIT_KEY: ({ line, rest }) =>
     /: .*: /.test(line) || / .*:$/.test(rest)
-      ? `a value that holds a colon and a blank needs quotes: ${quoted(rest)}`
+      ? `a value that contains a colon followed by a space needs quotes: ${quoted(rest)}`
       : misplaced,
   MULTILINE_IMPLICIT_KEY: ({ rest }) =>
-    blankMissing(rest) ??
-    `expected \`name: value\` here, and there is ${JSON.stringify(rest.trimEnd())}`,
-  TAG_RESOLVE_FAILED: ({ rest }) => `a value that begins with \`!\` needs quotes: ${quoted(rest)}`,
+    blankMissing(rest) ?? `expected \`name: value\`, but found ${JSON.stringify(rest.trimEnd())}`,
+  TAG_RESOLVE_FAILED: ({ rest }) => `a value that starts with \`!\` needs quotes: ${quoted(rest)}`,
   BAD_SCALAR_START: ({ rest }) =>
     rest.startsWith('`')
-      ? `a value that begins with a backtick needs quotes: ${quoted(rest)}`
-      : `a value that begins with \`${rest.slice(0, 1)}\` needs quotes: ${quoted(rest)}`,
+      ? `a value that starts with a backtick needs quotes: ${quoted(rest)}`
+      : `a value that starts with \`${rest.slice(0, 1)}\` needs quotes: ${quoted(rest)}`,
   TAB_AS_INDENT: () => tabWords,
   BAD_INDENT: ({ message }) => (message.startsWith('Flow') ? unclosed(message) : misplaced),
   MISSING_CHAR: ({ message, rest }) => {
     if (message.startsWith('Flow')) return unclosed(message);
     if (message.startsWith('Missing closing')) return 'a quote that was opened above is not closed';
     if (message.startsWith('Implicit map keys'))
-      return `a name without a value; write \`${rest.trim() || 'name'}: …\``;
+      return `this key has no value; write \`${rest.trim() || 'name'}: …\``;
     return undefined;
   },
   UNEXPECTED_TOKEN: ({ message, line }) => {
     if (/["'].*["']/.test(line) && message.includes('at node end'))
-      return 'there is more text after a closing quote; put all of it into one pair of quotes';
-    if (message.includes('block-seq-ind'))
-      return 'a list begins on a line of its own, below its name';
+      return 'unexpected text after a closing quote; put the entire value in one pair of quotes';
+    if (message.includes('block-seq-ind')) return 'a list must start on the line below its key';
     if (message.includes('Block scalar header'))
-      return 'text after `|` or `>` begins on the next line';
+      return 'the text after `|` or `>` must start on the next line';
     return misplaced;
   },
-  BAD_DQ_ESCAPE: () =>
-    'in double quotes a backslash needs another one (`\\\\`); or use single quotes',
-  BAD_ALIAS: () => 'a value that begins with `&` or `*` needs quotes',
+  BAD_DQ_ESCAPE: () => 'a backslash in double quotes must be doubled (`\\\`); or use single quotes',
+  BAD_ALIAS: () => 'a value that starts with `&` or `*` needs quotes',
 };
 
-const tabWords = 'begins with a tab; indent with blanks';
-const misplaced = 'is not indented like the lines that it belongs to';
+const tabWords = 'this line is indented with a tab; use spaces';
+const misplaced = 'this line is not indented like the other lines of its block';
 
 function unclosed(message: string): string {
   return message.includes('map')
-    ? 'a `{` that was opened above is not closed; write `}`'
-    : 'a `[` that was opened above is not closed; write `]`';
+    ? 'a `{` that was opened above is not closed; add `}`'
+    : 'a `[` that was opened above is not closed; add `]`';
 }
 
 /** Explains a JSON syntax error. Returns null if the text is valid JSON or is not meant to be JSON. */
@@ -223,8 +217,9 @@ function jsonProblem(text: string): Explained | null {
     const at = Number(/position (\d+)/.exec(message)?.[1] ?? text.trimEnd().length);
     const isComma = /Expected ',' or/.test(message);
     const rest = text.slice(at, at + 40).split('\n', 1)[0] ?? '';
-    if (rest.trim() === '') return { at, words: 'ends too early: a closing bracket is missing' };
-    const words = isComma ? 'a comma is missing before' : 'is no valid JSON from here on:';
+    if (rest.trim() === '')
+      return { at, words: 'unexpected end of file: a closing bracket is missing' };
+    const words = isComma ? 'a comma is missing before' : 'invalid JSON starting at:';
     return { at, words: `${words} ${rest.trimEnd()}` };
   }
 }
@@ -243,13 +238,13 @@ export function blankMissing(text: string): string | null {
   const [, name, value] = /^([A-Za-z][\w-]*):([^\s/:][^\s:]*)/.exec(text) ?? [];
   return name === undefined
     ? null
-    : `a blank is missing after the colon; write \`${name}: ${value}\``;
+    : `a space is missing after the colon; write \`${name}: ${value}\``;
 }
 
 function whereItEnds(message: string, rest: string): string {
   // The parser reports its own stack overflow as a syntax error.
   if (message.includes('call stack')) return 'is nested too deeply';
   return rest.trim() === ''
-    ? 'ends where more is expected'
-    : `cannot be read from here on: ${JSON.stringify(rest.trimEnd())}`;
+    ? 'unexpected end of input'
+    : `syntax error at ${JSON.stringify(rest.trimEnd())}`;
 }

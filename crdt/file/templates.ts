@@ -47,7 +47,7 @@ export function parseTemplate(text: string): ParsedTemplate {
   }
   if (end < text.length) parts.push(text.slice(end));
   const open = unclosed.exec(text);
-  if (open !== null) errors.push(`{{${open[1]}… is not closed with }}`);
+  if (open !== null) errors.push(`{{${open[1]}… has no closing }}`);
   return { parts, errors };
 }
 
@@ -84,7 +84,7 @@ export function valuesIn(texts: Iterable<string>): string[] {
 function valueReference(inner: string): TemplateRef | string {
   const name = inner.slice('config.'.length);
   if (valueNameFault(name) === null) return { kind: 'value', name };
-  return `{{${inner}}} names no value; filters and conditions are for the templates of files`;
+  return `{{${inner}}} is not a valid value name; filters and conditions are only available in file templates`;
 }
 
 function parseReference(inner: string): TemplateRef | string {
@@ -94,20 +94,21 @@ function parseReference(inner: string): TemplateRef | string {
   if (group === 'config') return valueReference(inner);
   if (group === 'host') return hostReference(inner);
   if (group !== 'services') {
-    return `{{${inner}}} is unknown; there are config.NAME, services.NAME.host, services.NAME.ports.PORT, services.NAME.address, host.name and host.meta.KEY`;
+    return `{{${inner}}} is unknown; use config.NAME, services.NAME.host, services.NAME.ports.PORT, services.NAME.address, host.name or host.meta.KEY`;
   }
-  if (name === undefined || name === '' || rest.length > 0) return `{{${inner}}} names no service`;
+  if (name === undefined || name === '' || rest.length > 0)
+    return `{{${inner}}} is not a valid service reference`;
   if (field === 'host' && port === undefined) return { kind: 'service-host', service: name };
   if (field === 'address' && port === undefined) return { kind: 'service-address', service: name };
   if (field === 'ports' && port !== undefined && port !== '') {
     return { kind: 'service-port', service: name, port };
   }
-  return `{{${inner}}} is unknown; of a service there are host, ports.PORT and address`;
+  return `{{${inner}}} is unknown; the fields of a service are host, ports.PORT and address`;
 }
 
 function hostReference(inner: string): TemplateRef | string {
   if (inner === 'host.name') return { kind: 'host-name' };
   const key = /^host\.meta\.(.+)$/.exec(inner)?.[1];
   if (key !== undefined) return { kind: 'host-meta', key };
-  return `{{${inner}}} is unknown; of the host there are name and meta.KEY`;
+  return `{{${inner}}} is unknown; the fields of the host are name and meta.KEY`;
 }

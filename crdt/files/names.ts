@@ -11,27 +11,28 @@ export function valueNameFault(name: string): string | null {
   const isName = /^[A-Za-z][\w-]*(\.[A-Za-z][\w-]*)*$/.test(name);
   return isName && name.length <= valueNameCharsMax
     ? null
-    : `must be words of letters, digits, _ and -, each beginning with a letter, joined by dots as in shop.currency; at most ${valueNameCharsMax} characters`;
+    : `must be dot-separated names of letters, digits, _ and -, each starting with a letter, as in shop.currency; at most ${valueNameCharsMax} characters`;
 }
 
 export function fileNameFault(name: string): string | null {
   return /^[A-Za-z0-9][\w.-]{0,62}$/.test(name)
     ? null
-    : 'must be 1 to 63 letters, digits and . _ -, and begin with a letter or digit';
+    : 'must be 1 to 63 letters, digits, dots, underscores and dashes, and start with a letter or digit';
 }
 
 function pathFault(path: string, taken: readonly string[]): string | null {
-  if (!path.startsWith('/')) return 'must be absolute, such as /etc/shop.ini';
+  if (!path.startsWith('/')) return 'must be an absolute path, such as /etc/shop.ini';
   const parts = path.split('/').slice(1);
   if (path.length > pathCharsMax || parts.some((part) => part.length > partCharsMax))
-    return `is longer than ${pathCharsMax} characters, or a part of it than ${partCharsMax}`;
+    return `is longer than ${pathCharsMax} characters, or has a component longer than ${partCharsMax}`;
   if (!parts.every((part) => /^[\w.@+-]+$/.test(part)))
-    return 'must be made of letters, digits and . _ @ + - between single slashes';
-  if (parts.some((part) => part === '.' || part === '..')) return 'must not hold . or .. as a part';
+    return 'must consist of letters, digits and . _ @ + -, separated by single slashes';
+  if (parts.some((part) => part === '.' || part === '..'))
+    return 'must not contain . or .. components';
   const other = taken.find((one) => isAtOrBelow(path, one) || isAtOrBelow(one, path));
   return other === undefined
     ? null
-    : `is in the way of ${other}, which belongs to the system or to us`;
+    : `conflicts with ${other}, which belongs to the system or to Trellis`;
 }
 
 export function isAtOrBelow(path: string, directory: string): boolean {

@@ -16,14 +16,14 @@ export function fileProblems({
     problems.push({ kind: 'combined', object: object ?? null, detail });
   };
   for (const [group, name] of nameClashes(values.keys()))
-    add(values.get(name)?.id, `values ${group} and ${name} cannot both be there: rename ${group}`);
+    add(values.get(name)?.id, `values ${group} and ${name} cannot both exist: rename ${group}`);
   const places = new Map<string, string>();
   for (const { id, name, path, role } of configFiles.values()) {
     if (path === undefined) continue;
     const place = `${path} on hosts of role ${role}`;
     const other = places.get(place);
     if (other === undefined) places.set(place, name);
-    else add(id, `files ${other} and ${name} both lie at ${place}`);
+    else add(id, `files ${other} and ${name} are both written to ${place}`);
   }
   return problems;
 }
@@ -31,5 +31,5 @@ export function fileProblems({
 /** Returns the error for a required value that is not set, or null if it is set or optional. */
 export function missingWords(value: ConfigValue): string | null {
   if (textOfValue(value) !== undefined) return null;
-  return `value ${value.name} is not set: \`trellis config set ${value.name} VALUE\``;
+  return `value ${value.name} is not set: run \`trellis config set ${value.name} VALUE\``;
 }

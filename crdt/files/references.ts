@@ -34,9 +34,9 @@ export function meantBy(parts: readonly string[], known: Known): Meant {
   if (root === 'services') return servicesMeant(rest, known.services);
   if (root === 'host' && [undefined, 'name', 'meta'].includes(rest[0]))
     return { values: [], services: [] };
-  if (root === 'host') return { fault: 'of the host there are name and meta.KEY' };
+  if (root === 'host') return { fault: 'the fields of the host are name and meta.KEY' };
   return {
-    fault: `${root.slice(0, 60)} is unknown: there are config, services and host. Text with braces of another program goes under content`,
+    fault: `${root.slice(0, 60)} is unknown: use config, services or host. If the braces are meant for another program, use content instead of template`,
   };
 }
 
@@ -61,9 +61,9 @@ function servicesMeant([name, field, port]: readonly string[], all: Known['servi
   const ports = all.get(name);
   if (ports === undefined) return { fault: `there is no service named ${name.slice(0, 63)}` };
   if (![undefined, 'host', 'address', 'ports'].includes(field))
-    return { fault: 'of a service there are host, ports.PORT and address' };
+    return { fault: 'the fields of a service are host, ports.PORT and address' };
   if (field !== 'ports' || port === undefined || ports.includes(port))
     return { values: [], services: [name] };
-  const has = ports.length === 0 ? 'it has none' : `it has ${ports.join(', ')}`;
+  const has = ports.length === 0 ? 'it has no ports' : `its ports are ${ports.join(', ')}`;
   return { fault: `service ${name} has no port named ${port.slice(0, 63)}; ${has}` };
 }

@@ -16,7 +16,7 @@ function range(max: number): Form<Range, Partial<Range>> {
   const limits = { min: 0, max };
   const number = { type: 'integer', minimum: 0, maximum: max };
   return {
-    type: `a whole number up to ${max}, or { min, max }`,
+    type: `an integer up to ${max}, or { min, max }`,
     schema: {
       type: ['integer', 'object'],
       minimum: 0,
@@ -39,7 +39,7 @@ function range(max: number): Form<Range, Partial<Range>> {
         ...file.field('max', (value, at) => wholeNumber(value, at, errors, limits)),
       };
       if (said.min !== undefined && said.max !== undefined && said.min > said.max)
-        errors.add(node, path, `${path}: min ${said.min} is more than max ${said.max}`);
+        errors.add(node, path, `${path}: min ${said.min} is greater than max ${said.max}`);
       return said;
     },
     store: (leaves, at, { min, max: most }) => {
@@ -58,13 +58,13 @@ function range(max: number): Form<Range, Partial<Range>> {
 const parts: PartsOf<Service['count'], CountSpec> = {
   perHost: {
     about:
-      'Instances on every host of the role. Together with `perRole`: the most instances on one host.',
+      'The number of instances on each host of the role. Combined with `perRole`, it limits the instances per host.',
     example: '1',
     form: range(perHostMax),
     privilege: 'none',
   },
   perRole: {
-    about: 'Instances on all hosts of the role together.',
+    about: 'The total number of instances across all hosts of the role.',
     example: '3',
     form: range(perRoleMax),
     privilege: 'none',
@@ -75,7 +75,7 @@ const written = group<Service['count'], CountSpec>(parts);
 
 export const countForm: Form<Service['count'], CountSpec> = {
   ...written,
-  type: 'a whole number for all hosts of the role together, or a map',
+  type: "an integer (the total across the role's hosts), or a map",
   schema: { ...written.schema, type: ['object', 'integer'], minimum: 0, maximum: perRoleMax },
   read: (node, path, errors) => written.read(longCount(node), path, errors),
   find: (leaves, at) => {

@@ -16,24 +16,19 @@ const conditionsMax = 16;
 
 /** Explains why a string cannot be stored in a document, as a phrase that follows 'it'. Returns null if it can. */
 export function inlineFault(text: string): string | null {
-  if (text.includes('\0')) return 'holds a zero byte';
-  if (!text.isWellFormed()) return 'holds half of a character';
+  if (text.includes('\0')) return 'contains a NUL byte';
+  if (!text.isWellFormed()) return 'contains an incomplete Unicode character';
   const isSmall = new TextEncoder().encode(text).length <= inlineBytesMax;
   return isSmall
     ? null
-    : `is larger than ${inlineBytesMax >> 10} kB; only \`content: { from: FILE }\` may be`;
+    : `is larger than ${inlineBytesMax >> 10} kB; use \`content: { from: FILE }\` for larger files`;
 }
 
-const textWords = 'a text, or { from: FILE }';
+const textWords = 'a string, or { from: FILE }';
 
 function readText(node: FileNode, path: string, errors: FileErrors): string | undefined {
   if (node.kind !== 'scalar')
-    return wrong(
-      node,
-      path,
-      errors,
-      `must be ${textWords}; put a text that begins with { in quotes`,
-    );
+    return wrong(node, path, errors, `must be ${textWords}; quote a string that starts with {`);
   const fault = inlineFault(node.text);
   return fault === null ? node.text : wrong(node, path, errors, fault);
 }
@@ -66,7 +61,7 @@ const blob: Form<Hash> = oneLeaf<Hash>({
       name,
       join(path, 'blob'),
       errors,
-      'must be a SHA-256, as `trellis export` writes it',
+      'must be a SHA-256 hash, as written by `trellis export`',
     );
   },
   isGood: isBlobName,
@@ -77,7 +72,7 @@ export const bodyParts = {
   template: {
     title: 'template',
     about:
-      'Text in the language Liquid, which is filled in on each host with `config`, `services` and `host`. At most 64 kB.',
+      'A Liquid template, rendered on each host with the variables `config`, `services` and `host`. At most 64 kB.',
     example: "'money = {{ config.shop.currency }}'",
     form: text,
     isFreeText: true,
@@ -85,7 +80,8 @@ export const bodyParts = {
   },
   content: {
     title: 'content',
-    about: 'Text that is taken as it is. From a file it may be anything, of up to 32 MB.',
+    about:
+      'The literal contents of the file. With `{ from: FILE }`, they can be any data up to 32 MB.',
     example: "'User-agent: *'",
     form: {
       ...text,
@@ -98,7 +94,7 @@ export const bodyParts = {
   blob: {
     title: 'content',
     inFile: 'content',
-    about: 'Content that is large, or no text.',
+    about: 'Large or binary contents, referenced by hash.',
     form: blob,
     privilege: 'none',
   },
@@ -116,7 +112,7 @@ export function checkBody(
 ): void {
   const count = ['template', 'content'].filter((name) => fields.has(name)).length;
   if (count > 1) errors.add(at, path, `${path} has both template and content; keep one`);
-  if (count === 0 && isNeeded) errors.add(at, path, `${path} needs template or content`);
+  if (count === 0 && isNeeded) errors.add(at, path, `${path} requires template or content`);
 }
 
 function readWhen(
@@ -125,7 +121,7 @@ function readWhen(
   errors: FileErrors,
 ): Record<string, string> | undefined {
   if (node.kind !== 'map' || node.entries.length === 0 || node.entries.length > conditionsMax)
-    return wrong(node, path, errors, `must be a map of 1 to ${conditionsMax} KEY: value`);
+    return wrong(node, path, errors, `must be a map with 1 to ${conditionsMax} KEY: value entries`);
   const pairs = node.entries.map(
     ({ key, value }) => [key, scalarText(value, join(path, key), errors) ?? ''] as const,
   );
@@ -134,7 +130,7 @@ function readWhen(
 
 const variantParts: PartsOf<FileVariant> = {
   when: {
-    about: 'Metadata that a host must have, all of it.',
+    about: 'The metadata that a host must have to get this variant. All entries must match.',
     example: '{ dc: west }',
     form: textMap(readWhen),
     isRequired: true,
