@@ -1,4 +1,4 @@
-/** Files: texts that services get into their containers, and that may lie on the hosts of a role. */
+/** Declares configuration files, which are mounted into containers or written to the hosts of a role. */
 import { needsAdmin } from '../privileges/host-paths.ts';
 import type { Grant } from '../privileges/privilege.ts';
 import { wrong } from '../file/field-reader.ts';
@@ -14,7 +14,7 @@ export interface FileSpec extends SaidObject, Partial<Omit<ConfigFile, keyof Nam
 
 const modeWords = 'must be three octal digits, such as 644 or 0600';
 
-/** By its text: YAML would read 644 and 0644 as numbers that nobody means. */
+/** The `mode` field. It is parsed from its source text, because YAML would read 644 and 0644 as decimal numbers. */
 const mode: Form<string> = oneLeaf({
   type: 'three octal digits, with or without a 0 in front',
   schema: { type: ['string', 'integer'] },

@@ -1,4 +1,4 @@
-/** Forms of values that many fields share, and the ways to make others. */
+/** Common field types, and helpers for defining new ones. */
 import { formatDuration } from '../durations.ts';
 import {
   choice,
@@ -15,7 +15,10 @@ import type { LeafValue } from '../document/leaves.ts';
 import { pointerOf, segmentsOf } from '../document/pointer.ts';
 import type { Form, Schema } from './field.ts';
 
-/** A value in one leaf. `fault`: why one that has the right type cannot be used, as the end of '/path …'. */
+/**
+ * Defines a field type that is stored in a single leaf. `fault` explains why a value of the right type is invalid,
+ * worded to follow the field's path.
+ */
 export function oneLeaf<Value extends LeafValue>({
   fault = () => null,
   print = (value) => value,
@@ -54,14 +57,14 @@ export const flag: Form<boolean> = oneLeaf({
   isGood: (value) => typeof value === 'boolean',
 });
 
-/** A flag that says nothing unless it is set. */
+/** A boolean that is omitted unless it is true. */
 export const mark: Form<true, boolean> = {
   ...flag,
   find: (leaves, at) => (flag.find(leaves, at) === true ? true : undefined),
   fits: (value) => value === true,
 };
 
-/** Name of an object of this kind, or of anything that has such names. */
+/** A field type for the name of an object of the given kind, which must be a DNS label. */
 export function nameOf(what: string): Form<string> {
   return oneLeaf({
     type: `name of a ${what}`,
@@ -72,7 +75,7 @@ export function nameOf(what: string): Form<string> {
   });
 }
 
-/** A text that passes a check, in files and in leaves alike. */
+/** A string field type that is validated the same way in files and in document leaves. */
 export function checkedText(type: string, fault: (text: string) => string | null): Form<string> {
   return oneLeaf({
     type,
@@ -103,7 +106,7 @@ export const durationSchema: Schema = {
   maximum: 0,
 };
 
-/** Kept in milliseconds. */
+/** A duration field type, stored in milliseconds. */
 export function time(range: { readonly minMs: number; readonly maxMs: number }): Form<number> {
   const least = range.minMs === 0 ? '' : `at least ${formatDuration(range.minMs)}, `;
   return oneLeaf({
@@ -124,7 +127,7 @@ export function oneOf<Word extends string>(words: readonly Word[]): Form<Word> {
   });
 }
 
-/** A map of texts, with a leaf for each. */
+/** A field type for a map of strings, stored as one leaf per key. */
 export function textMap(
   read: Reader<Readonly<Record<string, string>>>,
 ): Form<Readonly<Record<string, string>>> {

@@ -1,4 +1,4 @@
-/** Several fields under one name, such as `placement: { policy, where }`: each is a part with a form of its own. */
+/** Defines field groups, such as `placement: { policy, where }`, in which each nested field has its own type. */
 import { FieldReader, isNull } from '../file/field-reader.ts';
 import type { Reader } from '../file/field-reader.ts';
 import { fieldsOf } from '../file/file-tree.ts';
@@ -8,19 +8,19 @@ import { segmentsOf } from '../document/pointer.ts';
 import type { Described, Form, Part, Parts, PartsOf, Schema } from './field.ts';
 
 interface Rules<Value, Said> {
-  /** Written after the others, see `Kind.storedLast`. */
+  /** Fields that are stored after the others; see `Kind.storedLast`. */
   readonly storedLast?: readonly string[];
-  /** Fields that the format has and this release has not, with words for them. */
+  /** Fields that are part of the format but not supported by this release, with a description for the error. */
   readonly later?: Readonly<Record<string, string>>;
-  /** Names of other formats, each with ours. */
+  /** Maps field names from other formats to the Trellis equivalent. */
   readonly otherNames?: Readonly<Record<string, string>>;
-  /** Fields of a file that do not go together. */
+  /** Reports fields in a file that contradict each other. */
   check?(said: Said, file: FieldReader, node: FileNode): void;
-  /** The last word on what leaves say: undefined for nothing. */
+  /** Post-processes a value read from leaves. Return undefined to treat the group as unset. */
   settle?(value: Value, leaves: Reading): Value | undefined;
 }
 
-/** The parts of a group look at nothing outside it. */
+/** A group of fields. Reading and printing it never depends on fields outside the group. */
 interface Group<Value, Said> extends Form<Value, Said> {
   read(node: FileNode, path: string, errors: FileErrors): Said | undefined;
   print(value: Value): unknown;
@@ -62,13 +62,13 @@ export function group<Value extends object, Said extends object = Partial<Value>
   };
 }
 
-// ---- A table of parts, of a group or of a whole object ----------------------------------------------------------
+// ---- Operations on a field table, for a group or an entire object ----
 
 type Entry = readonly [string, Part];
 
 const knownEntries = new WeakMap<Parts, readonly Entry[]>();
 
-/** Asked for each object of possibly 10,000. */
+/** Returns a table's entries, cached because they are needed for each of up to 10,000 objects. */
 function entriesOf(parts: Parts): readonly Entry[] {
   const known = knownEntries.get(parts) ?? Object.entries(parts);
   knownEntries.set(parts, known);
@@ -83,7 +83,7 @@ export function nameInFile(key: string, { inFile }: Pick<Part, 'inFile'>): strin
   return inFile === undefined ? key : inFile;
 }
 
-/** Fields as a file says them. A wrong one is reported and left out. */
+/** Reads a table's fields from a file. Invalid fields are reported and omitted. */
 export function readParts(
   parts: Parts,
   file: FieldReader,
@@ -93,7 +93,7 @@ export function readParts(
   const names = new Set<string>();
   for (const [key, part] of entriesOf(parts)) {
     const name = nameInFile(key, part);
-    // One field of a file may say two things; that it has no value is reported once.
+    // One file field can feed two table entries. Report a missing value only once.
     const isAgain = name !== null && names.has(name);
     if (name === null || (isAgain && isNull(file.fields.get(name)?.value))) continue;
     names.add(name);
@@ -110,7 +110,7 @@ export function defaultsOf<Value extends object>(parts: PartsOf<Value>): Value {
   return Object.fromEntries(all.map(([key, part]) => [key, part.default])) as Value;
 }
 
-/** `at`: '' for a whole object. `last`: see `Kind.storedLast`. */
+/** Writes a table's fields to leaves under `at`, which is '' for an entire object. See `Kind.storedLast` for `last`. */
 export function storeParts(
   parts: Parts,
   leaves: LeafSet,
@@ -128,7 +128,7 @@ export function storeParts(
     form.store(leaves, `${at}/${leaf ?? key}`, values[key]);
 }
 
-/** With defaults for what leaves do not say. `at`: '' for a whole object. */
+/** Reads a table's fields from the leaves under `at`, filling in defaults. `at` is '' for an entire object. */
 export function findParts(parts: Parts, leaves: Reading, at: string): Record<string, unknown> {
   const found: Record<string, unknown> = {};
   for (const [key, part] of entriesOf(parts)) {
@@ -140,7 +140,7 @@ export function findParts(parts: Parts, leaves: Reading, at: string): Record<str
   return found;
 }
 
-/** As files have it: without what has its default, and without empty lists and maps. */
+/** Converts a table's fields to file format, omitting defaults and empty lists and maps. */
 export function printParts(parts: Parts, value: object): Record<string, unknown> {
   const printed: Record<string, unknown> = {};
   for (const [key, part] of entriesOf(parts)) {
@@ -167,7 +167,7 @@ export function fitsParts(parts: Parts, value: unknown): boolean {
   });
 }
 
-/** Of leaves that a file decides. */
+/** Returns a regular expression that matches the leaves that a file controls. */
 export function leafPattern(parts: Parts): string {
   const own = Object.entries(parts).filter(([key, part]) => nameInFile(key, part) !== null);
   return `(${own.map(([key, { leaf, form }]) => `${leaf ?? key}${form.leaves}`).join('|')})`;
@@ -186,7 +186,7 @@ export function mapSchema(parts: Described): Schema {
     type: 'object',
     properties,
     ...(required.length === 0 ? {} : { required }),
-    // For anchors and notes of people.
+    // `x-` keys are free for anchors and notes.
     patternProperties: { '^x-': {} },
     additionalProperties: false,
   };

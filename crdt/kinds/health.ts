@@ -1,4 +1,4 @@
-/** The health check of a service. A file names its kind by a field: `http`, `tcp` or `exec`. */
+/** Defines a service's health check. In a file, the check type is selected by an `http`, `tcp` or `exec` field. */
 import { FieldReader, label, scalarText, texts, wrong } from '../file/field-reader.ts';
 import { fieldsOf } from '../file/file-tree.ts';
 import type { FileErrors, FileNode } from '../file/file-tree.ts';
@@ -62,7 +62,7 @@ const timing: PartsOf<Timing> = {
 const portSchema = { description: 'Name of a TCP port. Absent: the only one.', type: 'string' };
 const pathSchema = { description: 'What is asked for.', type: 'string', pattern: '^/' };
 
-/** One of them. */
+/** The health check types. A service must use exactly one. */
 const checks: Described = {
   http: {
     about: 'Healthy if the port answers a request with a status below 400.',
@@ -128,7 +128,7 @@ export const healthForm: Form<HealthCheck, HealthSpec> = {
       leaves.set(`${at}/${field}`, said[field]);
     storeParts(timing, leaves, at, said);
   },
-  // Fields that belong to another kind of check are left over from a concurrent edit and ignored.
+  // Fields of another check type are leftovers from a concurrent edit and are ignored.
   find: (leaves, at) => {
     const kind = leaves.oneOf(`${at}/kind`, kinds);
     if (kind === undefined) return undefined;
@@ -143,7 +143,7 @@ export const healthForm: Form<HealthCheck, HealthSpec> = {
       ...(findParts(timing, leaves, at) as unknown as Timing),
     };
   },
-  // Times are written out: those of other programs are not ours.
+  // Always print the timings, because other tools have different defaults.
   print: (health) => ({
     [health.kind]: health.kind === 'exec' ? health.command : withoutAbsent(health),
     ...Object.fromEntries(
@@ -202,7 +202,7 @@ function readCheck(
   return { kind, port, ...(urlPath === undefined ? {} : { path: urlPath }) };
 }
 
-/** '' where there is none. */
+/** Lists a service's ports for an error message, or returns '' if it has none. */
 function hasWords(ports: readonly { readonly name: string }[]): string {
   return ports.length === 0 ? '' : `; it has ${ports.map(({ name }) => name).join(', ')}`;
 }

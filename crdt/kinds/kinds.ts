@@ -1,4 +1,4 @@
-/** The kinds of objects that files describe. A further one is its table, and one line here. */
+/** Registers the kinds of objects that files can define. A new kind needs a field table and one line here. */
 import type { AnyKind, Kind } from './field.ts';
 import { fileKind } from './file.ts';
 import { roleKind } from './role.ts';
@@ -7,7 +7,7 @@ import { siteKind } from './site.ts';
 import { storageKind } from './storage.ts';
 import { valueKind } from './value.ts';
 
-/** Under the name that the leaf /kind of their objects holds. */
+/** The object kinds, keyed by the value of their objects' `/kind` leaf. */
 export const kinds = {
   role: roleKind,
   service: serviceKind,
@@ -25,40 +25,40 @@ export type SaidOf<K extends ObjectKind> =
   Kinds[K] extends Kind<infer _Value, infer Said, infer _Section> ? Said : never;
 export type ConfigObject = ObjectOf<ObjectKind>;
 
-/** Objects by name, for each kind. */
+/** A map of objects by name for each kind. */
 export type ObjectMaps = {
   readonly [K in ObjectKind as Kinds[K]['section']]: ReadonlyMap<string, ObjectOf<K>>;
 };
 
-/** Kinds of the first release, whose lists are there also when they are empty. */
+/** The kinds from the first release, whose lists are present even when empty. */
 const firstKinds = ['role', 'service'] as const satisfies readonly ObjectKind[];
 type FirstSections = Kinds[(typeof firstKinds)[number]]['section'];
 type Lists<All> = Pick<All, FirstSections & keyof All> & Partial<Omit<All, FirstSections>>;
 
-/** As plans have them. */
+/** The lists of objects in a plan, by kind. */
 export type ObjectLists = Lists<{
   readonly [K in ObjectKind as Kinds[K]['section']]: readonly ObjectOf<K>[];
 }>;
 
-/** As files have them. */
+/** The lists of object specs in a file, by kind. */
 export type SaidLists = Lists<{
   readonly [K in ObjectKind as Kinds[K]['section']]: readonly SaidOf<K>[];
 }>;
 
 export const objectKinds = Object.keys(kinds) as readonly ObjectKind[];
 
-/** The table of a kind, for what is the same with all of them. */
+/** Returns a kind's field table without its specific types, for generic code. */
 export function tableOf(kind: ObjectKind): AnyKind {
   return kinds[kind];
 }
 
-/** As files name the objects of a kind. */
+/** Returns the name of the file section that lists objects of a kind. */
 export function sectionInFile(kind: ObjectKind): string {
   const { inFile, section } = tableOf(kind);
   return inFile ?? section;
 }
 
-/** By name. */
+/** Returns a view's objects of one kind, by name. */
 export function objectsOf<K extends ObjectKind>(
   view: ObjectMaps,
   kind: K,
@@ -80,7 +80,10 @@ export function saidIn<K extends ObjectKind>(lists: SaidLists, kind: K): readonl
   return (all[kinds[kind].section] ?? []) as readonly SaidOf<K>[];
 }
 
-/** A list of a kind that a later release brought is left out when it is empty: what was made before then keeps its hash. */
+/**
+ * Builds the object lists for all kinds. Empty lists of newer kinds are omitted, so that data from before those kinds
+ * existed keeps its hash.
+ */
 export function listsOf(listOf: (kind: ObjectKind) => readonly unknown[]): object {
   const lists = objectKinds.map((kind) => [kind, listOf(kind)] as const);
   return Object.fromEntries(

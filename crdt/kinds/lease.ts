@@ -1,4 +1,4 @@
-/** How an exclusive service or storage is held: `lease` of both. */
+/** Defines the `lease` settings of exclusive services and storage. */
 import { grantFor } from '../privileges/privilege.ts';
 import type { FieldReader } from '../file/field-reader.ts';
 import { duration, texts, valueOf, wrong } from '../file/field-reader.ts';
@@ -11,7 +11,7 @@ import { defaultsOf, group } from './group.ts';
 
 export type LeaseSpec = Partial<LeaseSettings>;
 
-/** Run by the winner as it stands, without a shell and without templates. */
+/** The fence command. The new lease holder runs it as is, without a shell or template expansion. */
 const command = oneLeaf<readonly string[]>({
   type: 'a list of words',
   schema: { type: 'array', items: { type: 'string' }, minItems: 1 },
@@ -25,7 +25,7 @@ const command = oneLeaf<readonly string[]>({
 
 const preemptMs = { minMs: 1_000, maxMs: 7 * 86_400_000 };
 
-/** Null, which is not stored: never. */
+/** The `preempt` field. Null means never and is not stored. */
 const preempt: Form<number | null> = {
   type: `never, or a duration from ${formatDuration(preemptMs.minMs)} to ${formatDuration(preemptMs.maxMs)}`,
   schema: { anyOf: [{ const: 'never' }, durationSchema] },
@@ -124,7 +124,7 @@ const whole = group<LeaseSettings, LeaseSpec>(parts, {
       leaves.missing('/lease/fenceCommand');
     if (lease.fence === 'watchdog' && lease.profile !== 'fenced')
       leaves.refuse('/lease/fence is watchdog, which needs /lease/profile fenced');
-    // To say a default is no difference.
+    // Settings that equal the defaults are treated as unset.
     return saysMore(lease) || lease.isFrozen ? lease : undefined;
   },
 });
@@ -137,11 +137,11 @@ export const leaseForm: Form<LeaseSettings, LeaseSpec> = {
       ...(fenceCommand.length > 0 ? { fenceCommand } : {}),
       ...(isFrozen === true ? { isFrozen } : {}),
     }),
-  // A freeze is set by a command and is no part of a file.
+  // The frozen flag is set by a command and is never exported to a file.
   print: (lease) => (saysMore(lease) ? whole.print(lease) : undefined),
 };
 
-/** Does it differ from the defaults? A freeze is no opinion on the rest. */
+/** Whether lease settings differ from the defaults, ignoring the frozen flag. */
 export function saysMore(settings: LeaseSettings): boolean {
   const { isFrozen: _, fenceCommand, ...plain } = settings;
   return (

@@ -1,4 +1,4 @@
-/** Forms of lists whose items have one way of being written, such as networks and domains. */
+/** Field types for lists whose items have a canonical form, such as networks and domains. */
 import { networkWords, readNetwork } from '../addresses/networks.ts';
 import { wrong } from '../file/field-reader.ts';
 import type { FileNode } from '../file/file-tree.ts';
@@ -6,14 +6,17 @@ import type { Form } from './field.ts';
 import { isTexts, oneLeaf } from './forms.ts';
 
 interface Items {
-  /** Completes 'must be …'. */
+  /** Describes a valid item, worded to follow 'must be'. */
   readonly words: string;
   readonly countMax: number;
-  /** As it is stored; null: it is none. */
+  /** Normalizes an item to its stored form, or returns null if it is invalid. */
   readonly read: (text: string) => string | null;
 }
 
-/** One item alone needs no brackets. An empty list is refused: it could mean all as well as none. */
+/**
+ * Defines a list field. A single item needs no brackets. An empty list is rejected because it could mean either all or
+ * none.
+ */
 export function listForm({ words, countMax, read }: Items): Form<readonly string[]> {
   return oneLeaf<readonly string[]>({
     type: `a list of at most ${countMax}, each ${words}`,

@@ -1,4 +1,4 @@
-/** Objects of any kind, by the table of its fields: from files, as leaves, back from leaves, and as files have them. */
+/** Converts objects of any kind between files, document leaves and plain values, driven by their field tables. */
 import { FieldReader, isNull, labelFault } from '../file/field-reader.ts';
 import { fieldsOf } from '../file/file-tree.ts';
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
@@ -21,10 +21,13 @@ import {
 import { objectKinds, sectionInFile, tableOf } from './kinds.ts';
 import type { ConfigObject, ObjectKind, ObjectOf, SaidOf } from './kinds.ts';
 
-/** Source of objects that a command made and no file owns: the first file that names one takes it over. */
+/** The source of objects that a command created. The first file that lists such an object adopts it. */
 export const commandSource = 'command';
 
-/** One object of a file, null when a field that it needs is missing or unusable. Names were checked for uniqueness by the parser. */
+/**
+ * Reads one object from a file. Returns null if a required field is missing or invalid. The parser has already rejected
+ * duplicate names.
+ */
 export function readObject<K extends ObjectKind>(
   of: K,
   typed: string,
@@ -37,7 +40,7 @@ export function readObject<K extends ObjectKind>(
   if ('fault' in read) errors.add(entry.at, path, `${of} name ${read.fault}`);
   const name = 'name' in read ? read.name : typed;
   const needed = Object.entries(kind.fields).filter(([, { isRequired }]) => isRequired === true);
-  // `web:` alone is a role with nothing special.
+  // A bare key such as `web:` defines an object with all defaults.
   if (needed.length === 0 && isNull(entry.value)) return { name } as SaidOf<K>;
   const fields = fieldsOf(entry.value, path, errors, {
     known: namesInFile(kind.fields),
@@ -52,7 +55,10 @@ export function readObject<K extends ObjectKind>(
   return needed.every(([key]) => said[key] !== undefined) ? ({ name, ...said } as SaidOf<K>) : null;
 }
 
-/** Only what somebody has set: defaults are applied on reading, so that a later release may change one without rewriting documents. */
+/**
+ * Converts an object spec to leaves. Only explicit values are stored, so that a later release can change a default
+ * without rewriting documents.
+ */
 export function objectToLeaves<K extends ObjectKind>(
   of: K,
   said: SaidOf<K>,
@@ -74,7 +80,7 @@ function readName(kind: AnyKind, text: string): ReturnType<NonNullable<AnyKind['
 
 const label = nameOf('thing');
 
-/** Documents and plans have each name in the one form in which it is kept. */
+/** Returns the field type for a kind's names. Documents and plans must contain names in normalized form. */
 function nameForm(kind: AnyKind): Pick<Form<string>, 'find' | 'fits'> {
   if (kind.readName === undefined) return label;
   const fault = (text: string): string | null => {
@@ -86,8 +92,8 @@ function nameForm(kind: AnyKind): Pick<Form<string>, 'find' | 'fits'> {
 }
 
 /**
- * Two edits that are each valid may meet in one object. What can be read sensibly is; the rest is a problem, and the object is left
- * out, not guessed at. Leaves that this version does not know are ignored here and stay where they are.
+ * Reads an object from its leaves. Two valid concurrent edits can merge into an invalid object, which is returned as a
+ * problem instead of being guessed at. Leaves unknown to this release are ignored and left in the document.
  */
 export function objectFromLeaves<K extends ObjectKind>(
   of: K,
@@ -107,12 +113,12 @@ export function objectFromLeaves<K extends ObjectKind>(
   return reading.problem(id, `${of} ${object.name || id}`) ?? (object as ObjectOf<K>);
 }
 
-/** Read back it gives the same; what has its default is left out. */
+/** Converts an object to file format, omitting defaults. Parsing the result yields the same object. */
 export function objectInFile<K extends ObjectKind>(of: K, object: ObjectOf<K>): object {
   return printParts(tableOf(of).fields, object);
 }
 
-/** Is it one that a host could have made of leaves? Plans come from whoever signed them. */
+/** Whether a value is a valid object of this kind. Plans come from other hosts and must be validated. */
 export function isObject(of: ObjectKind, value: unknown): boolean {
   const { id, name, source } = (value ?? {}) as Partial<Named>;
   return (
@@ -123,7 +129,7 @@ export function isObject(of: ObjectKind, value: unknown): boolean {
   );
 }
 
-/** Fields that every kind has, with the words of plans. */
+/** The fields that every kind has, with their titles for plan reasons. */
 const namedFields: Readonly<Record<keyof Named, string>> = {
   id: 'identity',
   name: 'name',
@@ -131,15 +137,15 @@ const namedFields: Readonly<Record<keyof Named, string>> = {
   needs: 'release of Trellis that its hosts must have',
 };
 
-/** A later release may have more. */
+/** Whether this release knows a field. Later releases may add more. */
 export function isKnownField(of: ObjectKind, field: string): boolean {
   return Object.hasOwn(namedFields, field) || Object.hasOwn(tableOf(of).fields, field);
 }
 
-/** As people call them, for the reasons of a plan. Fields of a later release keep their names. */
+/** Lists field titles for a plan's reasons. Fields from a later release are listed by their raw names. */
 export function fieldWords(of: ObjectKind, fields: readonly string[]): string {
   const words: Readonly<Record<string, string>> = namedFields;
-  // Which release is needed follows from another field that changed.
+  // Omit `needs` if possible, because it only changes as a result of another field.
   const chosen = fields.filter((field) => field !== 'needs');
   return (chosen.length === 0 ? fields : chosen)
     .map((field) => {
@@ -157,12 +163,14 @@ const fileLeaves = new Map(
   objectKinds.map((of) => [of, new RegExp(`^/${leafPattern(tableOf(of).fields)}$`)]),
 );
 
-/** True for leaves that a desired-state file decides; false for what commands set and for leaves of a newer version. */
+/**
+ * Whether a desired-state file controls a leaf. False for leaves set by commands and for leaves from a newer release.
+ */
 export function isFileLeaf(of: ObjectKind, pointer: string): boolean {
   return fileLeaves.get(of)?.test(pointer) === true;
 }
 
-/** Both sets of leaves give the same object, but for its source. False where one of them cannot be read. */
+/** Whether two sets of leaves yield the same object, ignoring its source. False if either is invalid. */
 export function readsTheSame(
   of: ObjectKind,
   now: ReadonlyMap<string, LeafValue>,

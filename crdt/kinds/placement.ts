@@ -1,4 +1,4 @@
-/** Preferred hosts: `placement` of services and of storage. */
+/** Defines the `placement` field of services and storage, which selects preferred hosts. */
 import { label, listOf, scalarText, wrong } from '../file/field-reader.ts';
 import type { FieldReader } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
@@ -13,7 +13,7 @@ export type PlacementSpec = Partial<Placement>;
 
 const preferredHostsMax = 64;
 
-/** For work that may run twice there are the first two; the others put candidates for a lease in order. */
+/** The placement policies. The first two apply to any service; the others rank the candidates for a lease. */
 export const policies: readonly PlacementPolicy[] = [
   'spread',
   'pack',
@@ -25,7 +25,7 @@ export const policies: readonly PlacementPolicy[] = [
   'location',
 ];
 
-/** Policies that use `hosts`, and `key`. */
+/** The policies that use `hosts`, and those that use `key`. */
 const policiesWithHosts: readonly PlacementPolicy[] = ['order', 'pinned'];
 const policiesWithKey: readonly PlacementPolicy[] = ['score', 'location'];
 
@@ -90,7 +90,7 @@ export const placementForm: Form<Placement, PlacementSpec> = group<Placement, Pl
   {
     storedLast: ['where'],
     check: checkPolicy,
-    // Fields of another policy are left over from a concurrent edit.
+    // Drop fields of another policy, which are leftovers from a concurrent edit.
     settle: ({ policy, where, hosts, key }) => ({
       policy,
       where,
@@ -100,12 +100,15 @@ export const placementForm: Form<Placement, PlacementSpec> = group<Placement, Pl
   },
 );
 
-/** `where` restricts, it does not order. */
+/**
+ * Whether a placement sets any host preference. `where` does not count, because it filters hosts instead of ranking
+ * them.
+ */
 export function isPlacementSaid({ policy, hosts, key }: Placement): boolean {
   return policy !== placementDefault.policy || hosts !== undefined || key !== undefined;
 }
 
-/** The image is for hosts that somebody has named, and for no other. */
+/** Whether a service is pinned to a list of hosts that excludes this host. */
 export function isPinnedAway(
   { policy, hosts = [] }: Pick<Placement, 'policy' | 'hosts'>,
   host: string,
@@ -114,13 +117,13 @@ export function isPinnedAway(
 }
 
 function checkPolicy({ policy }: PlacementSpec, file: FieldReader): void {
-  // An unusable policy is reported already.
+  // An invalid policy has already been reported.
   if (policy === undefined && file.fields.has('policy')) return;
   checkFits('hosts', policiesWithHosts, policy, file);
   checkFits('key', policiesWithKey, policy, file);
 }
 
-/** Some policies need the field, all others have no use for it. */
+/** Checks that a field is set for the policies that require it, and not for any other. */
 function checkFits(
   field: 'hosts' | 'key',
   users: readonly PlacementPolicy[],

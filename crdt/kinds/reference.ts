@@ -1,4 +1,7 @@
-/** The tables of all kinds as a reference of the desired-state file: for `trellis help file`, its page, and editors. Pure. */
+/**
+ * Generates the reference of the desired-state file from the field tables, for `trellis help file`, the manual and
+ * editors.
+ */
 import { serviceFields } from '../compose/fields.ts';
 import { labelPattern } from '../file/field-reader.ts';
 import { knownLevel } from '../levels.ts';
@@ -7,29 +10,29 @@ import { mapSchema, nameInFile } from './group.ts';
 import { objectKinds, sectionInFile, tableOf } from './kinds.ts';
 
 export interface KindReference {
-  /** As files name it: 'services'. */
+  /** The section name in a file, such as 'services'. */
   readonly name: string;
   readonly about: string;
   readonly fields: readonly FieldReference[];
 }
 
 export interface FieldReference {
-  /** 'services.ports.host' */
+  /** The field's full path, such as 'services.ports.host'. */
   readonly path: string;
   readonly name: string;
   readonly about: string;
-  /** With its limits. */
+  /** A description of the field's type and limits. */
   readonly type: string;
   readonly isRequired: boolean;
-  /** As a file would say it. Null: nothing stands for what is absent. */
+  /** The default value in file syntax, or null if there is none. */
   readonly default: string | null;
-  /** A line of a file. */
+  /** An example line for a file, or null. */
   readonly example: string | null;
-  /** Of the first release that knew it, see `trellis env show`. */
+  /** The feature level of the first release that supported the field; see `trellis env show`. */
   readonly level: number;
-  /** Effect of a change on containers that run; null: it depends. */
+  /** How changing the field affects running containers, or null if that depends on other factors. */
   readonly change: 'nothing' | 'restart' | null;
-  /** Each item of a list has these. */
+  /** Whether the field is a list, in which case `fields` describes each item. */
   readonly isList: boolean;
   readonly fields: readonly FieldReference[];
 }
@@ -46,7 +49,7 @@ function referencesOf(fields: Described, above: string, since: number): readonly
   const seen = new Set<string>();
   return Object.entries(fields).flatMap(([key, field]) => {
     const name = nameInFile(key, field);
-    // The second of two that one field says is told of with the first.
+    // If two table entries share a file field, the first one documents both.
     if (name === null || seen.has(name)) return [];
     seen.add(name);
     const { about, example, form, isRequired, level = since } = field;
@@ -83,7 +86,7 @@ function isEmpty(value: unknown): boolean {
   return typeof value === 'object' && value !== null && Object.keys(value).length === 0;
 }
 
-/** In one line of YAML. */
+/** Formats a value as one line of flow-style YAML. */
 function flow(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(flow).join(', ')}]`;
   if (typeof value !== 'object' || value === null) return String(value);
@@ -91,17 +94,17 @@ function flow(value: unknown): string {
   return `{ ${parts.join(', ')} }`;
 }
 
-/** All fields, those of fields too. */
+/** Lists all fields, including nested ones. */
 export function everyField(
   fields: readonly FieldReference[] = fileReference().flatMap((kind) => kind.fields),
 ): readonly FieldReference[] {
   return fields.flatMap((field) => [field, ...everyField(field.fields)]);
 }
 
-/** Fields of a service in a Compose file. */
+/** Lists the supported and unsupported service fields of a Compose file. */
 export function composeReference(): {
   readonly taken: readonly string[];
-  /** With what to do instead. */
+  /** The unsupported fields, each with a suggested alternative. */
   readonly refused: Readonly<Record<string, string>>;
 } {
   const { known, unsupported, instead } = serviceFields('');
@@ -109,7 +112,7 @@ export function composeReference(): {
   return { taken: known, refused: Object.fromEntries(refused) as Record<string, string> };
 }
 
-/** JSON Schema of a whole file, for editors. Short forms that mean the same as another one may be marked by it, and are read all the same. */
+/** Returns the JSON Schema of a desired-state file, for editors. It may flag some short forms that Trellis accepts. */
 export function fileSchema(): Schema {
   const names = { pattern: labelPattern.source };
   const sections = objectKinds.map((kind) => {
@@ -135,7 +138,7 @@ export function fileSchema(): Schema {
   };
 }
 
-/** A name alone is an object with nothing special, where nothing is needed. */
+/** Returns an object's schema. If it has no required fields, a bare name without a value is also valid. */
 function objectSchema({ fields }: Pick<AnyKind, 'fields'>): Schema {
   const schema = mapSchema(fields);
   return schema['required'] === undefined ? { ...schema, type: ['object', 'null'] } : schema;

@@ -1,4 +1,4 @@
-/** Roles: what hosts are for. Services and storage belong to one. */
+/** Declares roles, which group hosts by purpose. Every service and storage belongs to one role. */
 import type { Role } from '../objects.ts';
 import type { Kind, SaidObject } from './field.ts';
 import { flag, whole } from './forms.ts';

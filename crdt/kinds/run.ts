@@ -1,10 +1,10 @@
-/** When a job runs: `run` and `timeZone` of services, and the moments that commands and edits keep beside them. */
+/** Defines the `run` and `timeZone` fields, which set when a job runs. */
 import { scalarText, wrong } from '../file/field-reader.ts';
 import { readSchedule, splitZone } from '../schedule/schedule.ts';
 import type { Form } from './field.ts';
 import { isText, oneLeaf } from './forms.ts';
 
-/** The word for a job that runs once after each change. */
+/** The `run` value for a job that runs once after each configuration change. */
 export const runOnce = 'once';
 
 function cleanRun(given: string): { readonly text: string } | { readonly fault: string } {
@@ -33,7 +33,10 @@ const runText = oneLeaf<string>({
   },
 });
 
-/** One host at a time runs a job, so the service is exclusive: every release knows what that means. */
+/**
+ * The `run` field. A job runs on one host at a time, so it is stored as an exclusive service, which every release
+ * understands.
+ */
 export const runForm: Form<string> = {
   ...runText,
   read: (node, path, errors, beside) => {
@@ -53,7 +56,9 @@ export const runForm: Form<string> = {
 
 const zone = /^[A-Za-z][A-Za-z0-9_+-]*(\/[A-Za-z0-9_+-]+){0,2}$/;
 
-/** Whether the zone exists is not judged here: that is known where the zones are. */
+/**
+ * The `timeZone` field. Only the syntax is checked here; callers with a time zone database check that the zone exists.
+ */
 export const timeZoneForm: Form<string> = oneLeaf({
   type: 'a time zone such as Europe/Berlin',
   schema: { type: 'string', pattern: zone.source },

@@ -1,4 +1,6 @@
-/** Forms of the fields by which a service takes files, reloads them, and keeps its copy of them in a plan. */
+/**
+ * Field types for mounting configuration files into a service, reloading them, and keeping their snapshot in a plan.
+ */
 import { compareText } from '../codec.ts';
 import { listOf, texts, wrong } from '../file/field-reader.ts';
 import type { FileMount, Given } from '../files/model.ts';
@@ -32,7 +34,7 @@ const mount = group<FileMount, FileMount>(
   { otherNames: { source: 'file', name: 'file', target: 'mount', path: 'mount' } },
 );
 
-/** Files may share a directory, and nothing else. */
+/** Returns an error if two mounts overlap. Different files may only share a directory mount. */
 function clashIn(mounts: readonly FileMount[]): string | null {
   const bare = ({ mount: path }: FileMount): string => path.replace(/\/$/, '');
   for (const [index, one] of mounts.entries())
@@ -58,7 +60,7 @@ function mountOf(text: string): FileMount {
   return { file, mount: rest.join(':') };
 }
 
-/** One leaf: a sorted list of 'FILE:MOUNT'. */
+/** A service's `files` field, stored as one leaf: a sorted list of 'FILE:MOUNT'. */
 export const mountsForm: Form<readonly FileMount[]> = {
   type: `a list of at most ${mountsMax} maps`,
   schema: { type: 'array', maxItems: mountsMax, items: mount.schema },
@@ -85,7 +87,7 @@ export const mountsForm: Form<readonly FileMount[]> = {
 const signals = ['HUP', 'USR1', 'USR2', 'WINCH'];
 const reloadWords = `${signals.join(', ')}, or a command as a list of words`;
 
-/** A text is a signal, a list a command. */
+/** The `reload` field: a string is a signal, and a list is a command. */
 export const reloadForm: Form<string | readonly string[]> = oneLeaf<string | readonly string[]>({
   type: reloadWords,
   schema: { type: ['string', 'array'], items: { type: ['string', 'number'] } },
@@ -120,7 +122,7 @@ function isGiven(value: unknown): boolean {
   );
 }
 
-/** Only plans have it: no file says it, and no document keeps it. */
+/** The snapshot of a service's values and files. It exists only in plans, never in files or documents. */
 export const givenForm: Form<Given> = {
   type: 'values and files',
   schema: {},
