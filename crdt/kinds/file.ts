@@ -16,7 +16,7 @@ const modeWords = 'must be three octal digits, such as 644 or 0600';
 
 /** The `mode` field. It is parsed from its source text, because YAML would read 644 and 0644 as decimal numbers. */
 const mode: Form<string> = oneLeaf({
-  type: 'three octal digits, with or without a 0 in front',
+  type: 'three octal digits, with an optional leading 0',
   schema: { type: ['string', 'integer'] },
   read: (node, path, errors) => {
     const digits = /^(?:0o?)?([0-7]{3})$/.exec(node.kind === 'scalar' ? node.text.trim() : '')?.[1];
@@ -26,7 +26,7 @@ const mode: Form<string> = oneLeaf({
   fault: (text) => (/^0[0-7]{3}$/.test(text) ? null : modeWords),
 });
 
-const ownerWords = 'USER or USER:GROUP, by number or name';
+const ownerWords = 'USER or USER:GROUP, as IDs or names';
 
 function ownerFault(text: string): string | null {
   const parts = text.split(':');
@@ -45,7 +45,7 @@ function systemFileGrants(path: string, file: FileSpec): readonly Grant[] {
 export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
   section: 'configFiles',
   inFile: 'files',
-  about: 'Files that services get into their containers, or that lie on the hosts of a role.',
+  about: 'Configuration files that are mounted into containers or written to the hosts of a role.',
   countMax: 1_000,
   level: filesLevel,
   readName: (name) => {
@@ -58,16 +58,16 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
     variants: {
       title: 'variants',
       about:
-        "Other texts for hosts with certain metadata. The first that fits counts, else the file's own text.",
+        "Alternative contents for hosts with specific metadata. The first matching variant is used, or else the file's default contents.",
       example: "[{ when: { dc: west }, content: 'west' }]",
       form: variantsForm,
       isFreeText: true,
       privilege: 'parts',
     },
     onChange: {
-      title: 'what a change does',
+      title: 'action on change',
       about:
-        'How instances get new content, one after the other. `restart`: in a new container. `reload`: in the running one, which is then told as `reload` of its service says. `none`: in the running one, untold.',
+        "How new contents reach the instances, one at a time. `restart`: the container is recreated. `reload`: the file is updated in the running container, which is then notified as set in the service's `reload`. `none`: the file is updated without notification.",
       example: 'reload',
       form: oneOf(['restart', 'reload', 'none']),
       default: 'restart',
@@ -75,7 +75,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
     },
     mode: {
       title: 'mode',
-      about: 'Permissions of the file.',
+      about: "The file's permissions.",
       example: '0600',
       form: mode,
       default: '0644',
@@ -84,16 +84,16 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
     owner: {
       title: 'owner',
       about:
-        'Owner of the file, and perhaps its group. Names other than root are those of the host, and not for containers.',
+        "The file's owner and optional group. Names other than root are resolved on the host and cannot be used for containers.",
       example: "'1000:1000'",
       form: checkedText(ownerWords, ownerFault),
       default: 'root',
       privilege: 'none',
     },
     drift: {
-      title: 'what becomes of changes by hand',
+      title: 'drift policy',
       about:
-        'What becomes of changes by hand. `restore`: they are undone and reported. `keep`: they stay until the file gets new content, and a container may write to it.',
+        'How manual changes to the file are handled. `restore`: they are reverted and reported. `keep`: they are kept until the file gets new contents, and containers may write to the file.',
       example: 'keep',
       form: oneOf(['restore', 'keep']),
       default: 'restore',
@@ -101,7 +101,8 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
     },
     path: {
       title: 'path on hosts',
-      about: 'Where the file lies on the hosts of `role`. Absent: only in containers.',
+      about:
+        'The path of the file on the hosts of `role`. If omitted, the file is only available in containers.',
       example: '/etc/motd.d/shop',
       form: checkedText('an absolute path', hostPathFault),
       change: 'nothing',
@@ -109,7 +110,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
     },
     role: {
       title: 'role',
-      about: 'The role of the hosts that have the file under `path`.',
+      about: 'The role whose hosts get the file at `path`.',
       example: 'web',
       form: nameOf('role'),
       change: 'nothing',
@@ -125,7 +126,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
       ['role', 'path'],
     ] as const) {
       const at = fields.has(other) ? undefined : fields.get(one)?.at;
-      if (at !== undefined) errors.add(at, join(path, one), `${path}.${one} needs ${other}`);
+      if (at !== undefined) errors.add(at, join(path, one), `${path}.${one} requires ${other}`);
     }
   },
   judge: (file, leaves) => {
@@ -133,6 +134,6 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
     if (bodiesIn(file) === 0 && file.variants === undefined)
       leaves.refuse('it has neither template nor content');
     if ((file.path === undefined) !== (file.role === undefined))
-      leaves.refuse('/path and /role need each other');
+      leaves.refuse('/path and /role must be set together');
   },
 };

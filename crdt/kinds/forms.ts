@@ -132,7 +132,7 @@ export function textMap(
   read: Reader<Readonly<Record<string, string>>>,
 ): Form<Readonly<Record<string, string>>> {
   return {
-    type: 'a map of texts',
+    type: 'a map of strings',
     schema: { type: 'object', additionalProperties: { type: ['string', 'number', 'boolean'] } },
     leaves: '/[^/]+',
     read,

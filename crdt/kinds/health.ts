@@ -28,7 +28,7 @@ const timeLimits = { minMs: 100, maxMs: 86_400_000 };
 const timing: PartsOf<Timing> = {
   intervalMs: {
     inFile: 'interval',
-    about: 'Time from one check to the next.',
+    about: 'The time between checks.',
     example: '2s',
     form: time(timeLimits),
     default: 10_000,
@@ -36,14 +36,14 @@ const timing: PartsOf<Timing> = {
   },
   timeoutMs: {
     inFile: 'timeout',
-    about: 'The longest time that a check may take.',
+    about: 'The maximum time that a check may take.',
     example: '1s',
     form: time(timeLimits),
     default: 3_000,
     privilege: 'none',
   },
   retries: {
-    about: 'Failures in a row after which the instance counts as unhealthy.',
+    about: 'The number of consecutive failures after which the instance is unhealthy.',
     example: '5',
     form: whole({ min: 1, max: 10_000 }),
     default: 3,
@@ -51,7 +51,7 @@ const timing: PartsOf<Timing> = {
   },
   startPeriodMs: {
     inFile: 'startPeriod',
-    about: 'Time after the start in which failures do not count.',
+    about: 'The time after startup during which failed checks are not counted.',
     example: '30s',
     form: time({ minMs: 0, maxMs: 86_400_000 }),
     default: 0,
@@ -59,16 +59,20 @@ const timing: PartsOf<Timing> = {
   },
 };
 
-const portSchema = { description: 'Name of a TCP port. Absent: the only one.', type: 'string' };
-const pathSchema = { description: 'What is asked for.', type: 'string', pattern: '^/' };
+const portSchema = {
+  description: 'The name of a TCP port. Optional if the service has only one.',
+  type: 'string',
+};
+const pathSchema = { description: 'The URL path to request.', type: 'string', pattern: '^/' };
 
 /** The health check types. A service must use exactly one. */
 const checks: Described = {
   http: {
-    about: 'Healthy if the port answers a request with a status below 400.',
+    about:
+      'Sends an HTTP request to the port. The check passes if the response status is below 400.',
     example: '{ port: http, path: /healthz }',
     form: {
-      type: 'a map of port and path, or one of them',
+      type: 'a map with port and path, or just a port name or path',
       schema: {
         type: ['object', 'string'],
         properties: { port: portSchema, path: pathSchema },
@@ -78,10 +82,10 @@ const checks: Described = {
     privilege: 'none',
   },
   tcp: {
-    about: 'Healthy if the port accepts a connection.',
+    about: 'Opens a TCP connection to the port. The check passes if the connection is accepted.',
     example: '{ port: http }',
     form: {
-      type: 'a map of port, or its name',
+      type: 'a map with port, or just a port name',
       schema: {
         type: ['object', 'string'],
         properties: { port: portSchema },
@@ -91,12 +95,13 @@ const checks: Described = {
     privilege: 'none',
   },
   exec: {
-    about: 'Healthy if this command ends with 0. It runs in the container, without a shell.',
+    about:
+      'Runs a command in the container, without a shell. The check passes if it exits with code 0.',
     example: '[pg_isready, -q]',
     leaf: 'command',
     isFreeText: true,
     form: {
-      type: 'a list of words',
+      type: 'a list of arguments',
       schema: { type: ['array', 'string'], items: { type: 'string' }, minItems: 1 },
     },
     privilege: 'none',
@@ -106,7 +111,7 @@ const checks: Described = {
 const parts: Described = { ...checks, ...timing };
 
 export const healthForm: Form<HealthCheck, HealthSpec> = {
-  type: 'a map with one of http, tcp and exec',
+  type: 'a map with one of http, tcp or exec',
   schema: mapSchema(parts),
   parts,
   leaves: '/(kind|port|path|command|intervalMs|timeoutMs|retries|startPeriodMs)',
@@ -116,7 +121,7 @@ export const healthForm: Form<HealthCheck, HealthSpec> = {
     const file = new FieldReader(fields, path, errors);
     const [kind, ...others] = kinds.filter((one) => fields.has(one));
     if (kind === undefined || others.length > 0)
-      return wrong(node, path, errors, 'needs exactly one of http, tcp and exec');
+      return wrong(node, path, errors, 'requires exactly one of http, tcp or exec');
     const check = file.optional(kind, (value, at) =>
       readCheck(kind, value, { path: at, errors, ports: portsBeside(beside) }),
     );
@@ -174,7 +179,7 @@ function readCheck(
   const { path, errors, ports } = of;
   if (kind === 'exec') {
     const command = texts(node, path, errors, { hasTemplates: false });
-    if (command?.length === 0) return wrong(node, path, errors, 'must name a command');
+    if (command?.length === 0) return wrong(node, path, errors, 'must specify a command');
     return command === undefined ? undefined : { kind, command };
   }
   const fields = fieldsOf(longCheck(node), path, errors, {
@@ -191,12 +196,12 @@ function readCheck(
   if (port !== undefined && ports !== null && known === undefined) {
     errors.add(node, path, `${path}: the service has no port named ${port}${hasWords(ports)}`);
   } else if (known?.protocol === 'udp') {
-    errors.add(node, path, `${path}: port ${known.name} is udp; a ${kind} check needs tcp`);
+    errors.add(node, path, `${path}: port ${known.name} is udp, but a ${kind} check requires tcp`);
   }
   const urlPath = read.optional('path', (value, at) => {
     const text = scalarText(value, at, errors);
     if (text === undefined || /^\/[^\s]*$/.test(text)) return text;
-    return wrong(value, at, errors, "must start with '/' and hold no blanks");
+    return wrong(value, at, errors, "must start with '/' and contain no spaces");
   });
   if (port === undefined) return undefined;
   return { kind, port, ...(urlPath === undefined ? {} : { path: urlPath }) };
@@ -204,5 +209,5 @@ function readCheck(
 
 /** Lists a service's ports for an error message, or returns '' if it has none. */
 function hasWords(ports: readonly { readonly name: string }[]): string {
-  return ports.length === 0 ? '' : `; it has ${ports.map(({ name }) => name).join(', ')}`;
+  return ports.length === 0 ? '' : `; its ports are ${ports.map(({ name }) => name).join(', ')}`;
 }

@@ -13,12 +13,12 @@ export type LeaseSpec = Partial<LeaseSettings>;
 
 /** The fence command. The new lease holder runs it as is, without a shell or template expansion. */
 const command = oneLeaf<readonly string[]>({
-  type: 'a list of words',
+  type: 'a list of arguments',
   schema: { type: 'array', items: { type: 'string' }, minItems: 1 },
   read: (node, path, errors) => {
     const words = texts(node, path, errors, { hasTemplates: false });
     if (words === undefined || (words.length > 0 && words[0] !== '')) return words;
-    return wrong(node, path, errors, 'must name a command');
+    return wrong(node, path, errors, 'must specify a command');
   },
   isGood: isTexts,
 });
@@ -41,7 +41,7 @@ const preempt: Form<number | null> = {
 const parts: PartsOf<LeaseSettings> = {
   profile: {
     about:
-      'How soon another host takes over from a lost one: after 1.6 s with `fast`, 5 s with `wan`, for slow networks, and 15 s with `fenced`, for hardware timers.',
+      'How quickly another host takes over from a failed one: after 1.6 s with `fast`, 5 s with `wan` (for slow networks), or 15 s with `fenced` (for hardware watchdogs).',
     example: 'wan',
     form: oneOf(['fast', 'wan', 'fenced']),
     default: 'fast',
@@ -49,7 +49,7 @@ const parts: PartsOf<LeaseSettings> = {
   },
   onLoss: {
     about:
-      'What happens to the service when its host no longer reaches a majority of voters. `stop`: it ends; `freeze`: it stands still, and goes on if no other host had the lease; `keep`: it runs on, under an alert, and may then run twice.',
+      'What happens to the service when its host loses quorum. `stop`: it is stopped. `freeze`: it is paused, and resumes if no other host took the lease. `keep`: it keeps running and raises an alert, so it may run on two hosts at once.',
     example: 'freeze',
     form: oneOf(['stop', 'freeze', 'keep']),
     default: 'stop',
@@ -57,14 +57,14 @@ const parts: PartsOf<LeaseSettings> = {
   },
   fence: {
     about:
-      'What happens to a host that cannot stop the service in time. `panic` reboots it, `watchdog` does so by a hardware timer and needs `profile: fenced`, `command` runs `fenceCommand` on the host that takes over.',
+      'How to fence a host that cannot stop the service in time. `panic` reboots the host, `watchdog` reboots it with a hardware watchdog and requires `profile: fenced`, and `command` runs `fenceCommand` on the host that takes over.',
     example: 'panic',
     form: oneOf(['none', 'panic', 'watchdog', 'command']),
     default: 'none',
-    privilege: grantFor('may reboot its host', 'panic', 'watchdog'),
+    privilege: grantFor('can reboot its host', 'panic', 'watchdog'),
   },
   fenceCommand: {
-    about: 'The command of `fence: command`, which runs without a shell.',
+    about: 'The command to run for `fence: command`. It runs without a shell.',
     example: '[/usr/local/sbin/power-off]',
     form: command,
     default: [],
@@ -82,7 +82,7 @@ const parts: PartsOf<LeaseSettings> = {
   },
   lockDelayMs: {
     inFile: 'lockDelay',
-    about: 'Additional time that the next host waits after a holder was lost.',
+    about: 'Extra time to wait before taking over after the lease holder has failed.',
     example: '5s',
     form: time({ minMs: 0, maxMs: 600_000 }),
     default: 0,
@@ -90,7 +90,7 @@ const parts: PartsOf<LeaseSettings> = {
   },
   onDaemonDown: {
     about:
-      'What happens when the daemon of its host is gone and the service still runs. `stay`: nothing; `move`: another host takes over after 30 s.',
+      "What happens if the daemon on the service's host is down while the service is still running. `stay`: nothing. `move`: another host takes over after 30 s.",
     example: 'move',
     form: oneOf(['stay', 'move']),
     default: 'stay',
@@ -98,7 +98,8 @@ const parts: PartsOf<LeaseSettings> = {
   },
   preemptAfterMs: {
     inFile: 'preempt',
-    about: 'Time after which it moves back to a better host that has returned. Absent: never.',
+    about:
+      'How long to wait before moving back to a preferred host that has come back online. By default the service never moves back.',
     example: '10m',
     form: preempt,
     default: null,
@@ -107,7 +108,7 @@ const parts: PartsOf<LeaseSettings> = {
   isFrozen: {
     inFile: null,
     leaf: 'frozen',
-    about: 'Set by `trellis lease freeze`: it does not move by itself.',
+    about: 'Prevents the lease from moving automatically. Set by `trellis lease freeze`.',
     form: flag,
     default: false,
     privilege: 'none',
@@ -123,7 +124,7 @@ const whole = group<LeaseSettings, LeaseSpec>(parts, {
     if (lease.fence === 'command' && lease.fenceCommand.length === 0)
       leaves.missing('/lease/fenceCommand');
     if (lease.fence === 'watchdog' && lease.profile !== 'fenced')
-      leaves.refuse('/lease/fence is watchdog, which needs /lease/profile fenced');
+      leaves.refuse('/lease/fence is watchdog, which requires /lease/profile fenced');
     // Settings that equal the defaults are treated as unset.
     return saysMore(lease) || lease.isFrozen ? lease : undefined;
   },
@@ -158,11 +159,14 @@ function checkFence(lease: LeaseSpec, { fields, path, errors }: FieldReader): vo
     if (entry !== undefined) errors.add(entry.at, join(path, field), `${path}.${field}: ${words}`);
   };
   if (lease.fence === 'command' && !fields.has('fenceCommand'))
-    report('fence', 'command needs a fenceCommand');
+    report('fence', 'command requires fenceCommand');
   if (lease.fence !== 'command' && fields.has('fenceCommand'))
-    report('fenceCommand', 'is only run with `fence: command`');
+    report('fenceCommand', 'is only used with `fence: command`');
   if (lease.fence === 'watchdog' && lease.profile !== 'fenced')
-    report('fence', 'a watchdog is slower than the other profiles; write `profile: fenced`');
+    report('fence', 'a watchdog is too slow for the other profiles; set `profile: fenced`');
   if (lease.onLoss === 'keep' && (lease.fence === 'panic' || lease.fence === 'watchdog'))
-    report('onLoss', `keep lets the work go on, fence: ${lease.fence} ends the host; choose one`);
+    report(
+      'onLoss',
+      `keep lets the service continue running, but fence: ${lease.fence} reboots the host; choose one`,
+    );
 }

@@ -19,7 +19,7 @@ interface Items {
  */
 export function listForm({ words, countMax, read }: Items): Form<readonly string[]> {
   return oneLeaf<readonly string[]>({
-    type: `a list of at most ${countMax}, each ${words}`,
+    type: `a list of at most ${countMax} items, each ${words}`,
     schema: {
       type: ['array', 'string'],
       minItems: 1,
@@ -28,13 +28,13 @@ export function listForm({ words, countMax, read }: Items): Form<readonly string
     },
     read: (node, path, errors) => {
       const items = node.kind === 'list' ? node.items : wordsIn(node);
-      if (items.length === 0) return wrong(node, path, errors, 'is empty; leave it out');
+      if (items.length === 0) return wrong(node, path, errors, 'is empty; remove it');
       if (items.length > countMax)
         return wrong(node, path, errors, `has more than ${countMax} items`);
       const all = items.map((item) => {
         const text = item.kind === 'scalar' ? item.text : '';
         const shown = JSON.stringify(text.slice(0, 60));
-        return read(text) ?? wrong(item, path, errors, `has ${shown}, which is not ${words}`);
+        return read(text) ?? wrong(item, path, errors, `contains ${shown}, which is not ${words}`);
       });
       return isTexts(all) ? [...new Set(all)] : undefined;
     },

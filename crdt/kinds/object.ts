@@ -133,8 +133,8 @@ export function isObject(of: ObjectKind, value: unknown): boolean {
 const namedFields: Readonly<Record<keyof Named, string>> = {
   id: 'identity',
   name: 'name',
-  source: 'the file that it belongs to',
-  needs: 'release of Trellis that its hosts must have',
+  source: 'source file',
+  needs: 'required Trellis release',
 };
 
 /** Whether this release knows a field. Later releases may add more. */

@@ -34,7 +34,7 @@ export const placementDefault: Placement = Object.freeze({ policy: 'spread', whe
 const parts: PartsOf<Placement> = {
   policy: {
     about:
-      'Which of the possible hosts are preferred. `spread`: all alike; `pack`: the fullest. The others are for exclusive services: `load`: the least busy; `order`: those in `hosts`, then all others; `pinned`: only those in `hosts`; `score`: the highest number in metadata `key`; `sticky`: the last one; `location`: those with the same metadata `key` as the last one.',
+      'Which eligible hosts are preferred. `spread`: distribute evenly; `pack`: the fullest host. The other policies are for exclusive services. `load`: the least loaded host; `order`: the hosts in `hosts`, then all others; `pinned`: only the hosts in `hosts`; `score`: the host with the highest number in metadata `key`; `sticky`: the previous host; `location`: hosts with the same metadata `key` as the previous host.',
     example: 'pack',
     form: oneLeaf<PlacementPolicy>({
       type: policies.join(' or '),
@@ -53,10 +53,10 @@ const parts: PartsOf<Placement> = {
     privilege: 'none',
   },
   hosts: {
-    about: 'Hosts by name, best first, for `order` and `pinned`.',
+    about: 'Host names in order of preference, for the `order` and `pinned` policies.',
     example: '[h1, h2]',
     form: oneLeaf<readonly string[]>({
-      type: `a list of at most ${preferredHostsMax} names of hosts`,
+      type: `a list of at most ${preferredHostsMax} host names`,
       schema: {
         type: 'array',
         items: { type: 'string' },
@@ -70,14 +70,14 @@ const parts: PartsOf<Placement> = {
     privilege: 'none',
   },
   key: {
-    about: 'The metadata that `score` and `location` compare.',
+    about: 'The host metadata key that the `score` and `location` policies compare.',
     example: 'dc',
     form: oneLeaf<string>({
-      type: 'a key of host metadata',
+      type: 'a host metadata key',
       schema: { type: 'string', minLength: 1 },
       read: (node, path, errors) => {
         const text = scalarText(node, path, errors);
-        return text === '' ? wrong(node, path, errors, 'must be a key of host metadata') : text;
+        return text === '' ? wrong(node, path, errors, 'must be a host metadata key') : text;
       },
       isGood: isText,
     }),
@@ -134,8 +134,8 @@ function checkFits(
   const at = fields.get(field)?.at ?? fields.get('policy')?.at;
   if (at === undefined || isUser === fields.has(field)) return;
   const words = isUser
-    ? `${path}: policy ${policy} needs \`${field}\``
-    : `${path}.${field} is for policy ${users.join(' or ')}`;
+    ? `${path}: policy ${policy} requires \`${field}\``
+    : `${path}.${field} only applies to policy ${users.join(' or ')}`;
   errors.add(at, join(path, field), words);
 }
 
@@ -144,7 +144,11 @@ function readPolicy(node: FileNode, path: string, errors: FileErrors): Placement
   const policy = policies.find((one) => one === text);
   if (policy !== undefined || text === undefined) return policy;
   const there = policies.join(', ');
-  errors.notSupported(node, path, `placement.policy ${JSON.stringify(text)} (there are ${there})`);
+  errors.notSupported(
+    node,
+    path,
+    `placement.policy ${JSON.stringify(text)} (valid policies: ${there})`,
+  );
   return undefined;
 }
 
@@ -166,8 +170,8 @@ function readWhere(
 function readHosts(node: FileNode, path: string, errors: FileErrors): string[] | undefined {
   const list = listOf(node, path, errors, preferredHostsMax);
   if (list === undefined) return undefined;
-  if (list.items.length === 0) return wrong(node, path, errors, 'must name a host');
+  if (list.items.length === 0) return wrong(node, path, errors, 'must list at least one host');
   const names = list.items.flatMap((item, i) => label(item, `${path}[${i}]`, errors) ?? []);
   const twice = names.find((name, i) => names.indexOf(name) !== i);
-  return twice === undefined ? names : wrong(node, path, errors, `names ${twice} twice`);
+  return twice === undefined ? names : wrong(node, path, errors, `lists ${twice} twice`);
 }

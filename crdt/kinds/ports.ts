@@ -52,26 +52,27 @@ const reachForm: Form<PortReach | 'host'> = oneLeaf({
 const parts: PartsOf<WrittenPort> = {
   name: {
     about:
-      'The name of the port for other services: `{{services.site.ports.http}}`. Absent: `p` and the number, as in p80.',
+      'The name that other services use for the port, as in `{{services.site.ports.http}}`. Defaults to `p` and the port number, such as p80.',
     example: 'http',
     form: nameOf('port'),
     privilege: 'none',
   },
   container: {
-    about: 'The port on which the program listens.',
+    about: 'The port that the process listens on inside the container.',
     example: '80',
     form: portNumber,
     isRequired: true,
     privilege: 'none',
   },
   host: {
-    about: 'A fixed port on hosts. Absent: the service is reached only by its name.',
+    about:
+      "The fixed host port to publish. If omitted, the port is only reachable through the service's name.",
     example: '8080',
     form: portNumber,
     privilege: 'none',
   },
   protocol: {
-    about: 'The protocol of the port.',
+    about: 'The transport protocol of the port.',
     example: 'udp',
     form: oneOf(['tcp', 'udp']),
     default: 'tcp',
@@ -79,7 +80,7 @@ const parts: PartsOf<WrittenPort> = {
   },
   expose: {
     about:
-      'Who may use the fixed port. `members`: it is open at the address at which members reach the host; `public`: at every address of the host.',
+      "Which host addresses the fixed port is published on. `members`: only the address that cluster members use to reach the host; `public`: all of the host's addresses.",
     example: 'public',
     form: oneOf(['members', 'public']),
     default: 'members',
@@ -87,7 +88,7 @@ const parts: PartsOf<WrittenPort> = {
   },
   reach: {
     about:
-      'Which hosts answer on the fixed port. `host`: the one where the service runs; `cluster`: all, and each sends on to it; `loopback`: the one where it runs, at 127.0.0.1 alone. An address, such as `192.168.1.5`: the host that has it, there alone.',
+      'Which hosts publish the fixed port. `host`: the host that runs the service; `cluster`: every host, forwarding to the service; `loopback`: the host that runs the service, on 127.0.0.1 only. An IP address such as `192.168.1.5`: the host that has this address, on that address only.',
     example: 'cluster',
     form: reachForm,
     privilege: 'none',
@@ -101,13 +102,13 @@ const port = group<WrittenPort, PortSpec & Pick<WrittenPort, 'reach'>>(parts, {
   check: ({ expose, reach, protocol }, { fields, path, errors }, node) => {
     const report = (words: string): void => errors.add(node, path, `${path}${words}`);
     if (expose === 'public' && !fields.has('host'))
-      report(': expose: public needs a fixed `host` port');
+      report(': expose: public requires a fixed `host` port');
     if (reach !== undefined && !fields.has('host'))
-      report(`: reach: ${reach} needs a fixed \`host\` port`);
+      report(`: reach: ${reach} requires a fixed \`host\` port`);
     if ((reach === 'loopback' || isHostAddress(reach)) && expose === 'public')
-      report(`: expose: public and reach: ${reach} contradict each other`);
+      report(`: expose: public cannot be combined with reach: ${reach}`);
     if (isHostAddress(reach) && reach.includes(':') && protocol === 'udp')
-      report(`: udp is not answered at ${reach}, an address of IPv6`);
+      report(`: udp cannot be published on the IPv6 address ${reach}`);
   },
 });
 
@@ -170,7 +171,7 @@ function portsOf(node: FileNode): ReadPorts {
 }
 
 export const portsForm: Form<Service['ports'], readonly PortSpec[]> = {
-  type: `a list of at most ${portsMax} maps, or texts such as '8080:80'`,
+  type: `a list of at most ${portsMax} maps or strings such as '8080:80'`,
   schema: {
     type: ['array', 'string', 'integer'],
     maxItems: portsMax,

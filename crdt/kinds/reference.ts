@@ -108,7 +108,7 @@ export function composeReference(): {
   readonly refused: Readonly<Record<string, string>>;
 } {
   const { known, unsupported, instead } = serviceFields('');
-  const refused = Object.keys(unsupported).map((name) => [name, instead[name] ?? 'leave it out']);
+  const refused = Object.keys(unsupported).map((name) => [name, instead[name] ?? 'remove it']);
   return { taken: known, refused: Object.fromEntries(refused) as Record<string, string> };
 }
 
@@ -129,7 +129,7 @@ export function fileSchema(): Schema {
   });
   return {
     $schema: 'http://json-schema.org/draft-07/schema#',
-    title: `Trellis, desired state, level ${knownLevel}`,
+    title: `Trellis desired state, feature level ${knownLevel}`,
     type: 'object',
     properties: { apiVersion: { const: 'trellis/v1' }, ...Object.fromEntries(sections) },
     required: ['apiVersion'],

@@ -9,12 +9,12 @@ export const minHostsMax = 10_000;
 
 export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
   section: 'roles',
-  about: 'Purposes of hosts. A service runs on hosts that have its role.',
+  about: 'Roles group hosts by purpose. A service runs on the hosts that have its role.',
   countMax: 1_000,
   fields: {
     minHosts: {
-      title: 'hosts that it needs',
-      about: 'Plans warn if fewer hosts than this have the role.',
+      title: 'minimum number of hosts',
+      about: 'The minimum number of hosts with this role. Plans warn if there are fewer.',
       example: '2',
       form: whole({ min: 0, max: minHostsMax }),
       default: 0,
@@ -22,9 +22,9 @@ export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
       privilege: 'none',
     },
     isDedicated: {
-      title: 'whether its hosts have other roles',
+      title: 'dedicated hosts',
       inFile: 'dedicated',
-      about: 'Hosts with this role may have no other.',
+      about: 'Prevents hosts with this role from having any other role.',
       example: 'true',
       form: flag,
       default: false,

@@ -23,7 +23,12 @@ const runText = oneLeaf<string>({
     if ('fault' in read) return wrong(node, path, errors, read.fault);
     if (timeZone === undefined) return read.text;
     if (!zone.test(timeZone))
-      return wrong(node, path, errors, `has ${timeZone} for a time zone such as Europe/Berlin`);
+      return wrong(
+        node,
+        path,
+        errors,
+        `has the invalid time zone ${timeZone}; use a name such as Europe/Berlin`,
+      );
     return `CRON_TZ=${timeZone} ${read.text}`;
   },
   isGood: isText,
@@ -43,7 +48,12 @@ export const runForm: Form<string> = {
     const said = runText.read(node, path, errors, beside);
     const hasZone = said !== undefined && splitZone(said).timeZone !== undefined;
     return hasZone && beside.fields.has('timeZone')
-      ? wrong(node, path, errors, 'has a time zone, and so has `timeZone`: leave one out')
+      ? wrong(
+          node,
+          path,
+          errors,
+          'includes a time zone, but `timeZone` is also set: remove one of them',
+        )
       : said;
   },
   store: (leaves, at, said) => {

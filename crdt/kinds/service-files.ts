@@ -16,7 +16,7 @@ const mountsMax = 32;
 const mount = group<FileMount, FileMount>(
   {
     file: {
-      about: 'Name of the file.',
+      about: 'The name of a file declared under `files`.',
       example: 'shop.ini',
       form: checkedText('name of a file', fileNameFault),
       isRequired: true,
@@ -24,7 +24,7 @@ const mount = group<FileMount, FileMount>(
     },
     mount: {
       about:
-        'Its path in the container. With a slash at the end it is a directory that holds only such files, each under its name.',
+        'The path of the file in the container. With a trailing slash, it is a directory that contains only the mounted files, each under its own name.',
       example: '/etc/shop.ini',
       form: checkedText('an absolute path', mountFault),
       isRequired: true,
@@ -41,7 +41,7 @@ function clashIn(mounts: readonly FileMount[]): string | null {
     for (const other of mounts.slice(0, index)) {
       if (one.mount === other.mount && one.mount.endsWith('/') && one.file !== other.file) continue;
       if (isAtOrBelow(bare(one), bare(other)) || isAtOrBelow(bare(other), bare(one)))
-        return `has ${other.mount} and ${one.mount}, which are in each other's way`;
+        return `has overlapping mounts ${other.mount} and ${one.mount}`;
     }
   return null;
 }
@@ -85,7 +85,7 @@ export const mountsForm: Form<readonly FileMount[]> = {
 };
 
 const signals = ['HUP', 'USR1', 'USR2', 'WINCH'];
-const reloadWords = `${signals.join(', ')}, or a command as a list of words`;
+const reloadWords = `${signals.join(', ')}, or a command as a list of arguments`;
 
 /** The `reload` field: a string is a signal, and a list is a command. */
 export const reloadForm: Form<string | readonly string[]> = oneLeaf<string | readonly string[]>({
