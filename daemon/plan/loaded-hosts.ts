@@ -1,4 +1,4 @@
-/** Hosts with all that a plan has put on them so far, and why one more instance cannot be there. */
+/** Tracks what the planner has placed on each host so far, and explains why another instance does not fit. */
 import { compareText } from '../../crdt/codec.ts';
 import { joinedServices } from '../../crdt/containers/shared-namespaces.ts';
 import { hash32 } from '../../crdt/hash32.ts';
@@ -16,44 +16,47 @@ import { fitsIn, lackOf, measureFor, shareOf } from './measure.ts';
 import type { Amount, Measure, Need } from './measure.ts';
 import { mostPerHost, sharesMore } from './room.ts';
 
-/** Most lists of hosts that are kept sorted; the oldest is sorted again when it is needed. */
+/** The maximum number of host lists that are kept sorted. The oldest is evicted and sorted again on demand. */
 const sortedMax = 64;
 
 const nobody = new HostList([]);
 
-/** Said where no rule is broken, but other hosts were better. */
+/** The reason given when a host breaks no rule but another host was preferred. */
 export const passedOver = 'was passed over';
 
 export class LoadedHosts {
   readonly inputs: PlanInputs;
-  /** Sorted by name. */
+  /** All hosts, sorted by name. */
   readonly byName: readonly Load[];
-  /** Placements of the plan before, by service. */
+  /** The placements of the previous plan, by service. */
   readonly previous: FormerPlaces;
   readonly files: BoundFiles;
   readonly ports: HostPorts;
-  /** Null: the service may be on the host. */
+  /** Explains why a host is ineligible for the service, or returns null if it is eligible. */
   readonly obstacleTo: (service: Placeable, host: PlanHost) => string | null;
   readonly #loads = new Map<HostId, Load>();
   readonly #byRole = new Map<string, HostList>();
   readonly #hasDedicated: boolean;
   readonly #platformOf: (service: Service) => string | undefined;
   readonly #lists = new Map<string, HostList>();
-  /** The list that was asked for last, without a selector: most services want the same, and a key costs more than the rest. */
+  /**
+   * Caches the last host list requested without a selector. Most services need the same list, and building a cache key
+   * is the most expensive part of the lookup.
+   */
   #last: {
     readonly role: string;
     readonly needs: number | undefined;
     readonly platform: string | undefined;
     readonly list: HostList;
   } | null = null;
-  /** Lists that are sorted, oldest first. */
+  /** The host lists that are currently sorted, oldest first. */
   readonly #sorted = new Set<HostList>();
   readonly measure: Measure;
-  /** Room of all hosts together. */
+  /** The combined capacity of all hosts. */
   readonly total: Amount;
-  /** Instances that have been put on a host or taken off. */
+  /** Counts how many times an instance was added to or removed from a host. */
   changes = 0;
-  /** Instances of each service that have a place. */
+  /** The number of placed instances of each service. */
   readonly #counts = new Map<string, number>();
 
   constructor(inputs: PlanInputs) {
@@ -103,7 +106,10 @@ export class LoadedHosts {
     return this.#loads.get(host);
   }
 
-  /** A host with a dedicated role carries nothing of its other roles. Worked out once per role, level and selector. */
+  /**
+   * Returns the eligible hosts for a service, cached by role, feature level and selector. A host with a dedicated role
+   * runs no services of its other roles.
+   */
   eligible(service: Service): HostList {
     const { role, needs } = service;
     const all = this.#byRole.get(role) ?? nobody;
@@ -125,7 +131,7 @@ export class LoadedHosts {
     return list;
   }
 
-  /** The same, ready to be asked for the best host. */
+  /** Returns the eligible hosts for a service, sorted so that the best one can be selected. */
   sorted(service: Service): HostList {
     const list = this.eligible(service);
     if (list.isSorted) return list;
@@ -152,17 +158,17 @@ export class LoadedHosts {
     return need;
   }
 
-  /** The room that one more instance lacks there; null: none. */
+  /** Describes the capacity that the host is missing for one more instance, or returns null if it fits. */
   lackOf(service: Service, load: Load): string | null {
     return lackOf(this.needOf(service), load, this.measure);
   }
 
-  /** Why a service that found no place is not on this host, for people. */
+  /** Explains to the user why an unplaceable service cannot run on this host. */
   whyNot(service: Service, load: Load): string {
     const { host } = load;
     if (!host.roles.includes(service.role)) return roleless(service.role);
     const lasting = [this.obstacleTo(service, host), idleReason(host)];
-    // A host without an inventory lacks nothing that is worth naming beside another reason.
+    // If the host has not reported its inventory, mention missing capacity only when there is no other reason.
     const isSized = isKnown(host) || lasting.every((reason) => reason === null);
     const reasons = [
       ...lasting,
@@ -173,14 +179,17 @@ export class LoadedHosts {
     return this.strangeness(service, load) ?? passedOver;
   }
 
-  /** Why one more instance cannot be here; null when it can. */
+  /** Explains why the host cannot take another instance, or returns null if it can. */
   refusal(service: Service, load: Load): string | null {
     return (
       this.lackOf(service, load) ?? this.clash(service, load) ?? this.strangeness(service, load)
     );
   }
 
-  /** May one more instance begin on a host? Asked of many hosts: what follows from the service alone is found once. */
+  /**
+   * Returns a test for whether a host can start another instance. The per-service work is done once, since the test
+   * runs on many hosts.
+   */
   fitting(service: Service): (load: Load) => boolean {
     const need = this.needOf(service);
     const isLimited = this.hasLimits(service);
@@ -191,7 +200,7 @@ export class LoadedHosts {
       (!hasFiles || this.strangeness(service, load) === null);
   }
 
-  /** Does it matter to the service what else is on its host, beside the room that is left? */
+  /** Whether the service's placement depends on what else runs on the host, apart from free capacity. */
   hasLimits(service: Service): boolean {
     return (
       service.count.perHost !== undefined ||
@@ -200,23 +209,23 @@ export class LoadedHosts {
     );
   }
 
-  /** Why an instance may not begin there, with the files that the host has or lacks. */
+  /** Explains why an instance may not start on the host, given the files that it has or is missing. */
   strangeness(service: Service, load: Load): string | null {
     const files = service.count.perRole === undefined ? null : this.files.of(service);
     if (files === null) return null;
     const has = (host: HostId): boolean =>
       this.#loads.get(host)?.byService.has(service.id) === true;
-    // Each instance has volumes of its own, also beside another one.
+    // Only storage is shared. With image volumes, each instance has its own files, even on the same host.
     if (files.storage !== null && has(load.host.id) && service.count.perHost === undefined)
       return `has one of ${service.name} on these files already`;
     const { hosts, why } = files.keepers;
     if (hosts === null || hosts.has(load.host.id)) return null;
-    // More instances are wanted than hosts have files: the others begin with none.
+    // Once every host with files has an instance, additional instances may start elsewhere without files.
     const isLeft = hosts.size > 0 && [...hosts].every(has);
     return isLeft ? null : why;
   }
 
-  /** Why two cannot be together on one host, whatever its size. */
+  /** Explains why the service conflicts with what is already on the host, regardless of capacity. */
   clash(service: Service, load: Load): string | null {
     const most = mostPerHost(service);
     if ((load.byService.get(service.id) ?? 0) >= most)
@@ -226,7 +235,7 @@ export class LoadedHosts {
     return this.ports.clash(service, load.ports);
   }
 
-  /** A service on another host whose network or processes it shares. */
+  /** Returns a service whose network or PID namespace this one shares but that is placed on another host. */
   #missedThere(service: Service, load: Load): string | null {
     if (!sharesMore(service)) return null;
     const others = joinedServices(service).flatMap(

@@ -1,18 +1,18 @@
-/** Moments by the clocks of a time zone. Pure: the zones themselves are known to whoever gives the offsets. */
+/** Converts between timestamps and local time in a time zone. Pure: the caller supplies the zone offsets. */
 
-/** Milliseconds by which the clocks of a zone are ahead of UTC at a moment; null: there is no such zone. */
+/** Returns a zone's UTC offset in milliseconds at the given time, or null if the zone is unknown. */
 export type ZoneOffset = (zone: string, wallMs: number) => number | null;
 
 const dayMs = 86_400_000;
 
-/** A wall time of a zone as a number: what `wallMs` would be if the zone were UTC. */
+/** Converts a timestamp to local time, expressed as milliseconds as if the zone were UTC. */
 export function localMsOf(wallMs: number, zone: string, offsetOf: ZoneOffset): number {
   return wallMs + (offsetOf(zone, wallMs) ?? 0);
 }
 
 /**
- * The moment at which the clocks of a zone show this time. Of two such moments, when clocks are set back, it is the first; a time
- * that is skipped, when they are set forward, comes at the moment of the change.
+ * Converts a local time to a timestamp. If the time occurs twice because clocks are set back, the first occurrence is
+ * used. If it is skipped because clocks are set forward, the time of the transition is used.
  */
 export function momentOf(localMs: number, zone: string, offsetOf: ZoneOffset): number {
   const offsetAt = (wallMs: number): number => offsetOf(zone, wallMs) ?? 0;
@@ -22,7 +22,7 @@ export function momentOf(localMs: number, zone: string, offsetOf: ZoneOffset): n
   const late = localMs - Math.min(before, after);
   if (offsetAt(early) === localMs - early) return early;
   if (offsetAt(late) === localMs - late) return late;
-  // The clocks go from before this time to after it between the two.
+  // The local time is skipped. Binary search for the transition between the two candidates.
   let [from, to] = [early, late];
   while (to - from > 1) {
     const middle = Math.floor((from + to) / 2);

@@ -1,4 +1,4 @@
-/** Instances that may be moved so that another one finds room, and instances for which that is tried. */
+/** Decides which instances may be moved to free capacity for another instance, and when to try. */
 import { joinedServices } from '../../crdt/containers/shared-namespaces.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { FormerPlaces } from './former-places.ts';
@@ -13,20 +13,20 @@ export class MadeRooms {
   readonly #hosts: LoadedHosts;
   readonly #inputs: PlanInputs;
   /**
-   * For new instances among each other, and for those that run. Apart, so that the same plan made again, in which nothing is new, finds no more
-   * than this one.
+   * Separate searches for moving new instances and for moving running ones. With separate budgets, recomputing the same
+   * plan, in which no instance is new, gives the same result.
    */
   readonly #among: RoomMaker;
   readonly #running: RoomMaker;
-  /** Where instances run, whatever passes of this plan have done since. */
+  /** The hosts on which instances actually run, unaffected by earlier passes of this plan. */
   readonly #homes: FormerPlaces;
-  /** Names of services whose network or processes others share. */
+  /** Names of services whose network or PID namespace is shared by other services. */
   readonly #shared: ReadonlySet<string>;
-  /** Needs for which there was no room on these hosts, while nothing has moved since. */
+  /** Resource requirements for which no capacity was found on a host list. Cleared whenever a placement changes. */
   readonly #hopeless = new Map<HostList, Set<string>>();
   #asOf = 0;
 
-  /** `inputs`: with the placements of the plan before. */
+  /** `inputs` must contain the placements of the previous plan. */
   constructor(hosts: LoadedHosts, inputs: PlanInputs) {
     this.#hosts = hosts;
     this.#inputs = inputs;
@@ -37,7 +37,7 @@ export class MadeRooms {
     this.#shared = new Set(inputs.services.flatMap(joinedServices));
   }
 
-  /** False: no room was found. */
+  /** Tries to place the instance by moving others. Returns false if no capacity was found. */
   makeFor({ service, slot, host }: OpenSlot): boolean {
     if (!this.#hosts.measure.makesRoom) return false;
     const only = host === null ? null : this.#hosts.get(host);
@@ -59,7 +59,7 @@ export class MadeRooms {
     return isFound;
   }
 
-  /** An instance that has not begun yet moves for nothing. */
+  /** Whether the instance has not started on this host yet, so that moving it costs nothing. */
   #isNew(one: PlacedInstance, load: Load): boolean {
     return this.#homes.hostOf(one.service.id, one.slot) !== load.host.id && this.#isFree(one);
   }
@@ -68,7 +68,7 @@ export class MadeRooms {
     return one.service.relocatable === 'yes' && this.#isFree(one);
   }
 
-  /** Could the instance be on any host? */
+  /** Whether the instance is free to move, with no ties to a particular host. */
   #isFree({ service }: PlacedInstance): boolean {
     return (
       service.count.perRole !== undefined &&

@@ -1,11 +1,12 @@
 /**
- * Room for an instance that fits on no host: others move away for it.
+ * Frees capacity for an instance that fits on no host by moving other instances.
  *
- * The hosts that lack least are looked at. There instances give way, the fewest that free enough; each needs another host, and may
- * make others give way there in turn, once. Of all ways the one with the fewest moves is taken, of these the one that moves least
- * memory. What is still equal is decided by hash, and each limit is a number of looks, never a time: all hosts find the same.
+ * The search considers the hosts with the smallest shortfall and evicts the fewest instances that free enough capacity.
+ * Each evicted instance needs another host, where it may evict others in turn, to a limited depth. The solution with
+ * the fewest moves wins, then the one that moves the least memory, and a hash breaks remaining ties. Limits count
+ * search steps instead of time, so all hosts get the same result.
  *
- * Room that is not found may still exist, so nobody is told that something is impossible.
+ * The search is not exhaustive, so messages must not claim that a placement is impossible.
  */
 import { hash32 } from '../../crdt/hash32.ts';
 import { isKnown } from './eligibility.ts';
@@ -15,25 +16,25 @@ import { fitsIn, shareOf } from './measure.ts';
 import type { Need } from './measure.ts';
 import { isBetter } from './order.ts';
 
-/** Hosts that are looked at for the instance itself. */
+/** The maximum number of hosts considered for the unplaced instance itself. */
 const hostsMax = 16;
-/** Instances that may give way on one host: those that free most of what is lacking. */
+/** The maximum number of eviction candidates per host. Those that free the most missing capacity are chosen. */
 const givingMax = 24;
 
 interface Limits {
-  /** Hosts that are looked at for each instance that gives way. */
+  /** The number of hosts considered for each evicted instance. */
   readonly hosts: number;
-  /** How often those that give way make others do so: at first it is the instance itself. */
+  /** The maximum depth of chained evictions. The unplaced instance causes the first level. */
   readonly levels: number;
   readonly moves: number;
 }
 
 const limits: Limits = { hosts: 4, levels: 2, moves: 4 };
-/** So few hosts can be looked through nearly completely. */
+/** Higher limits for small clusters, which can be searched almost exhaustively. */
 const limitsOfFew: Limits = { hosts: 8, levels: 6, moves: 6 };
 const fewHosts = 8;
 
-/** Looks at a host or at an instance, for one without a place, and for all of a pass. */
+/** Search budgets, counted in hosts and instances examined: one per unplaced instance, and one per planning pass. */
 const looksMax = 30_000;
 const looksInAllMax = 60_000;
 
@@ -42,17 +43,17 @@ export interface Move extends PlacedInstance {
   readonly to: Load;
 }
 
-/** An instance that needs a place. */
+/** An instance that needs a host. */
 interface Seeker {
   readonly instance: PlacedInstance;
-  /** Null: the one that all this is for. */
+  /** The host from which the instance is evicted, or null for the instance that started the search. */
   readonly from: Load | null;
   readonly level: number;
 }
 
 interface Way {
   readonly places: readonly { readonly seeker: Seeker; readonly to: Load }[];
-  /** Of all that move. */
+  /** The total memory of all moved instances. */
   readonly memory: number;
 }
 
@@ -64,7 +65,7 @@ export class RoomMaker {
   #looks = 0;
   #mayMove: MayMove = () => false;
   #limits = limits;
-  /** Of the ways with the present number of moves. */
+  /** The best solution found with the current number of moves. */
   #best: Way | null = null;
   readonly #moving = new Set<PlacedInstance>();
 
@@ -72,7 +73,10 @@ export class RoomMaker {
     this.#hosts = hosts;
   }
 
-  /** The moves that give the instance a place, which it then has. Null: no room was found, and nothing has changed. */
+  /**
+   * Places the instance by moving others and returns those moves. Returns null and changes nothing if no capacity was
+   * found.
+   */
   place(
     instance: PlacedInstance,
     mayMove: MayMove,
@@ -107,7 +111,7 @@ export class RoomMaker {
     );
   }
 
-  /** Tries all ways to place the seekers that are left; each finds the hosts as the others have left them. */
+  /** Tries every way to place the remaining instances. Each one sees the capacity left by those placed before it. */
   #search(state: Search): void {
     const [seeker, ...seekers] = state.seekers;
     if (seeker === undefined) {
@@ -119,7 +123,7 @@ export class RoomMaker {
       if (!this.#isTaken(seeker, load, state)) this.#fit(seeker, load, { ...state, seekers });
   }
 
-  /** Puts the seeker on the host, with as many instances away as that takes. */
+  /** Tries to place an instance on the host, evicting as many others as necessary. */
   #fit(seeker: Seeker, load: Load, state: Search, after = -1): void {
     if (this.#looks-- <= 0) return;
     if (this.#best !== null && state.memory >= this.#best.memory) return;
@@ -132,7 +136,7 @@ export class RoomMaker {
     }
     if (state.moves === 0 || seeker.level >= this.#limits.levels) return;
     for (const { instance, hash } of this.#giving(load, need)) {
-      // Each set is tried once, in the order of hashes.
+      // Evicting in hash order ensures that each set of instances is tried only once.
       if (hash <= after) continue;
       const away = this.#needOf(instance);
       const gone: Seeker = { instance, from: load, level: seeker.level + 1 };
@@ -150,7 +154,9 @@ export class RoomMaker {
     }
   }
 
-  /** Instances that may leave the host, the most helpful first. */
+  /**
+   * Returns the instances that may be evicted from the host, starting with those that free the most missing capacity.
+   */
   #giving(
     load: Load,
     need: Need,
@@ -170,7 +176,7 @@ export class RoomMaker {
       .slice(0, givingMax);
   }
 
-  /** Hosts that lack least for it, best first. */
+  /** Returns the hosts that are closest to fitting the instance, best first. */
   #nearest(seeker: Seeker, most: number): readonly Load[] {
     const { service } = seeker.instance;
     const need = this.#hosts.needOf(service);
@@ -196,7 +202,7 @@ export class RoomMaker {
     return found.map(({ load }) => load);
   }
 
-  /** Does nothing but room keep it from the host? */
+  /** Returns a test for whether a host could take the instance if it had enough capacity. */
   #mayTake({ instance: { service }, from }: Seeker): (load: Load) => boolean {
     return (load) =>
       load !== from &&
@@ -207,7 +213,10 @@ export class RoomMaker {
       this.#hosts.strangeness(service, load) === null;
   }
 
-  /** Two that are under way could want the same port: each looks only at what has its place already. */
+  /**
+   * Keeps two constrained instances in one search off the same host. They might need the same port, and conflict checks
+   * see only instances that are already placed.
+   */
   #isTaken({ instance: { service } }: Seeker, load: Load, { places }: Search): boolean {
     return (
       this.#hosts.hasLimits(service) &&

@@ -1,7 +1,7 @@
 /**
- * Room as the planner counts it: whole thousandths of a core and whole MiB, so that sums do not depend on the order in which
- * instances come to a host. Where a host of an earlier release computes plans, too, all count as it does: in cores and bytes, as
- * they are written. Pure.
+ * Defines the units in which the planner measures capacity. Whole millicores and MiB keep sums independent of the order
+ * in which instances are placed. If any host on an older release also computes plans, all hosts use its units instead:
+ * cores and bytes, as declared. Pure.
  */
 import { inMiB } from '../../crdt/mebibytes.ts';
 import type { Service } from '../../crdt/objects.ts';
@@ -14,26 +14,32 @@ export interface Amount {
   readonly memory: number;
 }
 
-/** Undefined: nothing is reserved, and that fits on a full host, too. */
+/** A resource reservation. An undefined amount reserves nothing and fits even on a full host. */
 export interface Need {
   readonly cpu: number | undefined;
   readonly memory: number | undefined;
 }
 
 export interface Measure {
-  /** The sum of all that these services reserve. */
+  /** Returns the total reservations of the services. */
   needOf(services: readonly Pick<Service, 'resources'>[]): Need;
-  /** The size of a host, and the part of it that may be promised. */
+  /** Returns a host's total capacity and the part of it that can be reserved. */
   roomOf(host: PlanHost): { readonly all: Amount; readonly usable: Amount };
-  /** Sums of fractions are not exact. */
+  /** Tolerance for rounding errors in sums of fractional cores. */
   readonly cpuSlack: number;
   readonly perCore: number;
   readonly perByte: number;
-  /** How large services are for hosts that have `total` together: large things are placed first, since they have the least choice. */
+  /**
+   * Returns the size of the services relative to the cluster's `total` capacity. Large services are placed first
+   * because they have the fewest options.
+   */
   sizeOf(services: readonly Pick<Service, 'resources'>[], total: Amount): number;
-  /** Former releases neither move instances to make room, nor fill hosts one by one with policy `pack`, the largest first. */
+  /**
+   * Whether the planner may move instances to free capacity, and fill hosts one at a time (largest first) under the
+   * `pack` policy. Older releases do neither.
+   */
   readonly makesRoom: boolean;
-  /** Needs of services, which never change. */
+  /** Caches the reservations of services, which are immutable. */
   readonly known: WeakMap<object, Need>;
 }
 
@@ -57,7 +63,7 @@ export const asWritten: Measure = {
   known: new WeakMap(),
 };
 
-/** Needs are rounded up and hosts down: nothing is promised that is not there. */
+/** Rounds reservations up and host capacity down, so that rounding never overcommits a host. */
 export const inWholes: Measure = {
   needOf: (services) =>
     sumOf(services, {
@@ -77,12 +83,15 @@ export const inWholes: Measure = {
   known: new WeakMap(),
 };
 
-/** Sum of the squares of all shares: equal on every machine, unlike its root. */
+/**
+ * Returns the sum of the squared CPU and memory shares. No square root is taken, because its result could differ
+ * between machines.
+ */
 export function shareOf({ cpu = 0, memory = 0 }: Need, total: Amount): number {
   return (cpu / Math.max(1, total.cpu)) ** 2 + (memory / Math.max(1, total.memory)) ** 2;
 }
 
-/** Plans of all hosts have to agree, also of those that run an earlier release. */
+/** Selects the units for planning. All hosts must compute the same plan, including those on an older release. */
 export function measureFor(hosts: readonly Pick<PlanHost, 'level'>[]): Measure {
   return hosts.every(({ level = firstLevel }) => level >= roomMadeLevel) ? inWholes : asWritten;
 }
@@ -101,7 +110,7 @@ function sumOf(
   return { cpu, memory };
 }
 
-/** A host with what is promised on it. */
+/** A host's usable capacity and current reservations. */
 export interface Promised {
   readonly usable: Amount;
   readonly cpu: number;
@@ -119,7 +128,10 @@ export function fitsIn(
   );
 }
 
-/** The room that is lacking on a host, for people; completes 'h1 …'. Null: it fits. */
+/**
+ * Describes the capacity that a host is missing, as a phrase that follows the host name. Returns null if the
+ * reservation fits.
+ */
 export function lackOf(need: Need, promised: Promised, measure: Measure): string | null {
   if (fitsIn(need, promised, measure)) return null;
   const { cpu = 0, memory = 0 } = need;

@@ -1,4 +1,4 @@
-/** Freezes and maintenance windows that keep a planned move from being made. Pure. */
+/** Finds the freezes and maintenance windows that block a planned move. Pure. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
@@ -15,13 +15,13 @@ export interface Move {
 }
 
 export interface Freeze {
-  /** 'the environment is frozen'. */
+  /** The reason, such as 'the environment is frozen'. */
   readonly why: string;
-  /** The command that ends it. */
+  /** The command that lifts the freeze. */
   readonly command: string;
 }
 
-/** Null: the service may run twice. */
+/** Returns the lease that the service runs under, or null if the service is not exclusive. */
 export function subjectOf({
   service,
   inputs,
@@ -30,7 +30,10 @@ export function subjectOf({
   return lease === null ? null : (leaseSubjects(inputs).get(lease) ?? null);
 }
 
-/** A freeze is no part of a plan, so the document is asked. Null: none holds the move. */
+/**
+ * Returns the freeze that blocks the move, or null if there is none. Freezes are not part of a plan, so they are read
+ * from the desired state.
+ */
 export function freezeOf(move: Move): Freeze | null {
   const { view, from } = move;
   const subject = subjectOf(move);
@@ -48,7 +51,9 @@ export function freezeOf(move: Move): Freeze | null {
   return { why: `${title} is frozen`, command: `trellis lease unfreeze ${title}` };
 }
 
-/** Services whose windows all have to be open for the move: those of one lease move together. */
+/**
+ * Returns the services whose maintenance windows must all be open for the move. Services under one lease move together.
+ */
 export function carefulIn(move: Move): readonly Service[] {
   const { service, view, from } = move;
   if (isHurried(view, from.id)) return [];

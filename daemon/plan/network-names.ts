@@ -1,12 +1,13 @@
 /**
- * Names by which a container knows the services of its project. On its host the engine answers for them; a service that runs
- * elsewhere is reached at its own address. Names that the engine answers for must be in no hosts file, which would win. Pure.
+ * Computes the names by which a container reaches the other services of its project. The container engine resolves
+ * services on the same host; a service on another host is reached at its own address. Names that the engine resolves
+ * must stay out of the hosts file, which would take precedence. Pure.
  */
 import type { Service } from '../../crdt/objects.ts';
 import type { Placement } from '../../crdt/plan.ts';
 import type { DesiredInstance, ServiceRoute } from '../../plugins/api.ts';
 
-/** `placements`: of this host. */
+/** Returns a lookup of the network names visible to each service. `placements` are those of this host. */
 export function namesInNetworks(
   services: readonly Service[],
   known: { readonly placements: readonly Placement[]; readonly routes: readonly ServiceRoute[] },
@@ -19,7 +20,7 @@ export function namesInNetworks(
     for (const [network, aliases] of Object.entries(networks)) {
       const names = byNetwork.get(network) ?? new Map<string, string | null>();
       byNetwork.set(network, names);
-      // Several may have one name, and then the one on this host counts.
+      // If several services share an alias, the one on this host wins.
       for (const alias of aliases)
         if (address === null || !names.has(alias)) names.set(alias, address);
     }

@@ -1,4 +1,4 @@
-/** Orders of a plan: what is placed first, which host it gets, and how placements are listed. */
+/** The planner's orderings: which instance is placed first, which host it gets, and how placements are listed. */
 import { compareText } from '../../crdt/codec.ts';
 import { pairWeight } from '../../crdt/hash32.ts';
 import type { HostId } from '../../crdt/ids.ts';
@@ -8,25 +8,28 @@ import type { LeaseSubject } from './leases.ts';
 import type { Load } from './load.ts';
 
 export interface OpenSlot {
-  /** The service to place; the first by name where several share a lease. */
+  /** The service to place. If several services share a lease, this is the first by name. */
   readonly service: Service;
   readonly slot: Slot;
-  /** Bound to this host (per-host counts), or null. */
+  /** The host that the slot is tied to, for per-host services, or null. */
   readonly host: HostId | null;
-  /** Host on which the instance was before; null: it is new. */
+  /** The instance's previous host, or null if the instance is new. */
   readonly from: HostId | null;
-  /** All services under one lease, which get one host together. Absent: the service may run twice. */
+  /** The lease whose services must be placed together on one host. Omitted if the service is not exclusive. */
   readonly subject?: LeaseSubject;
 }
 
-/** A service that looks for a host. */
+/** A service for which a host is being selected. */
 export interface Seeker {
   readonly id: string;
   readonly hash: number;
   readonly isPack: boolean;
 }
 
-/** Strict: of two that are equal in all that counts, the rendezvous hash decides, and at last the id. */
+/**
+ * Whether host `a` is better than host `b` for the service. Ties are broken by rendezvous hash and then by ID, so the
+ * order is strict.
+ */
 export function isBetter(a: Load, b: Load, service: Seeker): boolean {
   const difference = service.isPack
     ? b.reserved - a.reserved ||
@@ -45,7 +48,7 @@ function ownOf(load: Load, service: string): number {
   return load.byService.get(service) ?? 0;
 }
 
-/** '2' before '10'; per-host slots as text. */
+/** Compares slots numerically, so that '2' sorts before '10'. Per-host slots are compared as strings. */
 export function compareSlots(a: Slot, b: Slot): number {
   const difference = Number(a) - Number(b);
   return Number.isNaN(difference) || difference === 0 ? compareText(a, b) : difference;

@@ -1,4 +1,7 @@
-/** Hosts on which more is reserved than they have: instances that run stay when their reservation grows or their host shrinks. Pure. */
+/**
+ * Finds overcommitted hosts. This can happen because running instances stay in place when their reservation grows or
+ * their host shrinks. Pure.
+ */
 import type { Service } from '../../crdt/objects.ts';
 import type { Plan, PlanHost, PlanInputs } from '../../crdt/plan.ts';
 import { inMiB } from '../../crdt/mebibytes.ts';
@@ -7,9 +10,9 @@ import { fitsIn, measureFor } from './measure.ts';
 
 export interface Overbooked {
   readonly host: PlanHost;
-  /** The service with the largest share of what the host lacks. */
+  /** The service that reserves the most of the overcommitted resource. */
   readonly largest: Service;
-  /** 'h3 is overbooked: 28672 MiB of memory are reserved, and it has 21717 MiB'. */
+  /** A message such as 'h3 is overcommitted: 28672 MiB of memory is reserved, but it has only 21717 MiB'. */
   readonly text: string;
 }
 

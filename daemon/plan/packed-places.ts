@@ -1,7 +1,7 @@
 /**
- * Places for new instances with policy `pack`, host by host: of all that fit on a host, the one that takes most of what the host has
- * most of comes next (the dot product of both). Placed one after the other by size alone, services that want much memory and
- * services that want many processors each fill hosts of their own, and need up to a third more of them.
+ * Places new instances under the `pack` policy by filling one host at a time. The next instance is the one whose
+ * reservation best matches the host's free resources (the highest dot product). Placing by size alone would put
+ * memory-heavy and CPU-heavy services on separate hosts and need up to a third more hosts.
  */
 import type { HostList } from './host-list.ts';
 import type { Load } from './load.ts';
@@ -10,18 +10,18 @@ import { fitsIn } from './measure.ts';
 import type { Need } from './measure.ts';
 import type { OpenSlot } from './order.ts';
 
-/** Kinds of needs that are compared for one place; the largest come first. */
+/** The maximum number of distinct reservations compared for one placement, starting with the largest. */
 const comparedMax = 256;
-/** Instances of one need that are tried on a host which their ports or files keep them from. */
+/** The maximum number of equally sized instances to try on a host when ports or files rule them out. */
 const triedMax = 8;
 
-/** Instances with the same need, in the order in which they are to be placed. */
+/** A group of instances with the same reservation, in placement order. */
 interface Kind {
   readonly need: Need;
   readonly slots: OpenSlot[];
 }
 
-/** `slots`: largest first. Returns those that found a place. */
+/** Packs the slots, which must be sorted largest first, onto hosts. Returns the slots that were placed. */
 export function packSlots(slots: readonly OpenSlot[], hosts: LoadedHosts): ReadonlySet<OpenSlot> {
   const byList = new Map<HostList, Map<string, Kind>>();
   for (const slot of slots) {
@@ -45,7 +45,7 @@ export function packSlots(slots: readonly OpenSlot[], hosts: LoadedHosts): Reado
   return placed;
 }
 
-/** Kinds of which all instances have found a place are left out. */
+/** Fills one host and removes from `kinds` the groups that have been completely placed. */
 function fill(load: Load, kinds: Kind[], hosts: LoadedHosts): readonly OpenSlot[] {
   const placed: OpenSlot[] = [];
   const unfit = new Set<Kind>();

@@ -1,4 +1,4 @@
-/** Differences of two plans, step by step and with reasons: the text of `trellis plan`. Pure. */
+/** Computes the steps between two plans, each with a reason, for the output of `trellis plan`. Pure. */
 import { compareText } from '../../crdt/codec.ts';
 import { fieldWords } from '../../crdt/kinds/object.ts';
 import { listed } from '../../crdt/listed.ts';
@@ -12,7 +12,10 @@ import type { Planned } from './fates.ts';
 import { compareSlots } from './order.ts';
 import { changedFields } from './version-words.ts';
 
-/** `before` null: nothing was ever committed. `asked`: the reason of moves that the inputs of `after` have as made already. */
+/**
+ * Returns the steps that lead from one plan to the next. `before` is null if nothing was ever committed. `asked` is the
+ * reason to show for requested moves, which are already applied in the inputs of `after`.
+ */
 export function diffPlans(
   before: Planned | null,
   after: Planned,
@@ -50,7 +53,7 @@ interface Contexts {
   readonly before: Context;
   readonly after: Context;
   readonly comers: Comers;
-  /** Null: the planner has chosen the place. */
+  /** Returns the reason for a requested move, or null if the planner chose the placement. */
   readonly askedFor: (placement: Placement) => string | null;
 }
 
@@ -60,7 +63,7 @@ function askedFor({ previous }: PlanInputs, asked: string | undefined): Contexts
   return (placement) => (given.get(keyOf(placement)) === placement.host ? asked : null);
 }
 
-/** Names of services with an instance that comes to a host, by host. */
+/** Maps each host to the names of the services that gain an instance on it. */
 type Comers = ReadonlyMap<string, ReadonlySet<string>>;
 
 function comersOf(was: ReadonlyMap<string, Placement>, is: ReadonlyMap<string, Placement>): Comers {
@@ -98,18 +101,18 @@ class Context {
     this.#hosts = new Map((inputs?.hosts ?? []).map((host) => [host.id as string, host]));
   }
 
-  /** Manifest of an image that the cluster holds; null: each host has its own. */
+  /** Returns the manifest of an image that the cluster stores, or null if each host uses its own copy. */
   manifest(image: string): string | null {
     return this.#manifests.get(image) ?? null;
   }
 
-  /** Does the service have data in volumes on another host than this one? */
+  /** Whether the service has volume data, and only on hosts other than the placement's host. */
   hasData({ service, host }: Placement): boolean {
     const hosts = this.#data.get(service);
     return hosts !== undefined && !hosts.some((one) => one.host === host);
   }
 
-  /** Host whose files count for the storage of the service, where an operator has named one. */
+  /** Returns the host from which an operator initialized the service's storage, or null if none was chosen. */
   beginOf({ follows }: Service): string | null {
     return this.#begins.get(follows ?? '') ?? null;
   }
@@ -155,7 +158,7 @@ function stepFor(was: Placement | null, is: Placement, contexts: Contexts): Plan
 
 function changesOf(service: Service, former: Service, contexts: Contexts): readonly string[] {
   const changed = isSameValue(service, former) ? [] : changedFields(former, service);
-  // These fields make no difference to an instance that stays: what they change has a step of its own.
+  // These fields do not affect an instance that stays in place. Their effects are reported separately.
   const apart = ['count', 'placement', 'isEnabled', 'restarts', 'source'];
   const fields = changed.filter((field) => !apart.includes(field));
   return [
@@ -166,7 +169,8 @@ function changesOf(service: Service, former: Service, contexts: Contexts): reado
 }
 
 /**
- * Every instance of an image is made anew when the name of the image leads to another one, whichever project has pushed that.
+ * Reports that an image name now refers to a different image. This recreates every instance that uses the image,
+ * regardless of which project pushed it.
  */
 function imageNews(service: Service, former: Service, { before, after }: Contexts): string[] {
   const { image } = service;
@@ -196,7 +200,10 @@ function stopStep(was: Placement, { before, after }: Contexts): PlanStep {
   };
 }
 
-/** Storage has no placement, because its lease decides: the plan shows where the lease is preferred. */
+/**
+ * Returns the steps for storage. Storage has no placement because its lease decides where it is active, so the steps
+ * show the lease's preferred host.
+ */
 function storageSteps(before: Planned | null, after: Planned): PlanStep[] {
   const former = new Map((before?.inputs.storage ?? []).map((one) => [one.id, one]));
   const now = new Map((after.inputs.storage ?? []).map((one) => [one.id, one]));
@@ -233,7 +240,10 @@ function storageSteps(before: Planned | null, after: Planned): PlanStep[] {
   ];
 }
 
-/** Files are never moved by themselves: they may be large, or wanted where they are. */
+/**
+ * Notes that files are not moved when a storage path changes, because they may be large or still needed at the old
+ * path.
+ */
 function filesLeft(was: Storage, storage: Storage): string {
   if (was.path === storage.path) return '';
   return `; its files stay in ${was.path}, and it begins with what is in ${storage.path}`;

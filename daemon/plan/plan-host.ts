@@ -1,4 +1,4 @@
-/** A host as plans have it. Pure. */
+/** Converts a host to the form used in plan inputs. Pure. */
 import { containerSettings } from '../../crdt/containers/container-settings.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
@@ -13,13 +13,13 @@ export function toPlanHost(
     needs,
   }: {
     readonly self: HostId;
-    /** Level of the host, see `crdt/levels.ts`. */
+    /** The host's feature level; see `crdt/levels.ts`. */
     readonly level: number;
-    /** Level that the environment needs. */
+    /** The feature level that the environment requires. */
     readonly needs: number;
   },
 ): PlanHost {
-  // Hosts of earlier releases would not know what is planned by it.
+  // Include CPU architectures only at a level that supports them, since older releases would not compute the same plan.
   const isAsked = needs >= containerSettings.platform.level;
   return {
     id: host.id,

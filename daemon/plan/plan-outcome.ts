@@ -1,4 +1,4 @@
-/** Beside its placements, a plan says what found no place, and what is not as the rules would have it. */
+/** The parts of a plan other than placements: instances that could not be placed, and warnings. */
 import type { Unplaceable } from '../../crdt/plan.ts';
 
 export interface PlanOutcome {
@@ -6,5 +6,5 @@ export interface PlanOutcome {
   readonly warnings: string[];
 }
 
-/** Hosts named per unplaceable instance. */
+/** The maximum number of hosts listed, each with a reason, for an unplaceable instance. */
 export const reasonsMax = 50;

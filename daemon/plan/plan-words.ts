@@ -1,11 +1,12 @@
-/** The effect of a plan, in one sentence for people. Pure. */
+/** Summarizes the effect of a plan in one sentence. Pure. */
 import type { PlanStep, StepEffect } from '../../crdt/plan.ts';
 import { listed } from '../../crdt/listed.ts';
 import type { Interruption } from './interruptions.ts';
 
 /**
- * '2 instances are made anew, 1 moves, 1 is new; db stands still for at least 2 s, nothing else does'. `displaced`: services that have no
- * place any more, also where their host was gone before. `objects`: those that change without a step of an instance.
+ * Returns a summary such as '2 instances are recreated, 1 moves, 1 is new; db is down for at least 2 s, no other
+ * downtime'. `displaced` lists services that lose all placements, including those whose host was already gone.
+ * `objects` lists changed objects that cause no instance step.
  */
 export function summaryOf(
   steps: readonly PlanStep[],
@@ -46,7 +47,7 @@ export function summaryOf(
 
 type Forms = readonly [one: string, more: string];
 
-/** Every step is counted once, and the first number says what is counted. */
+/** Counts the steps by effect. Only the first count includes the noun. */
 function counted(
   steps: readonly PlanStep[],
   noun: Forms,
@@ -90,7 +91,7 @@ function verb({ length }: readonly unknown[], one: string, more: string): string
   return length === 1 ? one : more;
 }
 
-/** The longest of several times; '' unless each is known. */
+/** Formats the longest downtime, or returns '' if any of the durations is unknown. */
 function timeOf(pausing: readonly Interruption[]): string {
   const known = pausing.flatMap(({ forMs }) => forMs ?? []);
   if (known.length < pausing.length) return '';

@@ -1,18 +1,19 @@
 /**
- * Where everything runs: a pure, deterministic function of its inputs, the same on every host.
+ * The planner, which decides where every instance runs. It is a pure, deterministic function of its inputs, so every
+ * host computes the same plan.
  *
- * It prefers no change, then the fewest moves: placements of the plan before stay while they are allowed and fit; only the rest
- * is placed anew, large things first. Among hosts that may take a new instance, `spread` takes the one with the fewest
- * instances of the service, then the least reserved, then the highest rendezvous weight; `pack` the most reserved. The order of
- * hosts and services in the inputs plays no part.
+ * The planner minimizes moves: previous placements are kept while they are allowed and fit, and only the rest are
+ * placed again, largest first. For a new instance, `spread` picks the eligible host with the fewest instances of the
+ * service, then the least reserved, then the highest rendezvous weight; `pack` picks the most reserved. The order of
+ * hosts and services in the inputs does not matter.
  *
- * Dead hosts keep what they have and get nothing new; drained ones lose what may move. An instance that no longer fits its
- * reservation moves only where the service is `relocatable: yes`, and stays with a warning otherwise: a smaller inventory, or
- * none yet, must never stop anything. An instance that fits nowhere is listed with the reason of every host, and disturbs
- * nothing else.
+ * Dead hosts keep their instances and get no new ones; drained hosts lose every instance that can move. An instance
+ * whose reservation no longer fits moves only if its service is `relocatable: yes`, and otherwise stays with a warning,
+ * because a smaller or missing inventory must never stop anything. An instance that fits nowhere is listed with a
+ * reason for each host and does not affect other placements.
  *
- * An exclusive service has one placement, slot '0', and all services of one lease are on one host: where the lease is preferred
- * to be (`candidates.ts`). Where it really is, votes decide.
+ * An exclusive service has a single placement, slot '0'. All services under one lease are placed on the lease's
+ * preferred host (`candidates.ts`), but votes decide where the lease is actually held.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { encodeLists } from '../../crdt/encoded-lists.ts';
@@ -36,7 +37,7 @@ import { roleWarnings } from './role-warnings.ts';
 import { byOthers } from './room.ts';
 import { SlotPlaces } from './slot-places.ts';
 
-/** Most plans settle in two passes; a third is needed when instances free room for each other. */
+/** Most plans converge in two passes. A third is needed when instances free capacity for each other. */
 const passesMax = 4;
 
 export function inputHash(inputs: PlanInputs, sha256: (bytes: Uint8Array) => Uint8Array): Hash {
@@ -47,7 +48,8 @@ export function plan(inputs: PlanInputs, sha256: (bytes: Uint8Array) => Uint8Arr
   const canonical = canonicalInputs(inputs);
   const { files = [] } = inputs;
   let filled = fill({ ...canonical, files }, canonical);
-  // Instances that one pass moves away leave room that the next may use. Settled here, a plan made again changes nothing.
+  // Moves in one pass free capacity that the next pass can use. Repeating until the placements converge ensures that
+  // planning again changes nothing.
   for (let pass = 1; pass < passesMax && !filled.isSettled; pass++)
     filled = fill({ ...canonical, files, previous: filled.placements }, canonical);
   const hasLeases = leaseSubjects(canonical).size > 0;
@@ -75,11 +77,14 @@ export function plan(inputs: PlanInputs, sha256: (bytes: Uint8Array) => Uint8Arr
 
 interface Filled extends PlanOutcome {
   readonly placements: readonly Placement[];
-  /** Everything is where it was before. */
+  /** Whether the pass left every placement unchanged. */
   readonly isSettled: boolean;
 }
 
-/** One pass: everything keeps its place or gets one. `named`: inputs with the same leases, which have been asked for them before. */
+/**
+ * Runs one planning pass, which keeps or assigns a host for every instance. `named` contains the same leases as
+ * `inputs` and is used for lease lookups because its index is already cached.
+ */
 function fill(inputs: PlanInputs, named: PlanInputs): Filled {
   const hosts = new LoadedHosts(inputs);
   const outcome: PlanOutcome = { unplaceable: [], warnings: [] };
@@ -117,7 +122,7 @@ function largestFirst(
     open.map((slot) => [slot, measure.sizeOf(slot.subject?.services ?? [slot.service], total)]),
   );
   const sizeOf = (slot: OpenSlot): number => sizes.get(slot) ?? 0;
-  // Instances that ran before come first: they may find no other place, and then stay where they were.
+  // Existing instances go before new ones, because they may find no other host and have to stay where they were.
   return open.toSorted(
     (a, b) =>
       byOthers(a.service, b.service) ||
@@ -129,7 +134,9 @@ function largestFirst(
   );
 }
 
-/** May the instance be on any host that has room, however full? */
+/**
+ * Whether the slot is a new, unconstrained instance under the `pack` policy, which may go on any host with capacity.
+ */
 function isPacked({ service, host, from, subject }: OpenSlot): boolean {
   return (
     service.placement.policy === 'pack' &&

@@ -1,4 +1,4 @@
-/** Objects that a plan changes without a step of any instance, and what it warns of for them. Pure. */
+/** Describes the objects that a plan changes without affecting any instance, and the related warnings. Pure. */
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { fileWarnings, plannedFiles, unreadableIn } from './files/planned-files.ts';
 import type { PlannedService } from './planned-services.ts';
@@ -6,7 +6,7 @@ import { plannedSites } from './sites/planned-sites.ts';
 import { siteSurprises } from './sites/site-surprises.ts';
 import { siteWarnings } from './sites/site-warnings.ts';
 
-/** `before` null: nothing was ever committed. */
+/** Lists the changed values, files and sites. `before` is null if nothing was ever committed. */
 export function plannedObjects(
   before: PlanInputs | null,
   after: PlanInputs,
@@ -14,7 +14,7 @@ export function plannedObjects(
   return [...plannedFiles(before, after), ...plannedSites(before, after)];
 }
 
-/** Of what is so after the plan, and was not before it. */
+/** Returns warnings about the problems with files and sites that the plan introduces. */
 export function objectWarnings(after: PlanInputs, before: PlanInputs | null): readonly string[] {
   const lasting = (inputs: PlanInputs): readonly string[] => [
     ...siteWarnings(inputs),

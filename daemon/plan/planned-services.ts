@@ -1,4 +1,4 @@
-/** A plan as people read it: one line for each service that it changes, with what changes and how. Pure. */
+/** Describes a plan for display, with one line per changed service that shows what changes and how. Pure. */
 import { compareText } from '../../crdt/codec.ts';
 import { listed } from '../../crdt/listed.ts';
 import { updateDefaults } from '../../crdt/kinds/update.ts';
@@ -14,17 +14,20 @@ import { formerName, versionNews } from './version-words.ts';
 import type { Version } from './version-words.ts';
 
 export interface PlannedService {
-  /** Of the service; of storage 'storage shop'. */
+  /** The service name. Storage is prefixed with its kind, as in 'storage shop'. */
   readonly name: string;
-  /** 'image demo/site:1 → :2', 'moves h1 → h3'. */
+  /** What changes, such as 'image demo/site:1 → :2' or 'moves h1 → h3'. */
   readonly what: string;
-  /** '3 instances, one at a time, new before old; back to :1 if the first does not serve'. */
+  /**
+   * How the change is applied, such as '3 instances, one at a time, start-first; rolls back to :1 if the first does not
+   * become ready'.
+   */
   readonly how: string;
 }
 
 interface PlannedServices {
   readonly services: readonly PlannedService[];
-  /** Number of services that stay as they are. */
+  /** The number of services that the plan does not change. */
   readonly unchanged: number;
 }
 
@@ -38,7 +41,7 @@ export function plannedServices(
   }: {
     readonly before: Planned | null;
     readonly after: Planned;
-    /** Of the environment. Absent: it has none. */
+    /** The environment's maintenance window. Omitted if it has none. */
     readonly window?: string | undefined;
     readonly isFrozen?: boolean;
   },
@@ -88,7 +91,7 @@ function versionsOf(
   );
 }
 
-/** After a change that went back, instances run another version than their service says. */
+/** Returns the version that instances actually run, which differs from the declared version after a rollback. */
 function runningVersion(said: Version | null, before: Planned | null): Version | null {
   const change = before?.inputs.changes?.find(({ service }) => service === said?.service.id);
   if (said === null || change?.isBack !== true) return said;
@@ -117,7 +120,7 @@ function whatOf({ steps, was, is }: Change): string {
   ].join(', ');
 }
 
-/** Names of hosts; '' is one that has yet to take the lease. */
+/** Lists the hosts of the steps. An empty host name means that no host has acquired the lease yet. */
 function placesOf(steps: readonly PlanStep[]): string {
   const hosts = [...new Set(steps.map(({ host }) => host))].filter((host) => host !== '');
   return hosts.length === 0 ? `the host that takes ${steps[0]?.lease ?? 'it'}` : listed(hosts);
@@ -146,7 +149,7 @@ function howOf(change: Change): string {
   ].join('; ');
 }
 
-/** Null: no running container gets other content. */
+/** Describes how running containers receive new file content, or returns null if none do. */
 function reloadWords({ was, is, after }: Change): string | null {
   if (was === null || is === null || givenNews(was.service.given, is.service.given).length === 0)
     return null;
@@ -158,7 +161,7 @@ function reloadWords({ was, is, after }: Change): string | null {
   const turns = isInTurn(service, after.inputs)
     ? `${most === 1 ? 'one' : most} at a time`
     : 'all at once';
-  // A value may be part of any file.
+  // A changed value may affect any file.
   const former = new Map(was.service.given?.files.map((file) => [file.name, file]));
   const isSameButFiles = isSameValue(
     { ...was.service.given, files: [] },
@@ -199,7 +202,7 @@ function replacedWords(
   const { onFailure = updateDefaults.onFailure } = service.update ?? {};
   const mayBeDone = isJob(service) && service.ports.length === 0;
   const failing = `if ${count === 1 ? 'it' : 'the first'} ${mayBeDone ? 'fails' : 'does not serve'}`;
-  // A version that never served on all its places is none to go back to.
+  // A version that was never ready in all its slots is not a rollback target.
   const change = inputs.changes?.find((one) => one.service === service.id);
   const { former, formerImage = null } = change ?? {};
   const isFormer =

@@ -1,34 +1,36 @@
-/** The leases of this host, as planning sees them. */
+/** The interface through which planning reads this host's lease state. */
 import type { Epoch, LeaseName } from '../lease/model.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { JobTurn } from '../../plugins/api.ts';
 import type { Grants, Holder } from './leases.ts';
 
-/** Every answer is a hint about the present, and is asked for again after every change. */
+/**
+ * Lease state for planning. Every result is only a hint about the current state and is queried again after each change.
+ */
 export interface PlanningLeases {
   /**
-   * Leases that this host's guard holds with their gates open, and their epochs. Leases that are frozen or being handed over
-   * are left out, because work under them must not be started.
+   * Returns the leases that the local guard holds with an open gate, and their epochs. Frozen leases and leases being
+   * handed over are excluded, because their services must not be started.
    */
   held(): ReadonlyMap<LeaseName, Epoch>;
   /**
-   * Holders by the lease facts of all hosts, as far as these are believed: of several claims the one of the highest epoch. A
-   * parked lease counts as held.
+   * Returns the lease holders according to the trusted status facts of all hosts. The claim with the highest epoch
+   * wins, and a parked lease counts as held.
    */
   holders(): ReadonlyMap<LeaseName, Holder>;
-  /** Leases as most voters have granted them; null: most voters say nothing. */
+  /** Returns the leases as granted by a quorum of voters, or null if no quorum has reported. */
   grants(): Grants | null;
-  /** The current voters. Empty or absent: not known. */
+  /** Returns the current voters. Empty or omitted if they are unknown. */
   voters?(): readonly HostId[];
-  /** Epoch of `planner/<env>` while this host's guard holds it, else null. */
+  /** Returns the epoch of the `planner/<env>` lease if the local guard holds it, and otherwise null. */
   plannerLease(): Epoch | null;
-  /** Runs for which the containers of jobs are made here, by service. Absent: this host runs none. */
+  /** Returns, by service, the job runs for which this host creates containers. Omitted if this host runs no jobs. */
   jobTurns?(): ReadonlyMap<ObjectId, JobTurn>;
-  /** `<run>/guard/lease`: a directory per gate with `epoch` and `lease.json`. */
+  /** The path `<run>/guard/lease`, which has one directory per gate containing `epoch` and `lease.json`. */
   readonly leaseRoot: string;
 }
 
-/** For nodes without a guard: nothing is held anywhere. */
+/** The lease state for nodes without a guard process, in which no lease is held. */
 export const noLeases: PlanningLeases = Object.freeze({
   held: () => new Map<LeaseName, Epoch>(),
   holders: () => new Map<LeaseName, Holder>(),

@@ -1,4 +1,4 @@
-/** The node, as planning sees it. Every answer is about the present. */
+/** The interface through which planning reads the node's current state. */
 import type { ClusterId, HostId } from '../../crdt/ids.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
@@ -18,50 +18,55 @@ export interface PlanningOptions {
   readonly config: Config;
   readonly crypto: Crypto;
   readonly self: HostId;
-  /** Level of this host, see `crdt/levels.ts`. */
+  /** This host's feature level; see `crdt/levels.ts`. */
   readonly level: number;
   env(): string;
   envView(): EnvView;
   hosts(): readonly HostView[];
   committed(): CommittedPlan | null;
   isMergePending(): boolean;
-  /** This host does not follow a higher plan, which others may. */
+  /** Whether this host has rejected a higher plan that other hosts may be following. */
   isRefusing(): boolean;
-  /** Others plan with a later release, and this host cannot follow all of it. */
+  /** Whether other hosts plan with features of a newer release that this host does not fully support. */
   isBehind(): boolean;
-  /** Topic 'docker' of all hosts. */
+  /** Returns the 'docker' status facts of all hosts. */
   facts(): readonly FactEntry[];
-  /** Any other topic. Absent: nobody says anything. */
+  /** Returns the status facts for any other topic. If omitted, there are assumed to be none. */
   factsOf?(topic: string): readonly FactEntry[];
-  /** Hosts that have files of these storages, by what `members` of the environment say. */
+  /** Returns the hosts that have files for each storage, as reported by `members`. */
   filesOf(storage: readonly Storage[], members: readonly HostView[]): readonly StorageFiles[];
-  /** File that remembers which hosts have data of which instances. Absent: there is none. */
+  /** The file that records which hosts have volume data for which instances, if there is one. */
   readonly dataFile?: DataFile;
-  /** Do all these members plan with data in volumes, which the first release did not know? Absent: yes. */
+  /**
+   * Whether all these members consider volume data when planning, which the first release did not. Defaults to true.
+   */
   isDataKnown?(members: readonly HostView[]): boolean;
-  /** Data of instances. Absent: it is read from `dataFile`. */
+  /** The instances' volume data. If omitted, it is read from `dataFile`. */
   readonly kept?: KeptData;
   hasLivePeer(): boolean;
   hasGateway(): boolean;
   readonly leases: PlanningLeases;
-  /** Topic 'turns' of all hosts, and that of this one. Absent: every host replaces its instances by itself. */
+  /**
+   * Reads the 'turns' (rollout step) facts of all hosts and publishes this host's. If omitted, each host replaces its
+   * instances without coordination.
+   */
   readonly turns?: {
     facts(): readonly FactEntry[];
     publish(fact: TurnsFact): void;
-    /** Of this daemon on its host; higher than that of any run before. */
+    /** The daemon's run number, which increases every time it starts on this host. */
     readonly run: number;
   };
-  /** Advertised address and API port of another host; null: not known. */
+  /** Returns another host's advertised address and API port, or null if they are unknown. */
   reach(host: HostId): { readonly address: string; readonly apiPort: number } | null;
-  /** `planEpoch`: of the planner's lease. */
+  /** Commits a plan. `planEpoch` is the epoch of the planner lease. */
   commit(proposal: {
     readonly inputs: PlanInputs;
     readonly plan: Plan;
     readonly planEpoch: Epoch;
   }): void;
   emit(event: Omit<EventEntry, 'host' | 'seq' | 'atWallMs'>): void;
-  /** Whether this host was removed, or has left. */
+  /** Whether this host has been removed from the cluster or has left it. */
   isOut(): boolean;
-  /** For maintenance windows. Absent: they are always open. */
+  /** Returns the current time for maintenance windows. If omitted, windows are always open. */
   wallTime?(): WallTime;
 }
