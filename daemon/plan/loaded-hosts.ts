@@ -22,7 +22,7 @@ const sortedMax = 64;
 const nobody = new HostList([]);
 
 /** The reason given when a host breaks no rule but another host was preferred. */
-export const passedOver = 'was passed over';
+export const passedOver = 'was not the best candidate';
 
 export class LoadedHosts {
   readonly inputs: PlanInputs;
@@ -217,7 +217,7 @@ export class LoadedHosts {
       this.#loads.get(host)?.byService.has(service.id) === true;
     // Only storage is shared. With image volumes, each instance has its own files, even on the same host.
     if (files.storage !== null && has(load.host.id) && service.count.perHost === undefined)
-      return `has one of ${service.name} on these files already`;
+      return `already runs an instance of ${service.name} on these files`;
     const { hosts, why } = files.keepers;
     if (hosts === null || hosts.has(load.host.id)) return null;
     // Once every host with files has an instance, additional instances may start elsewhere without files.
@@ -229,9 +229,10 @@ export class LoadedHosts {
   clash(service: Service, load: Load): string | null {
     const most = mostPerHost(service);
     if ((load.byService.get(service.id) ?? 0) >= most)
-      return `has its ${most} of ${service.name} already`;
+      return `already runs the maximum number of ${service.name} instances (${most})`;
     const other = this.#missedThere(service, load);
-    if (other !== null) return `has no ${other}, with which ${service.name} shares something`;
+    if (other !== null)
+      return `does not run ${other}, with which ${service.name} shares a namespace`;
     return this.ports.clash(service, load.ports);
   }
 

@@ -141,11 +141,11 @@ export function lackOf(need: Need, promised: Promised, measure: Measure): string
   const lacks: string[] = [];
   if (!fitsIn({ ...need, cpu: undefined }, promised, measure))
     lacks.push(
-      `needs ${bytes(memory)} of memory, has ${bytes(Math.max(0, usable.memory - promised.memory))} left`,
+      `has ${bytes(Math.max(0, usable.memory - promised.memory))} of memory available but needs ${bytes(memory)}`,
     );
   if (!fitsIn({ ...need, memory: undefined }, promised, measure))
     lacks.push(
-      `needs ${cpu / measure.perCore} ${cpu === measure.perCore ? 'processor' : 'processors'}, has ${cores(Math.max(0, usable.cpu - promised.cpu))} left`,
+      `needs ${cpu / measure.perCore} ${cpu === measure.perCore ? 'CPU' : 'CPUs'} but has ${cores(Math.max(0, usable.cpu - promised.cpu))} available`,
     );
   return lacks.join(', and ');
 }

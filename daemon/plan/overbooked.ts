@@ -39,12 +39,12 @@ export function overbookedHosts({
     const cores = (amount: number): number => Math.round((amount / measure.perCore) * 100) / 100;
     const lacks = [
       ...(memory > usable.memory
-        ? [`${bytes(memory)} of memory are reserved, and it has ${bytes(usable.memory)}`]
+        ? [`${bytes(memory)} of memory is reserved, but it has only ${bytes(usable.memory)}`]
         : []),
       ...(cpu > usable.cpu + measure.cpuSlack
-        ? [`${cores(cpu)} processors are reserved, and it has ${cores(usable.cpu)}`]
+        ? [`${cores(cpu)} CPUs are reserved, but it has only ${cores(usable.cpu)}`]
         : []),
     ];
-    return { host, largest, text: `${host.name} is overbooked: ${lacks.join('; ')}` };
+    return { host, largest, text: `${host.name} is overcommitted: ${lacks.join('; ')}` };
   });
 }

@@ -134,7 +134,7 @@ function stepFor(was: Placement | null, is: Placement, contexts: Contexts): Plan
   const { before, after } = contexts;
   const base = { service: is.serviceName, slot: is.slot, host: after.hostName(is.host) };
   const service = after.service(is);
-  const atRest = service?.isEnabled === false ? ['it is stopped'] : [];
+  const atRest = service?.isEnabled === false ? ['the service is stopped'] : [];
   if (was === null) {
     const reason = [startReason(is, service, before), ...atRest].join('; ');
     return { ...base, kind: 'start', effect: 'add', reason };
@@ -145,7 +145,7 @@ function stepFor(was: Placement | null, is: Placement, contexts: Contexts): Plan
   if (former?.isEnabled === true && service?.isEnabled === false)
     return { ...base, host: from, kind: 'stop', effect: 'stop', reason: 'the service is stopped' };
   if (former?.isEnabled === false && service?.isEnabled === true) {
-    const reason = ['the service was stopped', ...news].join('; ');
+    const reason = ['the service was previously stopped', ...news].join('; ');
     return { ...base, kind: 'start', effect: 'start', reason };
   }
   if (was.host !== is.host) {
@@ -162,7 +162,7 @@ function changesOf(service: Service, former: Service, contexts: Contexts): reado
   const apart = ['count', 'placement', 'isEnabled', 'restarts', 'source'];
   const fields = changed.filter((field) => !apart.includes(field));
   return [
-    ...(changed.includes('restarts') ? ['a restart was asked for'] : []),
+    ...(changed.includes('restarts') ? ['a restart was requested'] : []),
     ...(fields.length === 0 ? [] : [`changed: ${fieldWords('service', fields)}`]),
     ...imageNews(service, former, contexts),
   ];
@@ -177,7 +177,7 @@ function imageNews(service: Service, former: Service, { before, after }: Context
   if (image !== former.image) return [];
   const [was, is] = [before.manifest(image), after.manifest(image)];
   if (was === is || is === null) return [];
-  return [was === null ? `the cluster has ${image} now` : `${image} was built anew`];
+  return [was === null ? `${image} was pushed to the cluster` : `${image} was rebuilt`];
 }
 
 function stopStep(was: Placement, { before, after }: Contexts): PlanStep {
@@ -189,14 +189,14 @@ function stopStep(was: Placement, { before, after }: Contexts): PlanStep {
     host: before.hostName(was.host),
   };
   const service = after.service(was);
-  if (service === null) return { ...base, reason: 'the service is gone' };
+  if (service === null) return { ...base, reason: 'the service is removed' };
   const host = after.host(was.host);
-  if (host === null) return { ...base, reason: 'the host is gone' };
+  if (host === null) return { ...base, reason: 'the host was removed' };
   if (!host.roles.includes(service.role))
-    return { ...base, reason: `${host.name} no longer has role ${service.role}` };
+    return { ...base, reason: `${host.name} no longer has the role ${service.role}` };
   return {
     ...base,
-    reason: host.isDrained ? `${host.name} ${isDrainedReason}` : 'fewer instances are wanted',
+    reason: host.isDrained ? `${host.name} ${isDrainedReason}` : 'the service is scaled down',
   };
 }
 
@@ -235,7 +235,7 @@ function storageSteps(before: Planned | null, after: Planned): PlanStep[] {
           ];
     }),
     ...gone.map((storage) =>
-      stepOf(storage, before ?? after, 'stop', 'the storage is gone; its files stay'),
+      stepOf(storage, before ?? after, 'stop', 'the storage is removed; its files are kept'),
     ),
   ];
 }
@@ -246,11 +246,11 @@ function storageSteps(before: Planned | null, after: Planned): PlanStep[] {
  */
 function filesLeft(was: Storage, storage: Storage): string {
   if (was.path === storage.path) return '';
-  return `; its files stay in ${was.path}, and it begins with what is in ${storage.path}`;
+  return `; existing files stay in ${was.path}, and the storage starts with the contents of ${storage.path}`;
 }
 
 function preferredHost(storage: Storage, { plan, inputs }: Planned): string {
-  if (!storage.isExclusive) return `all hosts of role ${storage.role}`;
+  if (!storage.isExclusive) return `all hosts with the role ${storage.role}`;
   const followers = new Set(
     inputs.services.filter(({ follows }) => follows === storage.name).map(({ id }) => id),
   );
@@ -261,23 +261,23 @@ function preferredHost(storage: Storage, { plan, inputs }: Planned): string {
 
 function startReason(placement: Placement, service: Service | null, before: Context): string {
   if (service === null || before.service(placement) === null) return 'the service is new';
-  if (service.count.perRole !== undefined) return 'more instances are wanted';
+  if (service.count.perRole !== undefined) return 'the service is scaled up';
   return before.host(placement.host)?.roles.includes(service.role) === true
-    ? 'more instances are wanted'
-    : `the host has role ${service.role} now`;
+    ? 'the service is scaled up'
+    : `the host now has the role ${service.role}`;
 }
 
 function leaveReason(was: Placement, is: Placement, contexts: Contexts): string {
   const { before, after, comers } = contexts;
   const host = after.host(was.host);
   const service = after.service(was);
-  if (host === null) return 'its host is gone';
-  if (after.hasData(was)) return 'it runs where it has written its data';
+  if (host === null) return 'its host was removed';
+  if (after.hasData(was)) return 'it moves to the host that has its data';
   if (host.isDrained) return `${host.name} ${isDrainedReason}`;
   if (service !== null && !host.roles.includes(service.role))
-    return `${host.name} no longer has role ${service.role}`;
+    return `${host.name} no longer has the role ${service.role}`;
   if (service !== null && after.beginOf(service) === is.host)
-    return `the files that count are on ${after.hostName(is.host)}`;
+    return `its storage was initialized from the files on ${after.hostName(is.host)}`;
   const asked = contexts.askedFor(is);
   if (asked !== null) return asked;
   const former = before.host(was.host);
@@ -286,7 +286,7 @@ function leaveReason(was: Placement, is: Placement, contexts: Contexts): string 
   const isLarger = !isSameValue(before.service(was)?.resources, service?.resources);
   return isSmaller || isLarger || names.length === 0
     ? `it no longer fits on ${host.name}`
-    : `it makes room for ${listed(names)}`;
+    : `it frees capacity for ${listed(names)}`;
 }
 
 function order(kind: PlanStep['kind']): number {

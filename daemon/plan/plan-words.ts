@@ -19,8 +19,8 @@ export function summaryOf(
       steps.filter(({ object }) => object === undefined),
       ['instance', 'instances'],
       {
-        anew: ['is made anew', 'are made anew'],
-        change: ['changes without a stop', 'change without a stop'],
+        anew: ['is recreated', 'are recreated'],
+        change: ['is updated in place', 'are updated in place'],
         move: ['moves', 'move'],
         start: ['starts again', 'start again'],
         add: ['is new', 'are new'],
@@ -70,20 +70,20 @@ function stillWords(interrupts: readonly Interruption[], displaced: readonly str
   const ending = still.filter(({ comesBack }) => !comesBack);
   const pausing = still.filter(({ comesBack }) => comesBack);
   const homeless = displaced.filter((name) => still.every(({ service }) => service !== name));
-  if (still.length + homeless.length === 0) return 'nothing stands still';
+  if (still.length + homeless.length === 0) return 'no downtime';
   return [
     ...(homeless.length === 0
       ? []
-      : [`${listed(homeless)} ${verb(homeless, 'fits', 'fit')} on no host`]),
+      : [`${listed(homeless)} ${verb(homeless, 'does', 'do')} not fit on any host`]),
     ...(ending.length === 0
       ? []
       : [`${listed(ending.map(({ service }) => service))} ${verb(ending, 'stops', 'stop')}`]),
     ...(pausing.length === 0
       ? []
       : [
-          `${listed(pausing.map(({ service }) => service))} ${verb(pausing, 'stands', 'stand')} still${timeOf(pausing)}`,
+          `${listed(pausing.map(({ service }) => service))} ${verb(pausing, 'is', 'are')} down${timeOf(pausing)}`,
         ]),
-    still.length === 0 ? 'nothing else stands still' : 'nothing else does',
+    still.length === 0 ? 'no other downtime' : 'no other downtime',
   ].join(', ');
 }
 

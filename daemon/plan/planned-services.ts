@@ -106,12 +106,12 @@ function whatOf({ steps, was, is }: Change): string {
   const [moved] = of('move');
   return [
     ...news,
-    ...(isMadeAnew ? [`made anew on ${placesOf(of('anew'))}`] : []),
+    ...(isMadeAnew ? [`recreated on ${placesOf(of('anew'))}`] : []),
     ...(news.length === 0 && of('change').length > 0 ? ['changes'] : []),
     ...(of('add').length === 0 ? [] : [`starts on ${placesOf(of('add'))}`]),
     ...(of('start').length === 0 ? [] : [`starts again on ${placesOf(of('start'))}`]),
     ...(of('stop').length === 0 ? [] : [`stops on ${placesOf(of('stop'))}`]),
-    ...(of('remove').length === 0 ? [] : [`ends on ${placesOf(of('remove'))}`]),
+    ...(of('remove').length === 0 ? [] : [`removed from ${placesOf(of('remove'))}`]),
     ...(moved === undefined
       ? []
       : of('move').length === 1
@@ -123,7 +123,7 @@ function whatOf({ steps, was, is }: Change): string {
 /** Lists the hosts of the steps. An empty host name means that no host has acquired the lease yet. */
 function placesOf(steps: readonly PlanStep[]): string {
   const hosts = [...new Set(steps.map(({ host }) => host))].filter((host) => host !== '');
-  return hosts.length === 0 ? `the host that takes ${steps[0]?.lease ?? 'it'}` : listed(hosts);
+  return hosts.length === 0 ? `the host that acquires ${steps[0]?.lease ?? 'it'}` : listed(hosts);
 }
 
 function howOf(change: Change): string {
@@ -133,8 +133,8 @@ function howOf(change: Change): string {
   const staying = steps.filter(({ effect }) => effect === 'change').length;
   const stay =
     anew.length === 0
-      ? (reloadWords(change) ?? 'without a stop')
-      : `${staying} ${staying === 1 ? 'stays as it is' : 'stay as they are'}`;
+      ? (reloadWords(change) ?? 'without a restart')
+      : `${staying} ${staying === 1 ? 'is unchanged' : 'are unchanged'}`;
   const reasons = steps
     .filter(
       ({ effect, object }) => object === 'storage' || (effect !== 'anew' && effect !== 'change'),
@@ -171,8 +171,8 @@ function reloadWords({ was, is, after }: Change): string | null {
     (file) =>
       file.onChange === 'reload' && !(isSameButFiles && isSameValue(former.get(file.name), file)),
   );
-  const deed = isTold === true ? 'reloaded' : 'new content, of which the program is not told';
-  return `without a stop: ${deed}${placed > 1 ? `, ${turns}` : ''}`;
+  const deed = isTold === true ? 'reloaded' : 'files are updated, but the process is not notified';
+  return `without a restart: ${deed}${placed > 1 ? `, ${turns}` : ''}`;
 }
 
 function isOfRuns({ effect }: PlanStep): boolean {
@@ -180,9 +180,9 @@ function isOfRuns({ effect }: PlanStep): boolean {
 }
 
 function runWords({ run, timeZone = 'UTC' }: Service, steps: readonly PlanStep[]): string {
-  if (run === 'once') return 'a job: runs once for this change';
+  if (run === 'once') return 'job: runs once for this rollout';
   const isNew = steps.some(({ effect }) => effect === 'add');
-  return `a job: runs at ${run} (${timeZone})${isNew ? '' : '; counts from its next run'}`;
+  return `job: runs on the schedule ${run} (${timeZone})${isNew ? '' : '; takes effect on its next run'}`;
 }
 
 function replacedWords(
@@ -201,7 +201,7 @@ function replacedWords(
   if (!isInTurn(service, inputs)) return `${instances}${count === 1 ? '' : ', all at once'}`;
   const { onFailure = updateDefaults.onFailure } = service.update ?? {};
   const mayBeDone = isJob(service) && service.ports.length === 0;
-  const failing = `if ${count === 1 ? 'it' : 'the first'} ${mayBeDone ? 'fails' : 'does not serve'}`;
+  const failing = `if ${count === 1 ? 'it' : 'the first'} ${mayBeDone ? 'fails' : 'does not become ready'}`;
   // A version that was never ready in all its slots is not a rollback target.
   const change = inputs.changes?.find((one) => one.service === service.id);
   const { former, formerImage = null } = change ?? {};
@@ -210,17 +210,17 @@ function replacedWords(
   const frozen = isFrozen ? 'waits while the environment is frozen; ' : '';
   const way =
     onFailure === 'halt' || former === undefined || isFormer
-      ? `the change halts ${failing}`
-      : `back to ${formerName(former, service)} ${failing}`;
+      ? `the rollout halts ${failing}`
+      : `rolls back to ${formerName(former, service)} ${failing}`;
   const back = `${frozen}${way}`;
   const placed = plan.placements.filter((one) => one.service === service.id).length;
   const most = missingMax(service, placed);
   const turns = count === 1 ? '' : most === 1 ? ', one at a time' : `, ${most} at a time`;
-  if (why === null) return `${instances}${turns}, new before old; ${back}`;
+  if (why === null) return `${instances}${turns}, start-first; ${back}`;
   const { window: hours = window } = service;
   return [
-    placed === 1 ? `away while it starts: ${why}` : `${instances}${turns}, old before new: ${why}`,
-    ...(hours === undefined ? [] : [`only ${hours}, or at once with --now`]),
+    placed === 1 ? `down while it restarts: ${why}` : `${instances}${turns}, stop-first: ${why}`,
+    ...(hours === undefined ? [] : [`only during ${hours}, or immediately with --now`]),
     back,
   ].join('; ');
 }
