@@ -1,7 +1,7 @@
 /**
- * The planning of one node: asks the pure parts whenever something has changed, and remembers what they decided. What hosts said
- * is in `host-reports.ts`, the part in leases in `lease-part.ts`, and what is committed without a person in
- * `automatic-planning.ts`.
+ * Coordinates planning on one node: calls the pure planning functions whenever something changes and stores their
+ * decisions. See `host-reports.ts` for what hosts report, `lease-part.ts` for leases, and `automatic-planning.ts` for
+ * plans that are committed without an operator.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { decidedOf, isSamePlaces } from '../../crdt/decided.ts';
@@ -45,17 +45,23 @@ export class Planning {
   readonly #automatic: AutomaticPlanning;
   readonly hosts: HostReports;
   readonly leases: LeasePart;
-  /** Data that instances have written outside any storage. */
+  /** Tracks data that instances have written to volumes outside any storage. */
   readonly kept: KeptData;
   readonly #rolling: Rolling;
   readonly #watcher: Rolling;
   #placements: readonly Placement[] = [];
-  /** The places from which `#placements` was derived. The committed plan can be newer, and mixing the two would drop an instance. */
+  /**
+   * The placements from which `#placements` was derived. The committed plan can be newer, and mixing the two would drop
+   * an instance.
+   */
   #evaluatedPlaces: readonly Placement[] | null = null;
   #failoverDueMs = Number.POSITIVE_INFINITY;
   readonly #departures = new Departures();
 
-  /** `watcher`: for a planning that is only supposed. Its own has watched no instance, and would take no change for complete. */
+  /**
+   * Pass the node's real `watcher` when planning a hypothetical state. A new one has observed no instances and would
+   * consider no rollout complete.
+   */
   constructor(options: PlanningOptions, watcher?: Rolling) {
     this.#options = options;
     this.hosts = new HostReports(options);
@@ -76,7 +82,7 @@ export class Planning {
     return Math.min(this.#failoverDueMs, this.#automatic.dueMs, this.#rolling.dueMs);
   }
 
-  /** Decides again; true when this host must run something else than before. */
+  /** Reevaluates the plan, failover and rollouts. Returns true if what this host must run has changed. */
   evaluate(nowMs: number): boolean {
     if (this.#options.isOut()) return this.#rest();
     const committed = this.#options.committed();
@@ -112,7 +118,10 @@ export class Planning {
     return !isSame || hasTurned;
   }
 
-  /** Changes that are taken back, or complete, are so in a plan: what hosts say of them is gone after a power cut. */
+  /**
+   * Commits a plan that records completed and rolled-back rollouts, because status facts alone do not survive a power
+   * failure.
+   */
   #commitTurned({ inputs }: CommittedPlan, turned: Turned): void {
     if (turned.size === 0) return;
     const changes = (inputs.changes ?? []).map((change) => ({
@@ -161,7 +170,7 @@ export class Planning {
     return had;
   }
 
-  /** Instances that run here although the plan has no place for them here. */
+  /** Returns the instances that still run on this host although the plan no longer places them here. */
   departing(nowMs: number): Departing {
     const committed = this.#options.committed();
     if (committed === null) return { keep: [], leaving: [] };
@@ -179,14 +188,14 @@ export class Planning {
     });
   }
 
-  /** Placements that this host must run. */
+  /** Returns the placements that this host must run. */
   own(): readonly Placement[] {
     return this.#placements;
   }
 
   /**
-   * The committed plan with failover as it is seen from here: slots of dead hosts are where they run now, and what is
-   * exclusive is where its lease is held.
+   * Returns the committed placements adjusted for failover as seen from this host. Slots of dead hosts are shown where
+   * they now run, and exclusive services where their lease is held.
    */
   effective(): readonly Placement[] {
     const hosts = new Map(this.hosts.members().map((host) => [host.id as string, host]));
@@ -208,12 +217,14 @@ export class Planning {
     });
   }
 
-  /** Everything from the document and the hosts as they are now, with the committed placements to stick to. */
+  /**
+   * Builds plan inputs from the current desired state and hosts, with the committed placements as the starting point.
+   */
   inputs(): PlanInputs {
     return this.#withFiles({ ...this.desired(), ...this.#situation() });
   }
 
-  /** Inputs as they would be if the document had this content and the environment these members. */
+  /** Builds hypothetical plan inputs for the given desired state and members. */
   inputsOf(view: EnvView, members: readonly HostView[]): PlanInputs {
     const kept = this.kept.among(members);
     const supposed = { envView: () => view, hosts: () => members, kept };
@@ -233,7 +244,7 @@ export class Planning {
     return { ...inputs, files: files.toSorted((a, b) => compareText(a.storage, b.storage)) };
   }
 
-  /** The part of a plan's inputs that nobody decides: hosts and placements as they are. */
+  /** Returns the observed part of the plan inputs: the current hosts and placements. */
   #situation(): Omit<PlanInputs, keyof DecidedInputs> {
     const view = this.#options.envView();
     const hosts = this.hosts.forPlan();
@@ -269,7 +280,8 @@ export class Planning {
       isComingUp: (service, revision) => this.hosts.isComingUp(service, revision),
       isServing: (service, revision) => {
         const serving = this.hosts.served().get(service) ?? new Set();
-        // Containers of earlier releases do not say which revision they are, and a daemon that has just started has heard of none.
+        // Assume that the service is ready if it cannot be checked: containers from older releases report no revision,
+        // and a daemon that just started has no reports yet.
         const isKnown = this.hosts
           .instances()
           .some(({ instance }) => instance.serviceId === service);
@@ -283,7 +295,7 @@ export class Planning {
     return plan(inputs, (bytes) => this.#options.crypto.sha256(bytes));
   }
 
-  /** Placements of this host without those that have to wait for room. */
+  /** Returns this host's placements, except those that must wait for capacity. */
   #beginning(committed: CommittedPlan, { keep }: Departing): readonly Placement[] {
     const { self } = this.#options;
     const { inputs } = committed;
@@ -308,7 +320,10 @@ export class Planning {
     });
   }
 
-  /** Null while nothing was ever committed: then nothing on this host is ours to change. */
+  /**
+   * Returns this host's desired state, or null if no plan was ever committed, in which case Trellis must not change
+   * anything on the host.
+   */
   view(advertise: string, nowMs: number): DesiredView | null {
     const committed = this.#options.committed();
     const { clusterId, self, crypto } = this.#options;

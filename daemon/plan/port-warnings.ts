@@ -1,4 +1,7 @@
-/** Ports that every host answers on, and that lead elsewhere on one of them, or keep a program there from listening. */
+/**
+ * Warns about cluster-wide ports that route to a different service on some host, or that may keep a process from
+ * listening.
+ */
 import {
   areNarrowPortsUnknown,
   claimsWith,
@@ -8,7 +11,7 @@ import { bracketed, isHostAddress } from '../../crdt/addresses/host-address.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../crdt/plan.ts';
 
-/** '8080/tcp' to its owner. */
+/** Maps a port such as '8080/tcp' to the service that publishes it cluster-wide. */
 type Owners = ReadonlyMap<string, Service>;
 
 export function portWarnings(
@@ -41,7 +44,7 @@ function ownersOf(services: readonly Service[]): Owners {
   );
 }
 
-/** Only a warning: many images declare ports that their programs never use. */
+/** This is only a warning, because many images declare ports that they never use. */
 function lostWords({ name }: Service, key: string, owner: Service | undefined): string | null {
   if (owner === undefined) return null;
   const [port] = key.split('/');

@@ -1,9 +1,10 @@
 /**
- * Instances of one service that crowd on some hosts while another host has room: after a host was away its work does not come back by
- * itself. One instance of a service moves at a time, from a host that has at least two more of them than the one that takes it.
+ * Rebalances a service whose instances are concentrated on some hosts while another has capacity, since the planner
+ * alone does not move instances back to a host that was offline. One instance per service moves at a time, from a host
+ * that has at least two more than the target.
  *
- * Rebalancing comes to rest: every move makes the sum of the squared numbers of instances per service and host smaller, and moves after which
- * the planner would place anything else anew are not made. Pure.
+ * Rebalancing always converges: each move reduces the sum of the squared instance counts per service and host, and
+ * moves that would cause the planner to relocate anything else are skipped. Pure.
  */
 import { isSamePlaces } from '../../crdt/decided.ts';
 import { hash32 } from '../../crdt/hash32.ts';
@@ -15,28 +16,31 @@ import type { Load } from './load.ts';
 import { LoadedHosts } from './loaded-hosts.ts';
 import { compareSlots } from './order.ts';
 
-/** Moves of one plan; the others follow with the next. */
+/** The maximum number of moves per plan. The rest follow in later plans. */
 const movesMax = 16;
 const triesMax = 3;
-/** Of one command. */
+/** The maximum number of rebalancing rounds for one command. */
 const roundsMax = 20;
 
 export interface Rebalancing {
-  /** Where the instance would be. */
+  /** The instance's new placement. */
   readonly to: Placement;
   readonly from: HostId;
 }
 
 interface Readiness {
-  /** May the host take work? One that has just returned may soon be gone again. */
+  /** Whether the host has been online long enough to receive instances. A host that just came back may fail again. */
   isSteady(host: HostId): boolean;
-  /** Is everything of the service where the plan has it, and well? */
+  /** Whether all instances of the service are healthy and on their planned hosts. */
   isSettled(service: ObjectId): boolean;
-  /** Whether moves of this service are asked for. */
+  /** Whether this service should be rebalanced. */
   isWanted(service: Service): boolean;
 }
 
-/** `inputs.previous`: where everything is by the plan in force. Null: nothing is to move. */
+/**
+ * Computes one round of rebalancing, or returns null if nothing should move. `inputs.previous` must contain the
+ * placements of the active plan.
+ */
 export function rebalanced(
   inputs: PlanInputs,
   ready: Readiness,
@@ -61,7 +65,7 @@ export function rebalanced(
   return null;
 }
 
-/** Everything that may move at all, spread in one step: people have asked for it. Null: nothing would move. */
+/** Fully rebalances all movable services in one plan, at an operator's request. Returns null if nothing would move. */
 export function spreadOut(
   given: PlanInputs,
   compute: (inputs: PlanInputs) => Plan,
@@ -79,7 +83,7 @@ export function spreadOut(
   return moves.length === 0 ? null : { inputs, moves };
 }
 
-/** 'site-2 from h1 to h3' for each. */
+/** Formats each move as 'site-2 from h1 to h3'. */
 export function moveWords(
   moves: readonly Rebalancing[],
   { hosts }: Pick<PlanInputs, 'hosts'>,
@@ -130,7 +134,7 @@ function movesIn(inputs: PlanInputs, ready: Readiness): readonly Rebalancing[] {
   return moves;
 }
 
-/** Services that may be anywhere, and are spread. */
+/** Whether the service uses the `spread` policy and is not tied to any host. */
 function isFree(service: Service, inputs: PlanInputs, hosts: LoadedHosts): boolean {
   return (
     service.count.perRole !== undefined &&
@@ -150,7 +154,7 @@ function moveOf(
 ): Rebalancing | null {
   const { id } = service;
   const count = (load: Load | undefined): number => load?.byService.get(id) ?? 0;
-  // The work of a dead host runs elsewhere already, and is its own again when it returns.
+  // Skip instances on dead hosts. They already run elsewhere and will return when their host does.
   const crowded = own.filter(({ host }) => hosts.get(host)?.host.isAlive === true);
   const [from] = crowded.toSorted(
     (a, b) =>

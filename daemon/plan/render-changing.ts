@@ -1,6 +1,7 @@
 /**
- * How an instance is described while its service changes: as it runs, until its turn comes. What does not run begins with the new
- * description if that serves elsewhere, and else with the former one. Pure.
+ * Chooses the spec for an instance during a rollout. A running instance keeps its spec until its rollout step. An
+ * instance that is not running starts with the new spec if that is ready elsewhere, and otherwise with the previous
+ * one. Pure.
  */
 import { updateDefaults } from '../../crdt/kinds/update.ts';
 import type { DesiredInstance } from '../../plugins/api.ts';
@@ -60,17 +61,17 @@ function isAsBefore(
   if (hasRefused) return !goal.wanted.isFormer;
   if (isBusy) return false;
   if (runs?.isActive === true) return runs.spec !== wanted.spec && runs.spec === other.spec;
-  // On the way back, the other version is the one that does not serve.
+  // During a rollback, the other version is the one that failed, so do not start it.
   return !isProven && !goal.wanted.isFormer;
 }
 
-/** Rendered as the command of a container is. A way back needs none. */
+/** Renders the rollout's `before` command in the same way as a container command. Rollbacks do not run it. */
 function beforeOf(
   { goal: { wanted, change }, lease }: Changing,
   render: (description: Description) => DesiredInstance,
 ): Pick<NonNullable<DesiredInstance['replacement']>, 'before'> {
   const { update: { before } = {}, isExclusive, follows } = wanted.service;
-  // The old instance still writes to its files then.
+  // Skip the command for these services, because the old instance would still be writing to its files.
   if (isExclusive === true || follows !== undefined) return {};
   if (before === undefined || change === null || change.isDone === true || wanted.isFormer)
     return {};

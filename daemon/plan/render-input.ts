@@ -1,4 +1,4 @@
-/** Everything from which the view of one host is made. */
+/** The inputs for generating one host's desired state. */
 import type { ClusterId, HostId, ObjectId } from '../../crdt/ids.ts';
 import type { InstanceEnd } from '../../crdt/facts/instances-fact.ts';
 import type { Service, Storage } from '../../crdt/objects.ts';
@@ -8,51 +8,54 @@ import type { Goal } from './goals.ts';
 import type { JobTurn, Leaving } from '../../plugins/api.ts';
 import type { Holder } from './leases.ts';
 
-/** One instance that is reachable now. */
+/** An instance that is currently reachable. */
 export interface LiveInstance {
   readonly service: string;
   readonly slot: string;
   readonly host: HostId;
-  /** Advertised address of its host. */
+  /** The advertised address of the instance's host. */
   readonly hostAddress: string;
-  /** The container's own address on its host. */
+  /** The container's IP address on its host. */
   readonly address: string | null;
-  /** False only for instances of this host that are still to start. */
+  /** False only for local instances that have not started yet. */
   readonly isRunning: boolean;
   readonly isHealthy: boolean;
-  /** The instance's host does not answer at the moment but is not given up. */
+  /** Whether the instance's host is unresponsive but not yet considered dead. */
   readonly isSuspect: boolean;
-  /** The instance's host was given up. Its last word may still be true, when only the daemon died. */
+  /** Whether the instance's host is considered dead. Its last report may still be accurate if only the daemon died. */
   readonly isDead: boolean;
-  /** The plan has the instance on this host. */
+  /** Whether the plan places the instance on the host where it runs. */
   readonly isPlanned: boolean;
-  /** The instance is about to end: it gets new traffic only where there is no other. Absent: it stays. */
+  /**
+   * Whether the instance is draining, and so gets new traffic only if no other instance is available. Defaults to
+   * false.
+   */
   readonly isLeaving?: boolean;
-  /** Ports inside the container, by name. Absent: as its service says now. */
+  /** The container's ports by name. If omitted, the service's current ports are used. */
   readonly ports?: ReadonlyMap<string, number>;
 }
 
-/** See `InstanceFact`. */
+/** The result of a job that has finished; see `InstanceFact`. */
 export interface EndedJob {
   readonly work: string;
   readonly end: InstanceEnd;
 }
 
-/** Everything that decides how an instance of this host is described while its service changes. */
+/** The state that determines which spec a local instance gets during a rollout. */
 export interface Changing {
   readonly goal: Goal;
-  /** The instance's container, by the last word of the engine; null: there is none. */
+  /** The instance's container as last reported by the container engine, or null if there is none. */
   readonly runs: { readonly spec: string; readonly isActive: boolean } | null;
-  /** This host replaces it now. */
+  /** Whether this host is replacing the instance right now. */
   readonly isBusy: boolean;
   readonly mayBegin: boolean;
-  /** The revision that is wanted was tried here, and did not serve. */
+  /** Whether the target revision was tried on this host and did not become ready. */
   readonly hasRefused: boolean;
-  /** The revision that is wanted serves somewhere. */
+  /** Whether the target revision is ready on some host. */
   readonly isProven: boolean;
-  /** Names the service's changes for what may be done once for each. */
+  /** The lease that ensures one-time actions run only once per rollout of the service. */
   readonly lease: LeaseName;
-  /** See `Replacement`. */
+  /** Whether the new instance starts before the old one stops; see `Replacement`. */
   isNewFirst(service: Service): boolean;
 }
 
@@ -65,37 +68,45 @@ export interface RenderInput {
     readonly meta: Readonly<Record<string, string>>;
     readonly advertise: string;
   };
-  /** Placements of this host: own and taken slots, and exclusive work that may run here. */
+  /**
+   * This host's placements: planned slots, slots taken over in a failover, and exclusive services that may run here.
+   */
   readonly placements: readonly Placement[];
-  /** Storage of the environment that this host has. */
+  /** The environment's storage that is present on this host. */
   readonly storage: readonly Storage[];
-  /** Instances to leave alone although they are not placed here. */
+  /** Instances to keep running although they are not placed on this host. */
   readonly keep: readonly string[];
-  /** See `DesiredView`. Absent: none. */
+  /** The instances that are draining, if any; see `DesiredView`. */
   readonly leaving?: readonly Leaving[];
-  /** Level of this host, see `crdt/levels.ts`; absent: that of this release. */
+  /** This host's feature level; see `crdt/levels.ts`. Defaults to the level of this release. */
   readonly level?: number;
-  /** Level of the environment; absent: the first. */
+  /** The environment's feature level. Defaults to the first level. */
   readonly envLevel?: number | undefined;
   readonly inputs: PlanInputs;
-  /** Places of services' own addresses, see `EnvView`. Absent: they have none. */
+  /** The index of each service's own address; see `EnvView`. Omitted if services have no addresses of their own. */
   readonly addresses?: ReadonlyMap<string, number> | undefined;
   readonly live: readonly LiveInstance[];
-  /** Leases that this host's guard holds with its gate open, and their epochs. */
+  /** The leases that the local guard holds with an open gate, and their epochs. */
   readonly held: ReadonlyMap<LeaseName, Epoch>;
-  /** Holders by the lease facts of all hosts: of several claims the one of the highest epoch. */
+  /** The lease holders according to the status facts of all hosts. The claim with the highest epoch wins. */
   readonly holders: ReadonlyMap<LeaseName, Holder>;
-  /** Names of hosts that still run an exclusive service as it was before it came under its lease. */
+  /**
+   * For each exclusive service, the name of a host that still runs an instance from before the service came under its
+   * lease.
+   */
   readonly heldBackBy: ReadonlyMap<ObjectId, string>;
-  /** Jobs that have ended on other hosts, by instance. Absent: none. */
+  /** Jobs that have finished on other hosts, by instance name. Omitted if there are none. */
   readonly ended?: ReadonlyMap<string, readonly EndedJob[]>;
-  /** Absent: instances are described as their services are now, and replaced at once. */
+  /**
+   * Returns the rollout state of a placement. If omitted, instances get their service's current spec and are replaced
+   * immediately.
+   */
   readonly changing?: (placement: Placement) => Changing | null;
-  /** See `PlanningLeases`. */
+  /** The job runs for which this host creates containers; see `PlanningLeases`. */
   readonly jobTurns?: ReadonlyMap<ObjectId, JobTurn> | undefined;
-  /** Directory in which the guard keeps a lease directory per gate. */
+  /** The directory in which the guard process keeps one lease directory per gate. */
   readonly leaseRoot: string;
-  /** Where other daemons are reached; null: not known. */
+  /** Returns the address of another host's daemon, or null if it is unknown. */
   reach(host: HostId): { readonly address: string; readonly apiPort: number } | null;
   sha256(bytes: Uint8Array): Uint8Array;
 }

@@ -1,4 +1,7 @@
-/** The ways to services: for each port of a service where it runs now, here and on other hosts. Pure. */
+/**
+ * Computes service routes: for each service port, the local and remote instances that currently receive its traffic.
+ * Pure.
+ */
 import { compareText } from '../../crdt/codec.ts';
 import { imagePortsOf } from '../../crdt/containers/image-ports.ts';
 import type { Service, ServicePort } from '../../crdt/objects.ts';
@@ -10,8 +13,9 @@ import type { FixedPort, RoutePort, ServiceRoute } from '../../plugins/api.ts';
 import type { LiveInstance, RenderInput } from './render-input.ts';
 
 /**
- * Traffic goes to healthy instances, to all running ones when none is healthy; past hosts that are suspected while others
- * are there, which spares most requests to a host that has just died; to successors only when no planned one is there.
+ * Routes traffic to healthy instances, or to all running ones if none is healthy. Suspect hosts are avoided while
+ * others are available, which keeps most requests away from a host that has just died. Failover instances are used only
+ * if no planned instance is available.
  */
 export function renderRoutes(
   input: RenderInput,
@@ -34,9 +38,10 @@ export function renderRoutes(
       const live = (byService.get(service.name) ?? []).map((instance) =>
         service.networkMode === 'host' ? { ...instance, address: instance.hostAddress } : instance,
       );
-      // Routes lead to running instances only: packets to an address that nobody has yet wait a second for their neighbour.
+      // Route only to running instances, because packets to an unassigned address wait a second for neighbor
+      // resolution.
       const targets = targetsOf(live.filter((instance) => instance.isRunning));
-      // An instance that an operator has stopped here gets no visitors: its port leads to the service that has it on all other
+      // A stopped local instance gets no traffic, so its port routes to the service that has that port on all other
       // hosts.
       const own = live.filter(
         ({ host, isRunning }) => host === input.self.id && (isRunning || service.isEnabled),
@@ -82,7 +87,7 @@ export function renderRoutes(
     });
 }
 
-/** Ports, as '8080/tcp', that programs listen on in the network of this host, as far as somebody has said so. */
+/** Returns the declared ports, such as '8080/tcp', of local services that use the host network. */
 function portsInHostNetwork(input: RenderInput): ReadonlySet<string> {
   const here = new Set(input.placements.map(({ service }) => service));
   const isActive = ({ id }: Service): boolean => {
@@ -96,7 +101,7 @@ function portsInHostNetwork(input: RenderInput): ReadonlySet<string> {
   );
 }
 
-/** Containers of this host that were made before their service got another port. */
+/** Returns port overrides for local containers that were created before their service's container port changed. */
 function insideOf(
   { name, container }: ServicePort,
   own: readonly LiveInstance[],
@@ -113,7 +118,7 @@ function fixedOf(
   { name, host, protocol, expose }: ServicePort,
   taken: ReadonlySet<string>,
 ): { fixed?: FixedPort } {
-  // In the network of its host the program itself has the port: a rule that led it elsewhere would be in the way.
+  // With host networking, the process listens on the port directly, and a forwarding rule would interfere.
   if (host === undefined || networkMode === 'host') return {};
   const reach = publish?.[name] ?? 'host';
   if (reach === 'cluster' && taken.has(`${host}/${protocol}`)) return {};
@@ -127,7 +132,8 @@ function addressesOf(instances: readonly LiveInstance[]): readonly string[] {
 
 function targetsOf(live: readonly LiveInstance[]): readonly LiveInstance[] {
   return narrowed(live, [
-    // Instances of dead hosts are the last choice: a dead daemon leaves its containers running.
+    // Instances on dead hosts are a last resort. They may still work, because containers keep running when only the
+    // daemon dies.
     (instance) => !instance.isDead,
     (instance) => instance.isLeaving !== true,
     (instance) => instance.isHealthy,
@@ -136,7 +142,7 @@ function targetsOf(live: readonly LiveInstance[]): readonly LiveInstance[] {
   ]);
 }
 
-/** Applies each wish in turn, unless no item meets it together with those before. */
+/** Applies each filter in order, skipping any filter that would leave no items. */
 function narrowed<T>(items: readonly T[], wishes: readonly ((item: T) => boolean)[]): readonly T[] {
   let left = items;
   for (const wish of wishes) {

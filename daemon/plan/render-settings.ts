@@ -1,4 +1,4 @@
-/** Container settings of a service, as the plugins of a host get them. Pure. */
+/** Converts a service's container settings into the form that host plugins receive. Pure. */
 import { settingsOf } from '../../crdt/containers/container-settings.ts';
 import type { Service, Storage } from '../../crdt/objects.ts';
 import { parseStoragePart } from '../../crdt/containers/mount-text.ts';
@@ -7,8 +7,8 @@ import type { ObjectId } from '../../crdt/ids.ts';
 import type { DesiredInstance, DesiredMount, JobTurn } from '../../plugins/api.ts';
 
 /**
- * Mounts of the storage that a service follows: its parts, each at its own place, or else the whole, under the same path inside
- * as outside.
+ * Returns the mounts for the storage that a service follows: each declared part at its target path, or otherwise the
+ * whole storage at the same path as on the host.
  */
 export function mountsOf(
   service: Service,
@@ -36,7 +36,9 @@ export function mountsOf(
   };
 }
 
-/** Files that travel with the service, and lie in its storage so that they can be written. */
+/**
+ * Returns the mounts for files that are shipped with the service and stored in its storage so that they are writable.
+ */
 function keptFiles({ carries = {}, keeps = {} }: Service, storage: string): DesiredMount[] {
   return Object.entries(keeps).flatMap(([target, text]): DesiredMount[] => {
     const [part, blob] = [parseStoragePart(text), carries[target]];
@@ -47,7 +49,7 @@ function keptFiles({ carries = {}, keeps = {} }: Service, storage: string): Desi
   });
 }
 
-/** A service that shares the network or processes of another one's container starts after that. */
+/** Adds implicit dependencies, so that a service starts after any service whose network or PID namespace it shares. */
 export function sharedOrder(service: Service): DesiredInstance['dependsOn'] {
   const known = new Set(service.dependsOn.map((dependency) => dependency.service));
   return joinedServices(service)
@@ -55,7 +57,7 @@ export function sharedOrder(service: Service): DesiredInstance['dependsOn'] {
     .map((name) => ({ service: name, onChange: 'none' }));
 }
 
-/** False: only its own project reaches the service, and no name or port leads to it. */
+/** Whether the service gets a cluster-wide name and ports. If not, only its own project can reach it. */
 export function isReached({
   networkMode,
   internal,
@@ -63,7 +65,10 @@ export function isReached({
   return networkMode !== 'none' && internal !== true;
 }
 
-/** Settings that are no part of the container: when it is started, and whether again. */
+/**
+ * Returns the settings that control when a container is started and restarted. They are not part of the container
+ * itself.
+ */
 export function turnsOf(service: Service): Pick<DesiredInstance, 'waitFor' | 'whenEnded'> {
   const { waitFor, restart, run } = service;
   return {
@@ -73,18 +78,24 @@ export function turnsOf(service: Service): Pick<DesiredInstance, 'waitFor' | 'wh
   };
 }
 
-/** A job: its program may end, and has done all that was wanted when it ends well. */
+/** Whether the service is a job, meaning that its process may exit and a successful exit counts as complete. */
 export function isJob({ restart, run }: Pick<Service, 'restart' | 'run'>): boolean {
   return run !== undefined || (restart !== undefined && restart !== 'always');
 }
 
-/** Restarts by the engine itself. There are none under a lease, where only the holder may start work. */
+/**
+ * Returns the container engine's restart policy. Services under a lease get none, because only the lease holder may
+ * start them.
+ */
 export function engineRestart(service: Service, isExclusive: boolean): DesiredInstance['restart'] {
   if (isExclusive || service.restart === 'never') return 'no';
   return isJob(service) ? 'on-failure' : 'unless-stopped';
 }
 
-/** A job that is under way ends as it began: a change of its service counts from the next run on. */
+/**
+ * Returns a job's run settings. A run in progress keeps its spec, and changes to the service take effect on the next
+ * run.
+ */
 export function jobTurnOf(
   { id, run }: Service,
   turns: ReadonlyMap<ObjectId, JobTurn> | undefined,
@@ -96,7 +107,7 @@ export function jobTurnOf(
   return { run: turn, replacement: { mayBegin: false, isNewFirst: false, ...none } };
 }
 
-/** Absent where no setting is given, so that the hashes of other containers stay as they were. */
+/** Omits `settings` if there are none, so that the hashes of containers without them do not change. */
 export function containerOf(service: Service): Pick<DesiredInstance, 'settings'> {
   const {
     mounts: _mounted,
@@ -110,8 +121,8 @@ export function containerOf(service: Service): Pick<DesiredInstance, 'settings'>
 }
 
 /**
- * Mounts without the wish how a part of storage begins: it is asked for once, and a later answer is no reason for another
- * container.
+ * Returns the mounts without their storage initialization settings. Those apply only once, so changing them later must
+ * not recreate the container.
  */
 export function lastingMounts({ mounts }: Pick<DesiredInstance, 'mounts'>): object {
   if (mounts === undefined) return {};

@@ -1,8 +1,8 @@
 /**
- * Turns placements into the view that the plugins of one host get: rendered instances in start order, and for every service of
- * the environment the number under which it is found and where it runs now. Pure.
+ * Converts placements into the desired state that one host's plugins receive: the instances in start order and, for
+ * every service in the environment, its port numbers and where it currently runs. Pure.
  *
- * Services come from the inputs of the committed plan, not from the document: an edit that nobody committed has no effect.
+ * Services come from the inputs of the committed plan, so uncommitted configuration changes have no effect.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { ClusterId, HostId } from '../../crdt/ids.ts';
@@ -41,7 +41,7 @@ import type {
 } from '../../plugins/api.ts';
 
 export function renderView(given: RenderInput): DesiredView {
-  // Passive instances are left out: they never get traffic, and are nobody's address.
+  // Exclude standby instances, which never receive traffic or supply a service's address.
   const input = { ...given, live: given.live.filter(activeOnly(given)) };
   const services = new Map(input.inputs.services.map((service) => [service.id as string, service]));
   const numbers = new Map(input.inputs.numbers);
@@ -60,8 +60,8 @@ export function renderView(given: RenderInput): DesiredView {
           ...(isServedElsewhere(placement, input) ? { isComing: true as const } : {}),
         },
       ];
-    // A later release made the container of this service: a new one, made here, would lack the settings that this release does
-    // not know.
+    // The service requires a newer release. Keep its existing container, because one created here would be missing the
+    // settings that this release does not support.
     beyond.push(instanceOf(service, placement));
     return [];
   });
@@ -84,7 +84,10 @@ export function renderView(given: RenderInput): DesiredView {
   };
 }
 
-/** Does another host serve in this place? What may run only once is handed over by its lease. */
+/**
+ * Whether another host has a ready instance in this slot. Always false for exclusive services, which are handed over
+ * through their lease.
+ */
 function isServedElsewhere(
   { service, serviceName, slot }: Placement,
   { live, self, inputs }: RenderInput,
@@ -99,7 +102,7 @@ function isServedElsewhere(
   return live.some(serves) && leaseNameOfService(service, inputs) === null;
 }
 
-/** The view of a host that is no member any more: nothing runs there, and no name leads anywhere. */
+/** Returns the desired state of a host that is no longer a member, with no instances and no routes. */
 export function emptyView(host: {
   readonly clusterId: ClusterId;
   readonly env: string;
@@ -121,7 +124,10 @@ export function emptyView(host: {
   };
 }
 
-/** Where work may run under a lease: here only while our own guard says so, whatever was said before. */
+/**
+ * Returns the host on which a lease's services may run. It is this host only while the local guard confirms it,
+ * regardless of earlier reports.
+ */
 function placeOf(lease: LeaseName, { self, held, holders }: RenderInput): HostId | null {
   const holder = holderOf(lease, { self: self.id, held, holders });
   return holder === null || (holder.host === self.id && !holder.isOpenHere) ? null : holder.host;
@@ -176,7 +182,7 @@ function replicationOf(
   return { replication, retention, ...(intervalMs === undefined ? {} : { intervalMs }) };
 }
 
-/** Lease and gate of a service; null: it may run twice. */
+/** Returns the service's lease and cgroup gate, or null if the service is not exclusive. */
 function renderLease(
   service: Service,
   input: RenderInput,
@@ -193,8 +199,8 @@ function instanceOf(service: Service, { slot }: Placement): string {
 }
 
 /**
- * Hash of the container that a host would make for a service with these inputs. Addresses of other services are left out,
- * because they follow the running instances and not the plan.
+ * Returns the hash of the container that a host would create for a service with these inputs. Addresses of other
+ * services are excluded because they depend on running instances, not on the plan.
  */
 export function containerSpec(
   service: Service,
@@ -270,8 +276,8 @@ function renderInstance(
     ...mountsOf(service, storageOf(service, input.inputs)),
     ...containerOf(service),
   };
-  // The hash covers settings that a running container cannot change; the rest (enabled or not, order) is applied without
-  // recreating it.
+  // The hash covers only settings that a running container cannot change. The rest, such as the enabled state and start
+  // order, are applied without recreating it.
   const {
     dependsOn: _order,
     stopGraceMs: _grace,
@@ -283,7 +289,7 @@ function renderInstance(
   const given = containerFiles(service, input);
   const made = { ...shaping, ...ofRun, ...lastingFiles(given.files) };
   const spec = containerHash(made, lease, service.restarts, sha256);
-  // Where ports are published is no part of the container.
+  // Port publishing is configured outside the container, so it does not affect the hash.
   const applied = {
     isEnabled: service.isEnabled,
     ...(service.publish === undefined ? {} : { publish: service.publish }),
@@ -297,7 +303,8 @@ function renderInstance(
   };
   if (lease === null) return { ...shape, ...applied };
   const heldBackBy = input.heldBackBy.get(service.id);
-  // The view does not say whether an exclusive instance may run here: its gate does, and opens before a view could.
+  // The cgroup gate, not the desired state, controls whether an exclusive instance runs here, because the gate can open
+  // sooner.
   return {
     ...shape,
     exclusive: {
@@ -344,7 +351,10 @@ function resolveRef(
   }
 }
 
-/** Host address of the first healthy instance; the service's name unless the dependency asks to be restarted by a change. */
+/**
+ * Returns the service's DNS name. If the dependency has `onChange: restart`, returns the host address of its first
+ * healthy instance instead.
+ */
 function addressOf(target: string, consumer: Service, input: RenderInput): string {
   const isFollowing = consumer.dependsOn.some(
     (dependency) => dependency.service === target && dependency.onChange === 'restart',
@@ -359,7 +369,9 @@ function addressOf(target: string, consumer: Service, input: RenderInput): strin
   );
 }
 
-/** Dependencies come before the instances that need them; a circle is broken at its alphabetically first member. */
+/**
+ * Sorts instances so that dependencies start first. A dependency cycle is broken at its alphabetically first member.
+ */
 function inStartOrder(instances: readonly DesiredInstance[]): readonly DesiredInstance[] {
   const byService = new Map<string, DesiredInstance[]>();
   for (const instance of instances.toSorted((a, b) => compareText(a.instance, b.instance))) {

@@ -1,6 +1,6 @@
 /**
- * The order in which an instance and its successor run when a service changes, and how many may be missing at a time: one answer for
- * the hosts that replace instances and for the words of plans. Pure.
+ * Decides whether a rollout starts the new instance before stopping the old one, and how many instances may be
+ * unavailable at once. Used both to replace instances and to describe plans, so that the two agree. Pure.
  */
 import { isOfCompose } from '../../crdt/compose/project-name.ts';
 import { parseStoragePart } from '../../crdt/containers/mount-text.ts';
@@ -16,20 +16,23 @@ import { promisedBy, usableMemory } from './room.ts';
 
 interface ReplacementOrder {
   readonly order: 'start-first' | 'stop-first';
-  /** Completes 'old before new: '. Null: the new instance comes first, as is usual. */
+  /**
+   * Why the old instance must stop first, as a phrase that follows 'stop-first: '. Null for the usual start-first
+   * order.
+   */
   readonly why: string | null;
 }
 
 interface ReplacementPlace {
-  /** Where everything runs. Absent: as in the plan before these inputs. */
+  /** The placements on all hosts. Defaults to those of the previous plan. */
   readonly placements?: readonly Placement[];
-  /** The host of the instance. Absent: any on which the service is placed. */
+  /** The instance's host. If omitted, every host of the service is considered. */
   readonly host?: HostId;
 }
 
 const newFirst: ReplacementOrder = { order: 'start-first', why: null };
 
-/** `service`: as it is wanted now. */
+/** Returns the replacement order for a service, given its target spec. */
 export function orderOf(
   service: Service,
   inputs: PlanInputs,
@@ -40,8 +43,8 @@ export function orderOf(
 }
 
 /**
- * True where instances of a service are replaced one after the other. A host of an earlier release replaces its own at once, and so do
- * all hosts when an operator wants it.
+ * Whether the service's instances are replaced in rollout steps. They are replaced all at once if a live host runs an
+ * older release or an operator requested it.
  */
 export function isInTurn(service: Service, { hosts, changes }: PlanInputs): boolean {
   const change = changes?.find((one) => one.service === service.id);
@@ -52,7 +55,7 @@ export function isInTurn(service: Service, { hosts, changes }: PlanInputs): bool
   );
 }
 
-/** Instances of a service that may be missing at a time because of a change, of so many. */
+/** Returns how many of the service's instances may be unavailable at the same time during a rollout. */
 export function missingMax({ update }: Pick<Service, 'update'>, instances: number): number {
   const { maxUnavailable = updateDefaults.maxUnavailable } = update ?? {};
   const most =
@@ -62,7 +65,7 @@ export function missingMax({ update }: Pick<Service, 'update'>, instances: numbe
   return Math.max(1, Math.min(most, instances));
 }
 
-/** Why two instances of the service cannot run beside each other on any host; null: they can. */
+/** Explains why the old and new instances can never run side by side, or returns null if they can. */
 function aloneFor(service: Service, inputs: PlanInputs): string | null {
   const storage = storageOf(service, inputs);
   if (leaseNameOfService(service.id, inputs) !== null) return exclusiveWords(service);
@@ -81,7 +84,7 @@ function aloneFor(service: Service, inputs: PlanInputs): string | null {
   return service.update?.order === 'stop-first' ? 'its file says so' : null;
 }
 
-/** Nobody has written `exclusive` into a Compose file. */
+/** Compose services are exclusive implicitly, so explain the restriction without using that word. */
 function exclusiveWords(service: Service): string {
   if (!isOfCompose(service)) return 'it is exclusive';
   return service.mounts === undefined
@@ -94,13 +97,18 @@ function writesToStorage({ mounts, imageVolumes }: Service): boolean {
   return Object.values(mounts).some((text) => parseStoragePart(text)?.isReadOnly !== true);
 }
 
-/** Programs write to files, and talk through sockets, which any number may do. */
+/**
+ * Whether a host path is mounted writable. Sockets are exempt, because any number of processes can use them at once.
+ */
 function isWritten(hostPath: string): boolean {
   const [path = '', options = ''] = hostPath.split(':');
   return !options.split(',').includes('ro') && !path.endsWith('.sock');
 }
 
-/** Memory alone counts: two instances can share processors for a moment. */
+/**
+ * Explains why a host cannot run the old and new instances together. Only memory is checked, since they can share CPUs
+ * briefly.
+ */
 function crampedOn(
   service: Service,
   inputs: PlanInputs,
@@ -118,13 +126,13 @@ function crampedOn(
   return cramped === undefined ? null : `${cramped.name} has no memory for two of it`;
 }
 
-/** Inputs never change once they are made, and are asked about for each service. */
+/** Caches reserved memory per host. Plan inputs are immutable and are queried for each service. */
 const sums = new WeakMap<
   PlanInputs,
   { readonly placements: readonly Placement[]; readonly sum: ReadonlyMap<HostId, number> }
 >();
 
-/** Bytes that are promised on each host. */
+/** Returns the reserved memory on each host, in bytes. */
 function promisedOn(
   inputs: PlanInputs,
   placements: readonly Placement[],
@@ -141,7 +149,7 @@ function promisedOn(
 
 const sharers = new WeakMap<PlanInputs, ReadonlyMap<string, string>>();
 
-/** By service: another one whose container is in its network, or sees its processes. */
+/** Maps each service to another service that shares its network or PID namespace. */
 function sharersIn(inputs: PlanInputs): ReadonlyMap<string, string> {
   const known = sharers.get(inputs);
   if (known !== undefined) return known;

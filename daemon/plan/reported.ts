@@ -1,10 +1,10 @@
-/** Instances that a host says it runs. All was checked where it arrived: see `crdt/facts/instances-fact.ts`. */
+/** Reads the instances that a host reports. The facts were validated on arrival; see `crdt/facts/instances-fact.ts`. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { InstanceFact, InstancesFact, VolumeFact } from '../../crdt/facts/instances-fact.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { EndedJob } from './render-input.ts';
 
-/** From the value of a 'docker' fact; undefined where there is none. */
+/** Returns the instances in a 'docker' status fact, or an empty list if there is no fact. */
 export function reportedInstances(value: unknown): readonly InstanceFact[] {
   return (value as InstancesFact | null | undefined)?.instances ?? [];
 }
@@ -13,7 +13,10 @@ export function reportedVolumes(value: unknown): readonly VolumeFact[] {
   return (value as InstancesFact | null | undefined)?.volumes ?? [];
 }
 
-/** By instance. What a host that is dead has said of its jobs stays true. */
+/**
+ * Returns the jobs that finished on other hosts, by instance name. Results reported by a host that is now dead remain
+ * valid.
+ */
 export function jobsEndedElsewhere(
   reported: readonly { readonly host: HostView; readonly instance: InstanceFact }[],
   self: HostId,

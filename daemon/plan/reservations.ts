@@ -1,4 +1,4 @@
-/** Room and things of hosts that the placements of a plan's inputs promise already. */
+/** Indexes the capacity, ports and names already reserved by the placements in a plan's inputs. */
 import { compareText } from '../../crdt/codec.ts';
 import { claimsWith } from '../../crdt/addresses/host-claims.ts';
 import type { Claimed, ClaimsOf } from '../../crdt/addresses/host-claims.ts';
@@ -16,11 +16,11 @@ interface Reserved {
 
 export class Reservations {
   readonly hosts: ReadonlyMap<HostId, PlanHost>;
-  /** See `obstaclesOf`. */
+  /** Explains why a host is ineligible; see `obstaclesOf`. */
   readonly obstacleTo: (what: Placeable, host: PlanHost) => string | null;
   /**
-   * Ports and names that a host has only once, see `host-claims.ts`, to the services that want them and the hosts where the
-   * plan has those.
+   * Maps each port or name that only one service per host can use (see `host-claims.ts`) to the services that claim it
+   * and their planned hosts.
    */
   readonly claims = new Map<string, Map<Service, Claimed & { readonly hosts: Set<HostId> }>>();
   readonly #byHost = new Map<HostId, Reserved>();
@@ -59,7 +59,7 @@ export class Reservations {
     return this.#placed.has(`${service}@${host}`);
   }
 
-  /** Host of the first of these services that has a place. */
+  /** Returns the host of the first of these services that has a placement. */
   homeOf(services: readonly Service[]): HostId | null {
     for (const service of services) {
       const home = this.#homes.get(service.id);
@@ -83,7 +83,7 @@ export class Reservations {
   }
 }
 
-/** Inputs never change once they are made, and are asked about again and again. */
+/** Caches the reservations index. Plan inputs are immutable and are queried frequently. */
 const reservations = new WeakMap<PlanInputs, Reservations>();
 
 export function reservationsOf(inputs: PlanInputs): Reservations {

@@ -1,7 +1,7 @@
 /**
- * The revision of a service: a hash of what it says of its containers, with their image. The same on every host, unlike the hash of a
- * container, which has the host's own values in it. Fields that nobody has set are no part of it, so that a later release gives the
- * same hash.
+ * Computes a service's revision, a hash of its container settings and image. Unlike a container hash, it includes no
+ * host-specific values and is the same on every host. Unset fields are excluded so that later releases compute the same
+ * hash.
  */
 import { encode } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -11,15 +11,15 @@ import type { Service } from '../../crdt/objects.ts';
 
 const revisionChars = 16;
 
-/** Fields that shape a container; those that commands set, too. */
+/** The fields whose change recreates a container, including those set by commands. */
 const shaping = Object.entries(serviceKind.fields).flatMap(([name, { change }]) =>
   change === 'restart' ? [name as keyof Service] : [],
 );
 
-/** Services of a plan never change once it is made, and are asked about again and again. */
+/** Caches revisions. A plan's services are immutable and are queried frequently. */
 const known = new WeakMap<Service, { readonly image: string; readonly revision: string }>();
 
-/** `image`: the one that the cluster holds under the service's name for it. */
+/** Returns the service's revision. `image` is the image that the cluster stores under the service's image reference. */
 export function revisionOf(
   service: Service,
   image: Pick<ImageEntry, 'manifest'> | null | undefined,
@@ -36,7 +36,9 @@ export function revisionOf(
   return revision;
 }
 
-/** The same service with the containers of `former`: count, places and how it is updated stay as they are now. */
+/**
+ * Combines the container settings of `former` with the service's current instance count, placement and update settings.
+ */
 export function describedAs(former: Service, now: Service): Service {
   const rest: Record<string, unknown> = { ...now };
   for (const name of shaping) {

@@ -1,7 +1,7 @@
 import type { Role } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 
-/** Roles that want more hosts than there are. */
+/** Warns about roles that have fewer hosts than their configured minimum. */
 export function roleWarnings(inputs: PlanInputs): string[] {
   const countOf = (role: Role): number =>
     inputs.hosts.filter((host) => host.roles.includes(role.name)).length;
