@@ -134,7 +134,7 @@ export class Planning {
       this.#options.emit({
         kind: 'change.back',
         severity: 'warn',
-        text: `${name} goes back to its former version, because the new one does not serve`,
+        text: `rolling back ${name} to its previous version because the new version did not become ready`,
       });
     }
     const next = { ...this.#withFiles({ ...this.#situation(), ...decidedOf(inputs) }), changes };

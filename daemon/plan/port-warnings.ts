@@ -48,7 +48,7 @@ function ownersOf(services: readonly Service[]): Owners {
 function lostWords({ name }: Service, key: string, owner: Service | undefined): string | null {
   if (owner === undefined) return null;
   const [port] = key.split('/');
-  return `${name} may find port ${port} taken, which its image declares: on every host it leads to ${owner.name}. Name with \`expose\` the ports that ${name} uses`;
+  return `${name} may be unable to use port ${port}, which its image declares: that port routes to ${owner.name} on every host. Use \`expose\` to list the ports that ${name} needs`;
 }
 
 function apartWords(
@@ -60,8 +60,8 @@ function apartWords(
   const reach = publish?.[port.name];
   if (owner === undefined || owner.id === id || reach === 'cluster') return null;
   if (isHostAddress(reach))
-    return `port ${port.host} leads to ${name} at ${bracketed(reach)}, and to ${owner.name} at all other addresses`;
+    return `port ${port.host} routes to ${name} at ${bracketed(reach)}, and to ${owner.name} at all other addresses`;
   return reach === 'loopback'
-    ? `port ${port.host} leads to ${name} at 127.0.0.1 of the host where it runs, and to ${owner.name} at all other addresses`
-    : `port ${port.host} leads to ${name} on the host where it runs, and to ${owner.name} on all other hosts`;
+    ? `port ${port.host} routes to ${name} at 127.0.0.1 on the host where it runs, and to ${owner.name} at all other addresses`
+    : `port ${port.host} routes to ${name} on the host where it runs, and to ${owner.name} on all other hosts`;
 }

@@ -71,25 +71,25 @@ function aloneFor(service: Service, inputs: PlanInputs): string | null {
   if (leaseNameOfService(service.id, inputs) !== null) return exclusiveWords(service);
   if (storage !== undefined && writesToStorage(service)) return `it writes to ${storage.name}`;
   if (inputs.files?.some(({ storage: owner, path }) => owner === service.id && path !== undefined))
-    return 'it writes to a volume of its image';
+    return 'it writes to a volume declared by its image';
   const written = Object.values(service.hostPaths ?? {}).find(isWritten);
-  if (written !== undefined) return `it writes to ${written.split(':')[0]} of its host`;
+  if (written !== undefined) return `it writes to ${written.split(':')[0]} on its host`;
   if (service.networkVolumes !== undefined) return 'it mounts a network volume';
-  if (service.networkMode === 'host') return 'it is in the network of its host';
+  if (service.networkMode === 'host') return 'it uses the host network';
   if (Object.keys(service.addresses ?? {}).length > 0) return 'it has a fixed address';
   const [other] = joinedServices(service);
-  if (other !== undefined) return `it shares something with ${other}`;
+  if (other !== undefined) return `it shares a namespace with ${other}`;
   const sharer = sharersIn(inputs).get(service.name);
-  if (sharer !== undefined) return `${sharer} shares something with it`;
-  return service.update?.order === 'stop-first' ? 'its file says so' : null;
+  if (sharer !== undefined) return `${sharer} shares a namespace with it`;
+  return service.update?.order === 'stop-first' ? 'its configuration requires it' : null;
 }
 
 /** Compose services are exclusive implicitly, so explain the restriction without using that word. */
 function exclusiveWords(service: Service): string {
   if (!isOfCompose(service)) return 'it is exclusive';
   return service.mounts === undefined
-    ? 'it runs once, with its project (not so with `x-trellis: { spread: true }`)'
-    : 'it runs once, with the data of its project';
+    ? 'it runs as a single instance with its project (to change this, set `x-trellis: { spread: true }`)'
+    : "it runs as a single instance with its project's data";
 }
 
 function writesToStorage({ mounts, imageVolumes }: Service): boolean {
@@ -123,7 +123,9 @@ function crampedOn(
       (host === undefined ? homes.has(one.id) : host === one.id) &&
       (promised.get(one.id) ?? 0) + memoryBytes > usableMemory(one),
   );
-  return cramped === undefined ? null : `${cramped.name} has no memory for two of it`;
+  return cramped === undefined
+    ? null
+    : `${cramped.name} does not have enough memory for two instances`;
 }
 
 /** Caches reserved memory per host. Plan inputs are immutable and are queried for each service. */

@@ -9,6 +9,6 @@ export function roleWarnings(inputs: PlanInputs): string[] {
     const count = countOf(role);
     return count >= role.minHosts
       ? []
-      : [`role ${role.name} wants ${role.minHosts} hosts and has ${count}`];
+      : [`role ${role.name} requires ${role.minHosts} hosts but has ${count}`];
   });
 }
