@@ -1,9 +1,9 @@
 /**
- * The guard of one host: the core with its clocks, disks, gates, peers and clients around it.
+ * The guard process of a host. It connects the lease core to clocks, disks, gates, peers and clients.
  *
- * It starts with what it finds. A wish of an earlier time is enough to go on renewing, fencing and granting; without one it
- * waits for a daemon. What a guard of this boot left in memory is continued under the same session; otherwise every gate of
- * ours that exists is closed and emptied before anything else.
+ * A saved desired state is enough to keep renewing, fencing and granting leases; without one, the guard waits for a
+ * daemon. If an earlier guard left its state during this boot, the same session continues. Otherwise all of this host's
+ * gates are closed and emptied first.
  */
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -43,15 +43,15 @@ export interface GuardParts {
   readonly clocks: Clocks;
   readonly random: Random;
   readonly bootId: string;
-  /** Null with the reason: this host cannot freeze. */
+  /** The cgroup gates, or a string that explains why this host cannot freeze cgroups. */
   readonly gates: Gates | string;
   readonly makeCore: (start: CoreStart) => Core;
-  /** Ends the process. */
+  /** Exits the process. */
   readonly exit: (status: number) => void;
 }
 
 const housekeepingMs = 1_000;
-/** A guard that ends does not wait longer for a disk. */
+/** The longest time that an exiting guard waits for its final disk writes. */
 const lastWriteMs = 1_000;
 
 export class Guard {
@@ -125,7 +125,7 @@ export class Guard {
     });
   }
 
-  /** Resolves when the socket answers. Throws when another process has the lease port. */
+  /** Starts the guard and resolves once its socket accepts connections. Throws if the lease port is in use. */
   async start(): Promise<void> {
     await this.#mesh.start();
     await this.#clients.listen(join(this.#parts.settings.runDir, guardRunFiles.socket));
@@ -134,7 +134,7 @@ export class Guard {
     this.#housekeeping = setInterval(() => this.#housekeep(), housekeepingMs);
   }
 
-  /** SIGTERM: parks or releases the held leases, see `StoppedWork`, and stops. */
+  /** Handles SIGTERM: parks or releases the held leases (see `StoppedWork`) and stops the guard. */
   async standDown(): Promise<void> {
     const isShutdown = isHostStopping();
     if (this.#run.isRunning) await this.#stoppedWork.end(() => isShutdown);
@@ -142,7 +142,7 @@ export class Guard {
     if (await isShutdown) await this.#killFrozen();
   }
 
-  /** No guard will thaw these processes before the machine is off, and they would block its shutdown. */
+  /** Kills frozen processes during a machine shutdown. No guard will thaw them, and they would block the shutdown. */
   async #killFrozen(): Promise<void> {
     const { gates } = this.#fencing;
     if (gates === null) return;
@@ -153,8 +153,8 @@ export class Guard {
   }
 
   /**
-   * Open gates are frozen, since nobody watches their deadlines any more; a guard that is back in time opens them again. What
-   * has no deadline runs on: parked work, and what may go on without its lease.
+   * Stops the guard. Open gates are frozen because nothing will enforce their deadlines; a guard that restarts in time
+   * reopens them. Workloads without a deadline keep running: those with a parked lease or with `onLoss: keep`.
    */
   async stop(): Promise<void> {
     this.#isStopped = true;
@@ -174,7 +174,7 @@ export class Guard {
     }
     await Promise.race([this.#lastWrites(), pause(lastWriteMs, null, { ref: false })]);
     this.#fencing.close();
-    // The daemon keeps routing to parked services by this last status.
+    // The daemon uses this final status to keep routing to parked services.
     this.#clients.pushStatus();
     this.#clients.close();
     this.#mesh.close();
@@ -189,7 +189,7 @@ export class Guard {
     void this.stop().then(() => this.#parts.exit(0));
   }
 
-  // ---- The daemon's wish ------------------------------------------------------------------------------------------
+  // ---- Desired state ----------------------------------------------------------------------------------------------
 
   #onDesired(said: GuardDesired): void {
     const before = this.#run.desired;
@@ -197,7 +197,7 @@ export class Guard {
     if (fault !== null) return this.#log.error('guard.desired-refused', { fault });
     const { gates } = this.#fencing;
     const wish = keepGates(said, this.#table, (gate) => gates?.look(gate) === 'populated');
-    // As it was said: the next guard may know more.
+    // Save the state with any unknown profiles intact, because a newer guard may support them.
     this.#desiredFile.keep(wish, this.#log);
     this.#apply(withKnownProfiles(wish, before) as GuardDesired);
   }
@@ -205,7 +205,8 @@ export class Guard {
   #apply(desired: GuardDesired): void {
     const before = this.#run.desired;
     if (before !== null && (before.env !== desired.env || before.self !== desired.self)) {
-      // A guard serves one environment in its life: this one fences its work and ends, and its keeper or the daemon starts the next.
+      // A guard serves only one environment. This one fences its workloads and exits, and its supervisor or the daemon
+      // starts a new one.
       this.#log.warn('guard.environment-changed', { from: before.env, to: desired.env });
       return this.#end();
     }
@@ -216,7 +217,7 @@ export class Guard {
   }
 
   #onStarted(): void {
-    // Clients that had taken leases were connected to the guard before this one, and are gone with it.
+    // Release leases acquired by command, because their clients were connected to the previous guard.
     this.#commands.abandon(this.#table.acquired().map(({ name }) => name));
     void this.#stoppedWork.takeUp();
   }
@@ -229,7 +230,7 @@ export class Guard {
     if (isNews) this.#clients.statusChanged();
   }
 
-  // ---- What is around the core --------------------------------------------------------------------------------------
+  // ---- Wiring -------------------------------------------------------------------------------------------------------
 
   #makeEffects(): Effects {
     const { dirs, deadman, gates } = this.#fencing;
@@ -274,7 +275,10 @@ export class Guard {
     else if (message.env === this.#run.desired?.env) this.#stoppedWork.onStopping(from);
   }
 
-  /** To every guard, voter or not: a holder need not vote, and it may wait for a voter that is stopped. */
+  /**
+   * Announces this guard's shutdown to all peers. Non-voters need it too, because they may hold leases that depend on
+   * this vote.
+   */
   #sayStopping(): boolean {
     const { env = '', peers = [], self } = this.#run.desired ?? {};
     const others = peers.filter(({ host }) => host !== self);
@@ -332,7 +336,7 @@ export class Guard {
     };
   }
 
-  // ---- Every second -------------------------------------------------------------------------------------------------
+  // ---- Periodic tasks -----------------------------------------------------------------------------------------------
 
   #housekeep(): void {
     this.#fencing.pet();
@@ -357,8 +361,8 @@ export class Guard {
   }
 
   /**
-   * Somebody removed the run directory, or the socket in it. No daemon could come in any more, none could start another guard
-   * in this one's place, and that one would find no memory.
+   * Recreates the run directory and socket if they were deleted. Otherwise the daemon could neither connect nor start a
+   * replacement guard, and a restarted guard would find no saved state.
    */
   async #mendRunDir(): Promise<void> {
     const { runDir } = this.#parts.settings;
@@ -374,7 +378,7 @@ export class Guard {
       if (this.#run.desired !== null) this.#fencing.prepare(this.#run.desired, this.#run.core);
       await this.#clients.listen(path);
     } catch (error) {
-      // Tried again in a second.
+      // This is retried in a second.
       this.#log.error('guard.socket-not-made', { path, error: reasonOf(error) });
     }
   }

@@ -1,6 +1,6 @@
 /**
- * The history of each lease, for people: kept on disk, so that it outlives the guard, its upgrades and the kernel. Nothing is
- * decided by it, and nothing waits for the disk: the last second before a kill may be missing.
+ * Stores each lease's history on disk for display, so that it survives guard restarts, upgrades and reboots. Safety
+ * does not depend on it and nothing waits for the write, so the last second before a kill may be missing.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,20 +23,20 @@ import { leaseLimits } from '../lease/model.ts';
 import type { Instant, LeaseName } from '../lease/model.ts';
 import type { HistoryEntry } from '../lease/history.ts';
 
-/** Of one lease, and of all together; the oldest go first. */
+/** Maximum number of stored history entries per lease and in total. The oldest are dropped first. */
 const keptMax = 16;
 const entriesMax = 8_192;
 const whyCharsMax = 500;
-/** After a write that failed. */
+/** The delay before retrying a failed write. */
 const retryMs = 60_000;
 
 type LeaseOwnHistory = Pick<LeaseStatus, 'name' | 'history'>;
 
-/** The owner of a history: leases of another environment may have the same names, and nothing to do with these. */
+/** Identifies whose history a file contains. Another environment may have unrelated leases with the same names. */
 type Life = Pick<GuardDesired, 'clusterId' | 'env' | 'self'>;
 
 export interface HistorySource {
-  /** Differs from before when there is something new. */
+  /** A counter that changes whenever there is new history to save. */
   readonly changes: number;
   leases(): readonly LeaseOwnHistory[];
 }
@@ -53,7 +53,10 @@ export class HistoryFile {
     this.#log = log;
   }
 
-  /** By lease; on the authority clock of this process, before whose start most of it was. */
+  /**
+   * Reads the saved history of each lease. Times are converted to this process's authority clock, so most predate its
+   * start.
+   */
   read(life: Life, now: Instant, wallMs: number): ReadonlyMap<LeaseName, readonly HistoryEntry[]> {
     try {
       if (!existsSync(this.#path)) return new Map();
@@ -67,19 +70,22 @@ export class HistoryFile {
       });
       return new Map(entries);
     } catch (error) {
-      // No reason not to guard. The next entry replaces the file.
+      // An unreadable history must not stop the guard. The next entry overwrites the file.
       this.#log.warn('guard.history-not-read', { path: this.#path, error: reasonOf(error) });
       return new Map();
     }
   }
 
-  /** When there is something new. Not before the write before this one is done. */
+  /** Saves the history if it has changed, unless a write is already in progress. */
   async keep(life: Life, source: HistorySource, nowMs: number): Promise<void> {
     if (this.#writing !== null || nowMs < this.#retryAtMs) return;
     await this.#write(life, source, nowMs);
   }
 
-  /** The last words of a process: after the write that is under way, which would put an older file in their place. */
+  /**
+   * Saves the history before the process exits. Waits for any write in progress, which would otherwise overwrite it
+   * with older data.
+   */
   async settle(life: Life, source: HistorySource, nowMs: number): Promise<void> {
     await this.#writing;
     await this.#write(life, source, nowMs);
@@ -120,7 +126,10 @@ function bytesOf({ clusterId, env, self }: Life, source: HistorySource): Uint8Ar
   return Buffer.from(JSON.stringify({ v: 1, clusterId, env, self, leases }));
 }
 
-/** Throws Malformed. Empty: it is of another life, or of a later version. */
+/**
+ * Parses the history file, or throws `Malformed`. Returns no entries if it belongs to another cluster, environment or
+ * host, or to a newer version.
+ */
 function parse(value: unknown, life: Life): readonly LeaseOwnHistory[] {
   const kept = fields(value);
   if (kept['v'] !== 1) return [];

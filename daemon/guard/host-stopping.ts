@@ -1,10 +1,10 @@
-/** Tells a shutdown of the machine from a stop of one Trellis process. */
+/** Distinguishes a shutdown of the machine from a stop of a single Trellis process. */
 import { execFile } from 'node:child_process';
 
 /** A service manager that is busy with the shutdown may respond late. */
 const answerMsMax = 5_000;
 
-/** Asks systemd, or OpenRC where that runs. False on a machine with neither. */
+/** Asks systemd or OpenRC whether the machine is shutting down. Returns false on a machine with neither. */
 export async function isHostStopping(): Promise<boolean> {
   if (await isSystemdStopping()) return true;
   // `runlevel` prints the previous and the current level: 0 halts, 6 reboots.
@@ -12,7 +12,7 @@ export async function isHostStopping(): Promise<boolean> {
 }
 
 export async function isSystemdStopping(): Promise<boolean> {
-  // The exit status is not 0 in this state.
+  // Check the output, because systemctl exits with a nonzero status during a shutdown.
   return (await firstLineOf('systemctl', ['is-system-running'])) === 'stopping';
 }
 

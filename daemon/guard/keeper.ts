@@ -1,28 +1,31 @@
 /**
- * Starts a guard again that was killed: a shell of 1 MB that is its parent and waits for its end. The daemon could do that
- * too, but it may be dead, hang or be stopped at that very moment, and what the guard holds runs out within a second and a
- * half. Where a service manager runs the guard, it is the keeper.
+ * The supervisor that restarts a killed guard: a 1 MB shell that runs as the guard's parent and waits for it to exit.
+ * The daemon could do this too, but it may be dead, hung or stopped at the time, and the guard's leases expire within
+ * 1.5 s. If a service manager runs the guard, it acts as the supervisor instead.
  *
- * A guard that ended in order is not started again: an `exit` that was asked for, a signal to end, wrong arguments, and a guard that
- * finds another one in its place. That makes starts by two keepers, or by keeper and daemon, harmless: the state directory's
- * lock lets one guard live, and the starter of the other has no more to do. Killed itself, a keeper leaves its guard alone;
- * the guard's next start is then the daemon's.
+ * The guard is not restarted after an `exit` command, a termination signal, invalid arguments, or finding another guard
+ * running. Concurrent starts by two supervisors, or by a supervisor and the daemon, are therefore harmless: the state
+ * directory's lock lets one guard survive, and the other's parent is done. If the supervisor itself is killed, the
+ * guard keeps running, and the daemon is responsible for its next start.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { guardRunFiles, lockedStatus } from '../lease/guard-start.ts';
 
-/** So many at once; after them one each six seconds, ten a minute. */
+/** The supervisor allows a burst of this many restarts, and then one every six seconds. */
 export const restartsAtOnceMax = 10;
 const restartEveryMs = 6_000;
 
-/** The name of the shell in lists of processes. */
+/** The supervisor shell's name in process listings. It is also used to recognize a running supervisor. */
 export const keeperName = 'trellis-keeper';
 
-/** In the environment of a guard that was started again: how often by this keeper, and the status with which the last one ended. */
+/** The environment variable that tells a restarted guard its restart count and the exit status of its predecessor. */
 export const restartVariable = 'TRELLIS_GUARD_RESTART';
 
-/** Hundredths of a second, as /proc/uptime has them. 129, 130 and 143: HUP, INT and TERM before the guard could take them. */
+/**
+ * The supervisor's shell script. Times are in hundredths of a second, as in /proc/uptime. Statuses 129, 130 and 143
+ * mean that SIGHUP, SIGINT or SIGTERM arrived before the guard installed its handlers.
+ */
 const script = `
 file=$1 every=$2 most=$3 locked=$4 left=$3 count=0
 shift 4
@@ -52,7 +55,10 @@ while :; do
   export ${restartVariable}="$count $status"
 done`;
 
-/** `guard`: the program and its arguments. It ends when they end in order. */
+/**
+ * Returns the command that runs `guard` (a program and its arguments) under the supervisor, which exits when the guard
+ * exits cleanly.
+ */
 export function keeperCommand(
   runDir: string,
   guard: readonly string[],
@@ -63,7 +69,7 @@ export function keeperCommand(
   return { program: '/bin/sh', args: ['-c', script, keeperName, file, ...numbers, ...guard] };
 }
 
-/** A keeper lives and is not stopped: it starts the guard again, or is about to. */
+/** Whether a supervisor is alive and not stopped, so that it will restart the guard. */
 export function isKept(runDir: string): boolean {
   try {
     const file = join(runDir, guardRunFiles.keeper);
@@ -73,7 +79,7 @@ export function isKept(runDir: string): boolean {
     const state = stat.slice(stat.lastIndexOf(')') + 2, stat.lastIndexOf(')') + 3);
     return words.includes(keeperName) && words.includes(file) && !'TtZX'.includes(state);
   } catch {
-    // No keeper was there, or its process is gone.
+    // There never was a supervisor, or its process has exited.
     return false;
   }
 }

@@ -1,11 +1,14 @@
 /**
- * A daemon may be of a later release than its guard, which is restarted by hand. A lease with a profile that this guard does
- * not know is passed over: it is not taken here, while this host votes on it as on any other, and goes on with what it holds.
+ * Handles timing profiles from a daemon that is newer than its guard, which is only restarted manually. This host does
+ * not acquire a lease with an unknown profile, but still votes on it and keeps it if it already holds it.
  */
 import type { GuardDesired } from '../lease/guard-api.ts';
 import { profiles } from '../lease/profiles.ts';
 
-/** `desired`: as it came. `before`: what is followed now. */
+/**
+ * Replaces unknown profiles in a newly received, unvalidated desired state. `before` is the currently active desired
+ * state.
+ */
 export function withKnownProfiles(desired: unknown, before: GuardDesired | null): unknown {
   const leases = (desired as { readonly leases?: unknown } | null | undefined)?.leases;
   if (!Array.isArray(leases) || !leases.some(hasNewProfile)) return desired;
@@ -15,7 +18,7 @@ export function withKnownProfiles(desired: unknown, before: GuardDesired | null)
     const { name, profile } = lease;
     return {
       ...lease,
-      // This host does not take the lease while it does not know its profile: where none was known before, the shortest does no harm.
+      // This host will not acquire the lease anyway, so the shortest profile is a harmless default.
       profile: former.get(String(name)) ?? 'fast',
       mayAcquire: false,
       why: `the guard of this host is of an earlier release and does not know profile ${profile}: restart it`,

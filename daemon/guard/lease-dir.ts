@@ -1,15 +1,16 @@
 /**
- * The lease as its workload sees it, in the directory that its container has under /run/trellis/lease. Files are replaced by
- * rename, so a reader never meets half of one.
+ * Writes the lease files that a container sees in /run/trellis/lease. Files are replaced by rename, so a reader never
+ * sees a partial one.
  *
- * - `epoch`: the fencing token of the activation, as text. It changes with an activation only.
- * - `lease.json`: `{epoch, deadlineBoottimeNs}`; the deadline is a decimal text on CLOCK_BOOTTIME, '0' without authority.
+ * - `epoch` contains the fencing token as text. It changes only when the lease is activated.
+ * - `lease.json` contains `{epoch, deadlineBoottimeNs}`. The deadline is a decimal string on CLOCK_BOOTTIME, or '0' if
+ *   the lease is not held.
  */
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isAbsent } from '../store/durable.ts';
 
-// Containers may run as any user; the directories above are closed to everybody else's processes on the host.
+// World-readable, because containers may run as any user. The parent directories keep other users on the host out.
 const dirMode = 0o755;
 const fileMode = 0o644;
 
@@ -26,14 +27,20 @@ export class LeaseDirs {
     return join(this.#root, gate);
   }
 
-  /** An engine would make a missing directory by itself, owned as it likes: ours is there before the container is. */
+  /**
+   * Creates the lease directory before the container exists. Otherwise the container engine would create it with its
+   * own ownership.
+   */
   ensure(gate: string): void {
     if (this.#epochs.has(gate)) return;
     mkdirSync(this.dirOf(gate), { recursive: true, mode: dirMode });
     if (this.#epochOf(gate) === null) this.write(gate, 0, null);
   }
 
-  /** `deadlineMs` on the authority clock; null: no authority, and the epoch stays what it was. */
+  /**
+   * Updates the lease files. `deadlineMs` is on the authority clock; null means that the lease is not held, and leaves
+   * the `epoch` file unchanged.
+   */
   write(gate: string, epoch: number, deadlineMs: number | null): void {
     const text = `${epoch}\n`;
     const before = this.#epochOf(gate);
@@ -45,7 +52,7 @@ export class LeaseDirs {
     this.#replace(gate, 'lease.json', `${JSON.stringify({ epoch, deadlineBoottimeNs })}\n`);
   }
 
-  /** All of them were removed; what a running container sees is gone for it. */
+  /** Resets the cache after all lease directories were deleted. Running containers have lost access to theirs. */
   forget(): void {
     this.#epochs.clear();
     mkdirSync(this.#root, { recursive: true, mode: dirMode });
@@ -77,7 +84,7 @@ export class LeaseDirs {
   }
 }
 
-/** Whole nanoseconds as text: doubles lose some after a hundred days of uptime. */
+/** Converts to nanoseconds as a string, because a double loses precision after about 100 days of uptime. */
 function nanoseconds(ms: number): string {
   return `${BigInt(Math.floor(ms * 1_000)) * 1_000n}`;
 }

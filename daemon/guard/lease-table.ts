@@ -1,4 +1,7 @@
-/** The leases of this host with all that carrying out effects needs: from the daemon's wish, and from tools that acquire. */
+/**
+ * The settings needed to execute effects for each lease on this host, whether configured by the daemon or acquired by a
+ * tool.
+ */
 import type { GuardDesired, LeaseDesired } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
 
@@ -12,12 +15,14 @@ export interface LeaseEntry {
   readonly profile: LeaseDesired['profile'];
 }
 
-/** Leases that are wanted no more are remembered until they were fenced; beyond this the oldest are forgotten. */
+/**
+ * Maximum number of removed leases that are remembered so that they can still be fenced. The oldest are dropped first.
+ */
 const formerMax = 256;
 
 export class LeaseTable {
   #wanted = new Map<LeaseName, LeaseEntry>();
-  /** Taken by tools, by name. */
+  /** The leases acquired by tools, by name. */
   readonly #acquired = new Map<LeaseName, LeaseEntry>();
   readonly #former = new Map<LeaseName, LeaseEntry>();
 
@@ -42,17 +47,17 @@ export class LeaseTable {
     return this.#wanted.get(name) ?? this.#acquired.get(name) ?? this.#former.get(name) ?? null;
   }
 
-  /** By the daemon's wish: such a lease is not to be had by command. */
+  /** Whether the lease is in the daemon's desired state. Such a lease cannot be acquired by command. */
   isWanted(name: LeaseName): boolean {
     return this.#wanted.has(name);
   }
 
-  /** Wanted or taken now. */
+  /** Returns all leases that are currently configured or acquired by command. */
   all(): LeaseEntry[] {
     return [...this.#wanted.values(), ...this.#acquired.values()];
   }
 
-  /** Taken by a tool now, or until just now: no daemon knows what runs there. */
+  /** Whether a tool holds or recently held the lease, so that the daemon knows nothing about its processes. */
   isAcquired(name: LeaseName): boolean {
     return !this.#wanted.has(name) && this.get(name) !== null;
   }
@@ -61,7 +66,7 @@ export class LeaseTable {
     return [...this.#acquired.values()];
   }
 
-  /** After a restart of the guard: the clients that took these leases are not connected any more. */
+  /** Restores leases acquired by command after a guard restart. Their clients are no longer connected. */
   restoreAcquired(entries: readonly LeaseEntry[]): void {
     for (const entry of entries) this.#acquired.set(entry.name, entry);
   }
@@ -76,8 +81,8 @@ export class LeaseTable {
 }
 
 /**
- * Where something is left inside a gate it stays the lease's gate, though its daemon has no part in the lease any more: what is
- * there has to end when another host takes over.
+ * Keeps a lease's gate in the desired state while it contains processes, even if the daemon has dropped it. Those
+ * processes must be killed when another host takes over.
  */
 export function keepGates(
   desired: GuardDesired,
@@ -91,7 +96,7 @@ export function keepGates(
   return { ...desired, leases };
 }
 
-/** A name that becomes a directory must not lead anywhere else. */
+/** Validates a gate name. It becomes a directory name, so it must not allow path traversal. */
 export function isGateName(text: unknown): text is string {
   return typeof text === 'string' && /^[a-z0-9][a-z0-9-]{0,79}$/.test(text);
 }

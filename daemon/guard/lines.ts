@@ -1,4 +1,4 @@
-/** Bytes to lines, with a bound: a peer that never ends its line costs at most `lineBytesMax`. */
+/** Splits a byte stream into lines. A peer that never ends its line uses at most `lineBytesMax` of memory. */
 
 const newline = 10;
 
@@ -11,7 +11,10 @@ export class LineSplitter {
     this.#lineBytesMax = lineBytesMax;
   }
 
-  /** Whole lines without their ends; null when a line is too long: give the connection up. */
+  /**
+   * Returns the completed lines without their newlines, or null if a line is too long and the connection should be
+   * closed.
+   */
   push(chunk: Buffer): string[] | null {
     const lines: string[] = [];
     let from = 0;

@@ -1,23 +1,24 @@
 /**
- * The guard's log: to the journal under systemd, otherwise JSON lines to stderr or to a file of at most two times `fileBytesMax`. Written
- * synchronously, because the last line before a crash is the one that matters; events are rare (nothing is logged per renewal).
+ * The guard's log. It writes to the journal under systemd, and otherwise writes JSON lines to stderr or to a rotated
+ * file (at most twice `fileBytesMax` in total). Writes are synchronous, because the last line before a crash matters
+ * most. Events are rare, since renewals are not logged.
  */
 import { closeSync, openSync, renameSync, statSync, writeSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { formatJournalLine, type LogLevel } from '../journal.ts';
 import type { Log } from '../ports.ts';
 
-/** The file is renamed to `<name>.1` when it has grown beyond this. */
+/** The log file is rotated to `<name>.1` when it exceeds this size. */
 const fileBytesMax = 1 << 20;
-/** One line; what is longer is cut. */
+/** Maximum length of a log line. Longer ones are truncated. */
 const lineCharsMax = 4096;
-/** Lines of one event within a second; the rest is counted and said once. */
+/** Maximum number of log lines per event per second. The rest are suppressed and reported as a count. */
 const linesPerSecondMax = 20;
 
 const stderrFd = 2;
 
 export type GuardLog = Log & {
-  /** Where lines go from now on. */
+  /** Sends all further log lines to this file. */
   toFile(path: string): void;
   /** Sends lines to this journal stream from now on. */
   toJournal(fd: number): void;
@@ -36,7 +37,7 @@ export function createGuardLog(nowMs: () => number): GuardLog {
       if (file.bytes + line.length > fileBytesMax) file = rotate(file);
       file.bytes += writeSync(file.fd, line);
     } catch {
-      // A full disk or a closed pipe must not stop the guard, and there is nowhere left to say so.
+      // A full disk or closed pipe must not stop the guard, and there is nowhere left to report it.
       file = null;
     }
   };
@@ -83,7 +84,7 @@ function formatLine(values: Record<string, unknown>): string {
   return `${JSON.stringify({ time: values['time'], level: values['level'], event: values['event'], cut: text.slice(0, lineCharsMax / 2) })}\n`;
 }
 
-/** A guard under attack or in a loop must not spend its time on its log. */
+/** Limits the log rate, so that a guard under attack or stuck in a loop does not spend its time logging. */
 class RateLimiter {
   readonly #nowMs: () => number;
   readonly #counts = new Map<string, { startMs: number; lines: number; dropped: number }>();
@@ -92,12 +93,12 @@ class RateLimiter {
     this.#nowMs = nowMs;
   }
 
-  /** Null: say nothing. Otherwise how many were left out before this one. */
+  /** Returns null if the line should be suppressed, and otherwise the number of lines suppressed before it. */
   admit(event: string): number | null {
     const nowMs = this.#nowMs();
     const count = this.#counts.get(event);
     if (count === undefined || nowMs - count.startMs >= 1_000) {
-      // Events are constants of the source, so the map stays small.
+      // Event names are constants in the source, so the map stays small.
       this.#counts.set(event, { startMs: nowMs, lines: 1, dropped: 0 });
       return count?.dropped ?? 0;
     }

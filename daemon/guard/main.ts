@@ -1,4 +1,7 @@
-/** Composition root of `trellis-guard`: arguments, signals, priority, wiring. */
+/**
+ * The entry point of `trellis-guard`. It parses arguments, raises the process priority, wires up the components and
+ * handles signals.
+ */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
@@ -53,11 +56,11 @@ async function main(argv: readonly string[]): Promise<void> {
   log.info('guard.started', { version, pid: process.pid, driver });
   const [restarts, status] = (process.env[restartVariable] ?? '').split(' ');
   if (status !== undefined) log.warn('guard.restarted', { restarts, status });
-  // Held until the process ends.
+  // The state directory stays locked until the process exits.
   process.on('exit', () => lock.release());
 }
 
-/** For people and scripts only: a full disk must not keep a guard away. */
+/** Writes the PID file. It is only for users and scripts, so a full disk must not prevent the guard from starting. */
 function writePid(path: string, log: Log): void {
   const text = `${process.pid}\n`;
   try {
@@ -68,17 +71,22 @@ function writePid(path: string, log: Log): void {
   }
 }
 
-/** Engines take systemd's driver where cgroups are v2 and systemd runs, unless told otherwise. */
+/**
+ * Guesses the cgroup driver. By default, container engines use systemd's if it is running and the host has cgroup v2.
+ */
 function guessDriver(cgroups: 'v1' | 'v2' | null): 'cgroupfs' | 'systemd' {
   return cgroups === 'v2' && existsSync('/run/systemd/system') ? 'systemd' : 'cgroupfs';
 }
 
-/** Each of these may be forbidden here: then the guard is merely later under load, which costs availability only. */
+/**
+ * Raises the guard's scheduling priority and protects it from the OOM killer. Any step may be denied, which can delay
+ * the guard under load but affects only availability.
+ */
 function raisePriority(settings: Settings, log: Log): void {
   attempt(log, 'guard.priority', 'oom', () => writeFileSync('/proc/self/oom_score_adj', '-1000'));
   attempt(log, 'guard.priority', 'nice', () => setPriority(0, -20));
   if (!settings.isRealtime) return;
-  // Lowest real-time priority, for all threads; children begin as ordinary processes.
+  // Give all threads the lowest real-time priority. Child processes start with normal scheduling.
   const child = spawn('chrt', ['-R', '-a', '-r', '-p', '1', String(process.pid)], {
     stdio: 'ignore',
   });

@@ -1,4 +1,7 @@
-/** The second line of this host: the kernel's traffic gate for all leases that have addresses, and a word when it fails. */
+/**
+ * The second line of defense: manages the packet filter rules for all leases with container addresses, and reports when
+ * they fail.
+ */
 import type { Log } from '../../ports.ts';
 import type { GuardDesired, GuardNotice } from '../../lease/guard-api.ts';
 import type { Clocks } from '../clocks.ts';
@@ -18,17 +21,20 @@ export class TrafficLine {
     this.#log = log;
   }
 
-  /** Null until a lease has addresses. */
+  /** The traffic gate, or null until some lease has container addresses. */
   get gate(): TrafficGate | null {
     return this.#gate;
   }
 
-  /** Why there is no second line; null: it holds, or is not needed. */
+  /** The reason why the traffic gate is not working, or null if it works or is not needed. */
   get fault(): string | null {
     return this.#gate?.fault ?? null;
   }
 
-  /** Needs the core: what is open when a guard continues must not be cut. */
+  /**
+   * Updates the filtered addresses. It consults the lease core, so that a restarted guard does not block the traffic of
+   * leases that are still open.
+   */
   follow(table: LeaseTable, desired: GuardDesired, core: Core): void {
     const wanted = new Map(
       table
@@ -48,7 +54,10 @@ export class TrafficLine {
     this.#gate?.setLeases(wanted, openUntil(core.status(now, 0).leases, now.authorityMs));
   }
 
-  /** A warning only: the cgroup gate is what fencing rests on. Null: nothing has changed. */
+  /**
+   * Returns an event if the traffic gate's health has changed, or null. A failure is only a warning, because fencing
+   * relies on the cgroup gate.
+   */
   news(): GuardNotice | null {
     const { fault } = this;
     if (fault === this.#saidFault) return null;

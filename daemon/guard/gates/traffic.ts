@@ -1,31 +1,35 @@
 /**
- * The kernel's own traffic gate: a second line that needs no process. Packets to and from the addresses of exclusive
- * containers pass only while their address stands in a set whose elements run out by themselves when authority does; so
- * traffic ends in time although guard and daemon were killed.
+ * The traffic gate is a second line of defense that the kernel enforces without any running process. Packets to and
+ * from an exclusive container pass only while its address is in an nftables set whose elements time out when the lease
+ * expires. Traffic therefore stops in time even if the guard and daemon are killed.
  *
- * An nft table of our own: its chains come before the packet filter's of everybody else (a drop there is final, whoever
- * accepts later, established connections included), and its sets count milliseconds, which ipset's do not. One nft in
- * interactive mode takes the refreshes of all leases on its standard input: a new process each time costs twenty times as
- * much. A line is one transaction; "add, delete, add" restarts a clock on every kernel, also when the element has run out.
+ * It uses a dedicated nftables table, whose chains run before all other packet filter rules. A drop there is final,
+ * even for established connections. Its set timeouts have millisecond precision, which ipset lacks. A single
+ * interactive nft process receives all updates on standard input, because spawning one per update costs twenty times as
+ * much. Each line is one transaction. The sequence "add, delete, add" resets a timeout on every kernel, even if the
+ * element has expired.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { reasonOf } from '../../errors.ts';
 import type { Log } from '../../ports.ts';
 
-/** Before the packet filter's 0, where engines and iptables have their rules. */
+/** The chain priority. It runs before priority 0, where container engines and iptables put their rules. */
 const priority = -20;
-/** Addresses of one command; a line of several is one transaction. */
+/** Maximum number of addresses in one nft command. A line with several commands is one transaction. */
 const addressesPerLineMax = 256;
 const restartMs = 1_000;
-/** Parked work has no end: nor has its element. */
+/** Deadlines further away than this, such as those of parked leases, produce set elements without a timeout. */
 const endlessMs = 86_400_000;
-/** Lines that wait for a slow nft; then it is given up and started anew with the whole state. */
+/** Maximum unread input for a slow nft process. Beyond this, it is restarted and sent the complete state. */
 const unreadBytesMax = 1 << 20;
 const errorCharsMax = 300;
 
 export interface TrafficState {
   readonly addresses: readonly string[];
-  /** On the authority clock; null: cut; beyond `endlessMs` from now: without end. */
+  /**
+   * The time until which traffic may pass, on the authority clock. Null blocks it, and a time more than `endlessMs`
+   * ahead means no limit.
+   */
   readonly untilMs: number | null;
 }
 
@@ -38,21 +42,27 @@ export class TrafficGate {
   #child: ChildProcess | null = null;
   #restart: NodeJS.Timeout | null = null;
   #mend: NodeJS.Timeout | null = null;
-  /** Complaints of nft so far. */
+  /** The number of errors that nft has reported so far. */
   #faults = 0;
   #isClosed = false;
-  /** Why the kernel does not hold the gate; null: it does. A warning: the cgroup gate is the proof. */
+  /**
+   * The reason why the traffic gate is not working, or null if it works. This is only a warning, because safety relies
+   * on the cgroup gate.
+   */
   fault: string | null = null;
   lines = 0;
 
   constructor(options: {
-    /** First 8 digits of the cluster and first 4 of the host: several hosts may share a machine. */
+    /**
+     * The first 8 digits of the cluster id and the first 4 of the host id. They name the table, since several hosts may
+     * share a machine.
+     */
     readonly cluster8: string;
     readonly host4: string;
     readonly log: Log;
-    /** Authority clock. */
+    /** Returns the current time on the authority clock. */
     readonly nowMs: () => number;
-    /** Another way to nft, e.g. into another network namespace. */
+    /** An alternative command for running nft, for example in another network namespace. */
     readonly command?: readonly string[];
   }) {
     this.#table = `trellis_x_${options.cluster8}_${options.host4}`;
@@ -62,8 +72,9 @@ export class TrafficGate {
   }
 
   /**
-   * All leases that have addresses; what is not listed passes again. Starts the tool when there are any. `open`: until when
-   * those are open that are: of one that runs already nothing is cut when it gets its addresses.
+   * Sets the addresses to filter for each lease, and starts nft if there are any. Unlisted addresses are no longer
+   * filtered. `open` has the deadlines of open leases, so that a running workload is not blocked when its addresses are
+   * first added.
    */
   setLeases(
     wanted: ReadonlyMap<string, readonly string[]>,
@@ -88,7 +99,7 @@ export class TrafficGate {
     else this.#writeAll();
   }
 
-  /** Lets traffic pass until then; null: cuts it now. Takes effect at `flush`. */
+  /** Lets the lease's traffic pass until the given time, or blocks it if null. Takes effect at the next `flush`. */
   set(name: string, untilMs: number | null): void {
     const known = this.#leases.get(name);
     if (known === undefined) return;
@@ -98,7 +109,7 @@ export class TrafficGate {
 
   readonly #dirty = new Set<string>();
 
-  /** Tells the kernel all that was set since the last call, in as few lines as fit. */
+  /** Sends all pending changes to the kernel in as few transactions as possible. */
   flush(): void {
     if (this.#dirty.size === 0) return;
     const states = [...this.#dirty].flatMap((name) => this.#leases.get(name) ?? []);
@@ -106,7 +117,7 @@ export class TrafficGate {
     this.#write(this.#refreshLines(states));
   }
 
-  /** Leaves the table: its sets run out by themselves, which is what it is for. */
+  /** Stops nft but leaves the table in place, so that its entries still expire on time. */
   close(): void {
     this.#isClosed = true;
     if (this.#restart !== null) clearTimeout(this.#restart);
@@ -114,7 +125,7 @@ export class TrafficGate {
     this.#child?.stdin?.end();
   }
 
-  /** Takes the table away: nothing is exclusive here any more. */
+  /** Deletes the nftables table, for when this host no longer runs anything exclusive. */
   remove(): void {
     this.#write([`delete table ip ${this.#table}`]);
     this.close();
@@ -142,7 +153,10 @@ export class TrafficGate {
     this.#writeAll();
   }
 
-  /** A restart of a packet filter flushes every table, ours too: it is made again, with a try each second until one succeeds. */
+  /**
+   * Recreates the table, retrying periodically until it succeeds. Restarting a firewall service flushes all tables,
+   * including this one.
+   */
   #mendSoon(): void {
     if (this.#mend !== null || this.#isClosed) return;
     this.#mend = setTimeout(() => {
@@ -171,7 +185,7 @@ export class TrafficGate {
     this.#restart.unref();
   }
 
-  /** The table as a whole, in one transaction; then the clocks. */
+  /** Recreates the whole table in one transaction, including the current timeouts. */
   #writeAll(): void {
     const table = `ip ${this.#table}`;
     const addresses = [...this.#leases.values()].flatMap((lease) => lease.addresses);
@@ -190,7 +204,7 @@ export class TrafficGate {
       chain('output', [to]),
       chain('input', [from]),
     ].join('; ');
-    // The first `add` makes sure that there is something to delete.
+    // The first `add` ensures that the table exists, so that `delete` cannot fail.
     const lines = [`add table ${table}; delete table ${table}; add table ${table} { ${body}; }`];
     const fill =
       all.length === 0
@@ -199,7 +213,7 @@ export class TrafficGate {
             (chunk) => `add element ${table} exclusive { ${chunk.join(', ')} }`,
           );
     const states = [...this.#leases.values()];
-    // In one transaction as far as it fits: no packet meets a gate without its clocks.
+    // Use a single transaction, so that no packet sees the rules without the entries that allow it.
     const refresh = this.#refreshLines(states);
     this.#write([[...lines, ...fill, ...refresh].join('; ')]);
   }
@@ -246,7 +260,7 @@ function* chunksOf(list: readonly string[]): Generator<readonly string[]> {
   }
 }
 
-/** Container addresses of the engine's networks; anything else would be text in a command. */
+/** Accepts only IPv4 addresses, because any other text would be injected into an nft command. */
 function isIpv4(text: string): boolean {
   return /^(\d{1,3}\.){3}\d{1,3}$/.test(text);
 }

@@ -1,12 +1,13 @@
 /**
- * The hardware timer: it resets this host unless it is petted, which the guard does only while every lease that asks for it
- * has more authority left than the timer takes, or is verified stopped. A host that can do neither is gone before anybody
- * else may begin.
+ * The hardware watchdog, which resets this host unless it is fed. The guard feeds it only while every lease that relies
+ * on it either has more time left than the watchdog timeout or is verified stopped. Otherwise the host is reset before
+ * any other host can start the workload.
  *
- * The kernel lets one program at a time have a timer. While another one does, no lease that asks for it is taken here.
+ * The kernel allows only one process to open a watchdog. While another process has it, leases that need it are not
+ * acquired here.
  *
- * Some drivers never stop a timer that runs (`nowayout`). The guard then pets it for as long as it lives, whatever becomes of
- * the leases, and the next guard of this boot goes on at its start.
+ * Some drivers cannot disarm a running watchdog (`nowayout`). The guard then keeps feeding it even if no lease needs it
+ * any more, and a restarted guard resumes feeding it at startup.
  */
 import {
   closeSync,
@@ -25,35 +26,35 @@ import { profiles } from '../../lease/profiles.ts';
 import type { Profile } from '../../lease/profiles.ts';
 import type { Log } from '../../ports.ts';
 
-/** The kernel's drivers take between 10 s and a minute. */
+/** How often the watchdog is fed. Kernel drivers have timeouts between 10 s and a minute. */
 const petMs = 1_000;
 
 export interface WatchdogOptions {
-  /** The timer's device file. */
+  /** The path of the watchdog device. */
   readonly path: string;
-  /** On a file system that a boot empties: says that a guard of this boot has started a timer that cannot be stopped. */
+  /** A marker file, cleared at boot, that records that a guard has started a watchdog that cannot be disarmed. */
   readonly markPath: string;
   readonly log: Log;
   /**
-   * Until when something may run under a lease, on the authority clock; Infinity: its gate is verified closed, or there is no
-   * end.
+   * Returns the time until which the lease's workload may run, on the authority clock, or Infinity if the gate is
+   * verified closed or has no deadline.
    */
   readonly openUntilMs: (name: LeaseName) => number;
-  /** Where the kernel shows its timers. */
+  /** The sysfs directory that describes the watchdog devices. */
   readonly sysDir?: string;
 }
 
 export class Watchdog {
   readonly #options: WatchdogOptions;
-  /** Null: there is no such timer. */
+  /** The watchdog's timeout, or null if the device does not exist. */
   readonly #timerMs: number | null;
   readonly #isStoppable: boolean;
-  /** Leases that rely on it. */
+  /** The leases that rely on the watchdog. */
   #armed: readonly LeaseName[] = [];
   #fd: number | null = null;
-  /** Why it could not be opened or petted last; null: it could. */
+  /** The error from the last attempt to open or feed the watchdog, or null if it succeeded. */
   #failure: string | null = null;
-  /** As `again` said last. */
+  /** Whether the watchdog was working at the last call to `again`. */
   #isReliable = true;
   #lastPetMs = 0;
   pets = 0;
@@ -68,12 +69,12 @@ export class Watchdog {
     if (this.#timerMs !== null && !this.#isStoppable && existsSync(markPath)) this.#open();
   }
 
-  /** Why no lease of this profile can rely on it; null: it can. */
+  /** Returns the reason why leases with this profile cannot rely on the watchdog, or null if they can. */
   faultFor(profile: Profile): string | null {
     return this.#unfitFor(profile) ?? this.#failure;
   }
 
-  /** For people; null: no lease asks for it, and it does not run. */
+  /** Returns the watchdog's status for display, or null if it is neither needed nor running. */
   status(): GuardTimer | null {
     if (this.#armed.length === 0 && this.#fd === null) return null;
     return {
@@ -84,14 +85,14 @@ export class Watchdog {
     };
   }
 
-  /** How long this host lives after the guard, once that has ended; null: the timer is stopped with it. */
+  /** How long after the guard exits the watchdog resets the host, or null if it is disarmed on exit. */
   get remainsMs(): number | null {
     return this.#fd === null || this.#isStoppable ? null : this.#timerMs;
   }
 
   /**
-   * All leases of the environment. The device is opened, which starts the timer, with the first one that asks for it and that
-   * this host could have.
+   * Takes all leases of the environment. Opens the device, which starts the watchdog, once a lease needs it and has a
+   * compatible profile.
    */
   setLeases(leases: readonly Pick<LeaseDesired, 'name' | 'fence' | 'gate' | 'profile'>[]): void {
     this.#armed = leases
@@ -102,7 +103,10 @@ export class Watchdog {
     else if (this.#isStoppable) this.close();
   }
 
-  /** Tries again what failed; to be called now and then. True: it can be relied on again, or no longer. */
+  /**
+   * Retries opening the watchdog after a failure, and should be called periodically. Returns true if its health has
+   * changed.
+   */
   again(): boolean {
     if (this.#failure !== null && this.#armed.length > 0) this.#open();
     const before = this.#isReliable;
@@ -110,7 +114,9 @@ export class Watchdog {
     return this.#isReliable !== before;
   }
 
-  /** Cheap; to be called often. `nowMs`: on the authority clock. */
+  /**
+   * Feeds the watchdog if that is safe. This is cheap and should be called often. `nowMs` is on the authority clock.
+   */
   pet(nowMs: number): void {
     if (this.#fd === null || nowMs - this.#lastPetMs < petMs) return;
     const timerMs = this.#timerMs ?? 0;
@@ -126,7 +132,9 @@ export class Watchdog {
     }
   }
 
-  /** The magic letter: closing is meant, the timer stops. Where it cannot be stopped this is the last time that it is petted. */
+  /**
+   * Disarms the watchdog by writing the magic close character. If it cannot be disarmed, this feeds it one last time.
+   */
   close(): void {
     if (this.#fd === null) return;
     try {
@@ -138,7 +146,10 @@ export class Watchdog {
     this.#fd = null;
   }
 
-  /** Never makes the file: an ordinary one would take every write and reset nothing. */
+  /**
+   * Opens the device without ever creating the file, because a regular file would accept every write and never reset
+   * the host.
+   */
   #open(): void {
     if (this.#fd !== null) return;
     const { path, markPath, log } = this.#options;
@@ -165,7 +176,7 @@ export class Watchdog {
     this.#failure = failure;
   }
 
-  /** Without a look at the device: it would start. */
+  /** Checks that the watchdog's timeout fits the profile, without opening the device, which would start it. */
   #unfitFor({ name, authorityMs, renewMs }: Profile): string | null {
     const { path } = this.#options;
     if (this.#timerMs === null) return `${path} is no hardware timer`;
@@ -175,12 +186,12 @@ export class Watchdog {
   }
 }
 
-/** The first device has a second name. */
+/** Returns the device's name in sysfs. /dev/watchdog is an alias for watchdog0. */
 function deviceOf(path: string): string {
   return basename(path) === 'watchdog' ? 'watchdog0' : basename(path);
 }
 
-/** NaN: the kernel does not say. */
+/** Reads a number from a sysfs file, or returns NaN if it is unavailable. */
 function numberIn(path: string): number {
   try {
     return Number(readFileSync(path, 'utf8'));

@@ -1,7 +1,7 @@
 /**
- * From one guard process to the next: what is kept on tmpfs, when it may be believed, and what becomes of the gates that are
- * found. A guard of the same boot that left its state is continued under the same session; otherwise nobody knows under which
- * epoch anything runs, and every gate of this host is closed and emptied.
+ * Carries state from one guard process to the next: what is saved on tmpfs, when it can be trusted, and what happens to
+ * existing gates. If a guard saved its state during this boot, the same session continues. Otherwise the epochs of
+ * running workloads are unknown, so all of this host's gates are closed and emptied.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { reasonOf } from '../../errors.ts';
@@ -16,15 +16,15 @@ import { openUntil } from '../open-leases.ts';
 import type { Core } from '../turn-loop.ts';
 import type { VolatileStore } from './volatile-store.ts';
 
-/** On tmpfs. */
+/** The state that a guard saves on tmpfs for its successor. */
 export interface Kept {
   readonly v: 1;
   readonly bootId: string;
   readonly self: HostId;
   readonly env: string;
-  /** BOOTTIME minus MONOTONIC: if it has grown, the host slept while no guard ran. */
+  /** CLOCK_BOOTTIME minus CLOCK_MONOTONIC. If it has grown, the host was suspended while no guard was running. */
   readonly bootAheadMs: number;
-  /** Taken by tools. */
+  /** The leases that tools had acquired by command. */
   readonly acquired: readonly LeaseEntry[];
   readonly core: unknown;
 }
@@ -35,7 +35,7 @@ export interface ContinuityParts {
   readonly clocks: Clocks;
   readonly log: Log;
   readonly table: LeaseTable;
-  /** Null: this host cannot freeze, and nothing was ever opened. */
+  /** Null if this host cannot freeze cgroups, in which case no gate was ever opened. */
   readonly gates: Gates | null;
 }
 
@@ -46,7 +46,10 @@ export class Continuity {
     this.#parts = parts;
   }
 
-  /** Null: silence and a new session. */
+  /**
+   * Returns the previous guard's state, or null if it cannot be trusted. In that case the voter abstains for a while
+   * and a new session starts.
+   */
   read(desired: GuardDesired): Kept | null {
     const { bootId, clocks, store, log } = this.#parts;
     try {
@@ -61,12 +64,12 @@ export class Continuity {
     }
   }
 
-  /** The file that it is kept in was removed. */
+  /** Recreates the state file after it was deleted. */
   reopen(): void {
     this.#parts.store.reopen();
   }
 
-  /** Throws when the file system is full. */
+  /** Saves the state for the next guard. Throws if the file system is full. */
   keep(core: Core, desired: GuardDesired): void {
     const { bootId, clocks, store, table } = this.#parts;
     const kept: Kept = {
@@ -81,7 +84,7 @@ export class Continuity {
     store.write(kept);
   }
 
-  /** Closed and emptied. Work that may go on without a lease (`keep`) stays. */
+  /** Closes and empties the gates left by a previous guard, except those of leases with `onLoss: keep`. */
   async closeLeftovers(desired: GuardDesired): Promise<void> {
     const { gates, log } = this.#parts;
     if (gates === null) return;
@@ -98,13 +101,13 @@ export class Continuity {
   }
 
   /**
-   * Opens the gates that the core believes to be open, and closes all others. Gates that are past their time are closed by the
-   * core's first tick. From here on `effects` counts these as open.
+   * Opens the gates that the lease core considers open and closes all others. The core's first tick closes any that
+   * have expired. From now on, `effects` tracks these gates as open.
    */
   async resumeGates(core: Core, desired: GuardDesired, effects: Effects): Promise<void> {
     const { gates, clocks, table } = this.#parts;
     if (gates === null) return;
-    /** With the time by which it has to be closed again. */
+    /** Maps each gate that should be open to the time by which it must be closed again. */
     const open = new Map<string, number>();
     const resumed: Parameters<Effects['resumeOpen']>[0][number][] = [];
     const now = clocks.now();
@@ -121,14 +124,14 @@ export class Continuity {
     effects.resumeOpen(resumed);
     for (const [gate, closeMs] of open) {
       await gates.thaw(gate);
-      // This process may have stood still just before.
+      // Check the deadline again, because this process may have stalled just before the thaw.
       if (clocks.now().authorityMs >= closeMs) await gates.freeze(gate);
     }
     const closed = this.ourGates(desired).filter((gate) => !open.has(gate));
     await Promise.all(closed.map((gate) => gates.freeze(gate)));
   }
 
-  /** Gates of leases that this host has no part in any more go once they are empty. Returns their names. */
+  /** Removes the empty gates of leases that no longer involve this host, and returns their names. */
   removeFormer(desired: GuardDesired, open: ReadonlySet<string>): string[] {
     const { gates, table } = this.#parts;
     if (gates === null) return [];
@@ -145,7 +148,10 @@ export class Continuity {
     return former;
   }
 
-  /** Several hosts of a test machine share one tree of cgroups: the host is part of the name. */
+  /**
+   * Lists this host's gates. Gate names include the host id, because several hosts on a test machine share one cgroup
+   * tree.
+   */
   ourGates(desired: GuardDesired): string[] {
     const prefix = `trellis-x-${desired.cluster8}-`;
     const suffix = `-${desired.self.slice(0, 6)}`;

@@ -1,9 +1,10 @@
 /**
- * The guard's files that survive a reboot: the core's log, the daemon's last wish, and the boot in which this guard last ran.
+ * The guard's files that survive a reboot: the lease core's log, the last desired state, and the id of the boot in
+ * which the guard last ran.
  *
- * The log is appended with one fdatasync for everything that came while the one before was under way, and is rewritten with
- * the last of each kind and key when it has grown. A failed write holds everything behind it back and is tried again:
- * records must not overtake each other, since the last one wins.
+ * Log appends use group commit, with one fdatasync for everything queued during the previous one. When the log has
+ * grown, it is compacted to the last record for each kind and key. A failed write is retried and blocks all later ones,
+ * because the last record wins and so the order must be preserved.
  */
 import {
   closeSync,
@@ -36,9 +37,12 @@ import { LatestFile, readText } from '../../store/latest-file.ts';
 import { faultOf } from '../desired-fault.ts';
 import { withKnownProfiles } from '../known-words.ts';
 
-/** Beside the log, written after it and before anybody hears of it: damage to the log does not reach it. */
+/**
+ * A separate file that records the newest voter configuration, so that it survives log corruption. It is written after
+ * the log and before any response is sent.
+ */
 const markFile = 'link.json';
-/** Records appended since the last rewrite, besides one for each key. */
+/** The log is compacted once it has this many records more than the one needed for each key. */
 const compactAfterRecords = 4_096;
 const retryMs = 250;
 
@@ -51,19 +55,22 @@ export class DurableLog {
   readonly #path: string;
   readonly #markPath: string;
   readonly #log: Log;
-  /** The last of each key, which is all that a start needs. */
+  /** The last record for each key, which is all that is needed at startup. */
   #newest: DurableRecord[];
   readonly #waiting: Batch[] = [];
   #writing: Promise<void> | null = null;
   #file: FileHandle | null = null;
   #mark: LinkMark | null;
-  /** The log ends here, whatever stands behind in the file: a write that failed half-way is cut off. */
+  /** The valid length of the log. Any bytes after it are from a partial write and are discarded. */
   #goodBytes: number;
   #appended: number;
-  /** fdatasyncs so far. */
+  /** The number of fdatasync calls so far. */
   syncs = 0;
 
-  /** Throws STATE_NEWER. A damaged log is set aside, and what stands before the damage is kept. */
+  /**
+   * Opens the log. A corrupt log is quarantined, and the records before the damage are kept. Throws STATE_NEWER if a
+   * newer version wrote it.
+   */
   constructor(dir: string, log: Log) {
     mkdirSync(dir, { recursive: true, mode: privateDirMode });
     this.#path = join(dir, 'log');
@@ -89,7 +96,10 @@ export class DurableLog {
     }
   }
 
-  /** In one write with what is kept, so that the next start knows of it too. */
+  /**
+   * Rewrites the log with the intact records and a 'forgotten' marker in one atomic write, so that the next start also
+   * knows about the loss.
+   */
   #noteLoss(good: Uint8Array): void {
     const aside = existsSync(this.#path) ? setAside(this.#path) : null;
     const kept = this.#newest.length;
@@ -101,18 +111,18 @@ export class DurableLog {
     this.#newest = compactRecords([...this.#newest, lost]);
   }
 
-  /** In an order that may be applied from the first to the last. */
+  /** Returns the current records in a valid replay order. */
   records(): readonly DurableRecord[] {
     return this.#newest;
   }
 
-  /** `synced` is called once all of them are on stable storage, never inside this call. */
+  /** Appends records. `synced` is called asynchronously once all of them are on stable storage. */
   append(records: readonly DurableRecord[], synced: () => void): void {
     this.#waiting.push({ records, synced });
     this.#writing ??= this.#drain();
   }
 
-  /** Waits for what was appended. */
+  /** Waits for pending appends and closes the file. */
   async close(): Promise<void> {
     while (this.#writing !== null) await this.#writing;
     await this.#file?.close();
@@ -120,14 +130,14 @@ export class DurableLog {
   }
 
   async #drain(): Promise<void> {
-    // In a turn of its own: callers may go on adding to the same write.
+    // Yield first, so that callers can add more records to the same write.
     await Promise.resolve();
     while (this.#waiting.length > 0) {
       const batches = this.#waiting.splice(0);
       await this.#persist(batches.flatMap((batch) => batch.records));
       for (const batch of batches) batch.synced();
     }
-    // No event comes between the last look at the queue and this: a later append starts another round.
+    // Nothing can run between the last check of the queue and this line, so a later append starts a new drain.
     this.#writing = null;
   }
 
@@ -138,7 +148,7 @@ export class DurableLog {
     let isWritten = false;
     for (;;) {
       try {
-        // Once: a mark that cannot be written must not make the log grow with each try.
+        // Write the records only once, so that retries of the marker file do not make the log grow.
         if (!isWritten) {
           if (this.#appended > compactAfterRecords + this.#newest.length) await this.#rewrite();
           else await this.#write(encodeBatch(records));
@@ -154,7 +164,7 @@ export class DurableLog {
     }
   }
 
-  /** Nothing of the guard stands still for it: leases are renewed meanwhile. */
+  /** Updates the marker file asynchronously, so that leases keep being renewed in the meantime. */
   async #raiseMark(records: readonly DurableRecord[]): Promise<void> {
     const mark = newestMark(records, this.#mark);
     if (mark === null || mark === this.#mark) return;
@@ -188,7 +198,7 @@ function bytesOf(mark: LinkMark): Uint8Array {
   return Buffer.from(JSON.stringify(mark));
 }
 
-/** Null: there is none, or it cannot be read. */
+/** Reads the marker file, or returns null if it is missing or invalid. */
 function readMark(path: string): LinkMark | null {
   const text = readText(path);
   if (text === null) return null;
@@ -200,7 +210,10 @@ function readMark(path: string): LinkMark | null {
   }
 }
 
-/** The newest link of the voters' chain among the records and `before`, with the longest exclusion of any of them. */
+/**
+ * Returns the newest voter configuration among the records and `before`, together with the longest exclusion period of
+ * any of them.
+ */
 function newestMark(records: readonly DurableRecord[], before: LinkMark | null): LinkMark | null {
   let newest = before;
   for (const record of records) {
@@ -213,7 +226,10 @@ function newestMark(records: readonly DurableRecord[], before: LinkMark | null):
   return newest;
 }
 
-/** Of two environments, which cannot be told, the log knows better. */
+/**
+ * Whether the log is older than the marker file. If they are from different environments, they cannot be compared and
+ * the log is trusted.
+ */
 function isBehind(known: LinkMark | null, mark: LinkMark | null): boolean {
   if (mark === null) return false;
   return known === null || (known.env === mark.env && compareRefs(mark, known) > 0);
@@ -236,7 +252,7 @@ function cutTail(path: string, goodBytes: number): void {
   }
 }
 
-/** The daemon's last wish: a guard boots into it with no daemon. */
+/** Stores the last desired state from the daemon, so that the guard can start without one after a reboot. */
 export class DesiredFile {
   readonly #path: string;
   readonly #file: LatestFile;
@@ -260,12 +276,15 @@ export class DesiredFile {
     }
   }
 
-  /** The guard does not wait for the disk: if the write is lost, only a boot without a daemon finds the wish before this one. */
+  /**
+   * Saves the desired state without waiting for the disk. If the write is lost, the previous state is used only after a
+   * reboot without a daemon.
+   */
   keep(desired: GuardDesired, log: Log): void {
     this.#file.keep(JSON.stringify(desired), log);
   }
 
-  /** Tries again to write a wish that the disk has refused. */
+  /** Retries saving the desired state if the last write failed. */
   keepAgain(log: Log): void {
     this.#file.keepAgain(log);
   }
@@ -275,7 +294,7 @@ export class DesiredFile {
   }
 }
 
-/** True when this guard has not run in this boot yet. Remembers it. */
+/** Returns true if no guard has run since boot, and records that one now has. */
 export function isFirstOfBoot(dir: string, bootId: string): boolean {
   const path = join(dir, 'boot-id');
   const isFirst = readText(path)?.trim() !== bootId;

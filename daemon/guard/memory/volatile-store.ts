@@ -1,7 +1,7 @@
 /**
- * The memory that a guard which was killed finds again within the same boot: two checksummed slots in one file on tmpfs, written in turn
- * and never synced. A kill in the middle of a write tears one slot; the other holds what was true before, and since nothing is
- * sent before the write is over, nobody has seen more than that.
+ * Stores the state that a killed guard recovers within the same boot. It alternates between two checksummed slots in
+ * one file on tmpfs, and never syncs. A kill during a write corrupts one slot, but the other has the previous state. No
+ * peer has seen anything newer, because messages are sent only after the write completes.
  */
 import { hash } from 'node:crypto';
 import { closeSync, openSync, readSync, writeSync } from 'node:fs';
@@ -9,9 +9,12 @@ import { join } from 'node:path';
 import { privateFileMode } from '../../store/durable.ts';
 
 const fileName = 'lease.state';
-/** Of one slot. A slot is sparse: only what is used takes memory. */
+/** The size of one slot. The file is sparse, so only the used part takes memory. */
 const slotBytesDefault = 16 << 20;
-/** sequence:f64 length:u32 sum:32, sha-256 of the slot with zeros in its own place. */
+/**
+ * The slot header is `sequence:f64 length:u32 sum:32`. The checksum is the SHA-256 of the slot with the checksum field
+ * zeroed.
+ */
 const headBytes = 8 + 4 + 32;
 
 export class VolatileStore {
@@ -21,21 +24,21 @@ export class VolatileStore {
   #sequence = 0;
   #buffer = Buffer.alloc(0);
 
-  /** `dir` must be on a file system that a boot empties. */
+  /** `dir` must be on a file system that is cleared at boot. */
   constructor(dir: string, slotBytesMax = slotBytesDefault) {
     this.#slotBytesMax = slotBytesMax;
     this.#path = join(dir, fileName);
     this.#fd = openSlots(this.#path);
   }
 
-  /** The file was removed: what is written from now on is found again. */
+  /** Recreates the file after it was deleted, so that later writes can be recovered. */
   reopen(): void {
     const before = this.#fd;
     this.#fd = openSlots(this.#path);
     closeSync(before);
   }
 
-  /** The newest intact slot; null when there is none. */
+  /** Returns the contents of the newest intact slot, or null if there is none. */
   read(): unknown {
     const slots = [0, 1].flatMap((slot) => readSlot(this.#fd, slot, this.#slotBytesMax) ?? []);
     const newest = slots.toSorted((a, b) => b.sequence - a.sequence)[0];
@@ -44,7 +47,7 @@ export class VolatileStore {
     return JSON.parse(newest.body.toString('utf8')) as unknown;
   }
 
-  /** Throws when the file system is full: then nothing may be sent. */
+  /** Saves the state. Throws if the file system is full, in which case no messages may be sent. */
   write(value: unknown): void {
     const text = JSON.stringify(value);
     const length = this.#place(text);
@@ -52,13 +55,16 @@ export class VolatileStore {
     this.#sequence += 1;
     slot.writeDoubleLE(this.#sequence, 0);
     slot.writeUInt32LE(length, 8);
-    // The sum covers the other two and the body, which stand on both sides of it.
+    // The checksum covers the sequence number and length before it and the body after it.
     slot.fill(0, 12, headBytes);
     sumOf(slot).copy(slot, 12);
     writeAll(this.#fd, slot, (this.#sequence % 2) * this.#slotBytesMax);
   }
 
-  /** Puts the body behind the head, in a buffer that is used again: this happens many times a second. Returns its bytes. */
+  /**
+   * Writes the body after the header and returns its length in bytes. The buffer is reused, because this runs many
+   * times a second.
+   */
   #place(text: string): number {
     const bytesMax = text.length * 3;
     if (headBytes + text.length > this.#slotBytesMax)
@@ -98,7 +104,7 @@ function readSlot(
   return { sequence: head.readDoubleLE(0), body: whole.subarray(headBytes) };
 }
 
-/** Of a slot whose place for the sum is zero. */
+/** Computes the checksum of a slot whose checksum field is zeroed. */
 function sumOf(slot: Buffer): Buffer {
   return hash('sha256', slot, 'buffer');
 }

@@ -1,10 +1,11 @@
 /**
- * One connection between two guards, from the end of its handshake: certificates first, then frames of messages.
+ * One connection between two guards after the Noise handshake. They exchange certificates and then frames of messages.
  *
- * The dialer shows its certificate first; the other end shows its own only to a member. Nothing else is read before that.
- * With the certificate go the versions of frames that are spoken. Two guards that have none in common both say so and part.
- * A connection that does not answer is closed after about a second, so that after a cut the next attempt is a new one and
- * not a retransmission whose pauses have grown to many seconds (Node cannot set the kernel's user timeout).
+ * The dialing side sends its certificate first, and the other side responds with its own only to a cluster member.
+ * Nothing else is read before that. Each certificate comes with the supported wire versions; if there is no common one,
+ * both sides log it and disconnect. An unresponsive connection is closed after about a second, so that recovery from a
+ * partition uses a new connection instead of waiting many seconds for TCP retransmission backoff (Node.js cannot set
+ * TCP_USER_TIMEOUT).
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { systemCrypto } from '../../crypto.ts';
@@ -23,20 +24,23 @@ import type { SecureChannel, ChannelEvents, Frame } from './secure-channel.ts';
 export const frameKinds = { certificate: 0, messages: 1, ping: 2, pong: 3 } as const;
 
 const certificateBytesMax = 1_024;
-/** Handed to the kernel before the rest waits in the queue, where old frames can still be dropped. */
+/**
+ * Maximum number of bytes buffered on the socket. Further frames wait in the queue, where stale ones can still be
+ * dropped.
+ */
 const kernelBytesMax = 256 << 10;
 const empty = new Uint8Array(0);
 
 export interface LinkEvents {
-  /** The host that a certificate proves; null: a stranger. */
+  /** Returns the host that the certificate authenticates, or null if the peer is not a member. */
   admit(certificate: LeaseCertificate, leaseKey: string): HostId | null;
-  /** Certificates were exchanged: `link.host` is proved. */
+  /** Called after the certificate exchange, once `link.host` is authenticated. */
   onReady(link: Link): void;
-  /** A member that speaks other versions of frames only; the link is closed. */
+  /** Called when a member has no wire version in common with this guard. The connection is closed. */
   onOtherVersion(host: HostId, theirs: readonly [number, number]): void;
-  /** `bytes`: of the frame that they came in. */
+  /** Called with the messages of one frame. `bytes` is the size of that frame. */
   onMessages(link: Link, messages: readonly Message[], bytes: number): void;
-  /** A frame that cannot be read; the link is closed. */
+  /** Called when a frame cannot be decoded. The connection is closed. */
   onRejected(link: Link, why: string): void;
   onStranger(link: Link): void;
   onClose(link: Link): void;
@@ -52,11 +56,13 @@ export class Link {
   readonly #decoder = new FrameDecoder();
   #host: HostId | null = null;
   #isClosed = false;
-  /** Looks of the transport's timer since something was sent that nothing came back for. */
+  /**
+   * The number of timer ticks since a request was sent without anything being received, or null if none is outstanding.
+   */
   #unansweredLooks: number | null = null;
-  /** Since something came. */
+  /** The number of timer ticks since anything was received. */
   #idleLooks = 0;
-  /** Monotonic milliseconds at which anything came; the transport gives the time. */
+  /** The monotonic time at which the last frame was received, on the transport's clock. */
   lastHeardMs: number;
   readonly #nowMs: () => number;
 
@@ -81,7 +87,7 @@ export class Link {
     if (this.direction === 'outbound') this.#send(frameKinds.certificate, this.#own);
   }
 
-  /** Null until the other end has proved to be a member. */
+  /** The peer's host id, or null until it has been authenticated as a member. */
   get host(): HostId | null {
     return this.#host;
   }
@@ -95,8 +101,8 @@ export class Link {
   }
 
   /**
-   * Of the frames that they took. A voter only ever answers: if it waited for something to come back, it would ping the holder
-   * after every renewal.
+   * Sends messages and returns the number of frames and bytes used. Responses (`isAnswer`) expect nothing back;
+   * otherwise a voter would ping the holder after every renewal.
    */
   sendMessages(
     messages: readonly Message[],
@@ -109,8 +115,9 @@ export class Link {
   }
 
   /**
-   * Called by the transport every `lookMs`. Counts looks, not time: after a stop of this process the answers that wait in the
-   * kernel are read before the next look. False: the other end does not answer, and the link was closed.
+   * Checks that the peer is alive. The transport calls this every `lookMs`. It counts calls rather than time, so that
+   * after this process stalls, buffered responses are read before a timeout. Returns false if it closed an unresponsive
+   * connection.
    */
   look(limits: {
     readonly pingAfter: number;
@@ -171,7 +178,7 @@ export class Link {
       this.close();
       return;
     }
-    // Also to a member of another version: it says so at its end too.
+    // Send our certificate even to a member with an incompatible version, so that it can log the mismatch too.
     if (this.direction === 'inbound') this.#send(frameKinds.certificate, this.#own);
     const theirs = (first as { readonly wire?: unknown }).wire;
     if (commonVersion(theirs) === null) {
@@ -200,12 +207,12 @@ export class Link {
   }
 }
 
-/** Undefined for what is no JSON: no certificate either. */
+/** Parses JSON, or returns undefined, which is then rejected as an invalid certificate. */
 function parse(body: Uint8Array): unknown {
   try {
     return JSON.parse(Buffer.from(body).toString('utf8')) as unknown;
   } catch {
-    // A stranger may send anything.
+    // An unauthenticated peer may send anything.
     return undefined;
   }
 }
