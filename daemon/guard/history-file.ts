@@ -144,7 +144,7 @@ function parse(value: unknown, life: Life): readonly LeaseOwnHistory[] {
 function parseEntry(value: unknown): LeaseHistory {
   const { epoch, host, what, why, atWallMs } = fields(value);
   const word = historyWords.find((one) => one === what);
-  if (word === undefined) throw new Malformed('not a kind of change');
+  if (word === undefined) throw new Malformed('unknown kind of history entry');
   return {
     epoch: counter(epoch),
     host: hostId(host),

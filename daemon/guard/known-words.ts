@@ -21,7 +21,7 @@ export function withKnownProfiles(desired: unknown, before: GuardDesired | null)
       // This host will not acquire the lease anyway, so the shortest profile is a harmless default.
       profile: former.get(String(name)) ?? 'fast',
       mayAcquire: false,
-      why: `the guard of this host is of an earlier release and does not know profile ${profile}: restart it`,
+      why: `the guard process on this host runs an older version that does not support the ${profile} profile: restart the guard`,
     };
   });
   return { ...(desired as object), leases: known };

@@ -67,7 +67,10 @@ export class TrafficLine {
       event: 'lease.traffic-gate',
       severity: fault === null ? 'info' : 'warn',
       name: null,
-      text: fault === null ? 'the packet filter holds it again' : `no second line: ${fault}`,
+      text:
+        fault === null
+          ? 'the packet filter rules for exclusive services are working again'
+          : `the packet filter cannot block exclusive services, so only the cgroup gate protects them: ${fault}`,
     };
   }
 

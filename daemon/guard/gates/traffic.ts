@@ -139,8 +139,8 @@ export class TrafficGate {
     const child = spawn(program, [...args, '-i'], { stdio: ['pipe', 'ignore', 'pipe'], env });
     this.#child = child;
     this.fault = null;
-    child.on('error', (error) => this.#ended(child, `nft could not be started: ${error.message}`));
-    child.on('exit', (status, signal) => this.#ended(child, `nft ended (${signal ?? status})`));
+    child.on('error', (error) => this.#ended(child, `cannot start nft: ${error.message}`));
+    child.on('exit', (status, signal) => this.#ended(child, `nft exited (${signal ?? status})`));
     child.stdin?.on('error', (error) => this.#ended(child, reasonOf(error)));
     child.stderr?.on('data', (bytes: Buffer) => {
       const text = bytes.toString('utf8').trim().slice(0, errorCharsMax);
@@ -249,7 +249,7 @@ export class TrafficGate {
     this.lines += lines.length;
     stdin.write(lines.map((line) => `${line}\n`).join(''));
     if (stdin.writableLength > unreadBytesMax && this.#child !== null) {
-      this.#ended(this.#child, 'nft does not read');
+      this.#ended(this.#child, 'nft is not reading its input');
     }
   }
 }

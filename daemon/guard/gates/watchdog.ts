@@ -171,7 +171,7 @@ export class Watchdog {
   #fail(error: unknown): void {
     const { path, log } = this.#options;
     const isBusy = error instanceof Error && 'code' in error && error.code === 'EBUSY';
-    const failure = isBusy ? `another program has ${path}` : reasonOf(error);
+    const failure = isBusy ? `${path} is in use by another process` : reasonOf(error);
     if (this.#failure !== failure) log.error('guard.watchdog', { path, error: failure });
     this.#failure = failure;
   }
@@ -179,10 +179,10 @@ export class Watchdog {
   /** Checks that the watchdog's timeout fits the profile, without opening the device, which would start it. */
   #unfitFor({ name, authorityMs, renewMs }: Profile): string | null {
     const { path } = this.#options;
-    if (this.#timerMs === null) return `${path} is no hardware timer`;
+    if (this.#timerMs === null) return `${path} is not a hardware watchdog`;
     const roomMs = authorityMs - renewMs - petMs;
     if (this.#timerMs <= roomMs) return null;
-    return `${path} resets after ${this.#timerMs / 1_000} s, and profile ${name} leaves ${roomMs / 1_000} s`;
+    return `the timeout of ${path} is ${this.#timerMs / 1_000} s, but the ${name} profile allows at most ${roomMs / 1_000} s`;
   }
 }
 

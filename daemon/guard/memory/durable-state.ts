@@ -79,7 +79,7 @@ export class DurableLog {
     const bytes = existsSync(this.#path) ? readFileSync(this.#path) : new Uint8Array(0);
     const { records, damage, goodBytes } = decodeLog(bytes);
     if (damage === 'newer') {
-      throw new ClusterError('STATE_NEWER', { dir, found: 'a later one', known: 1 });
+      throw new ClusterError('STATE_NEWER', { dir, found: 'a newer one', known: 1 });
     }
     this.#newest = compactRecords(records);
     this.#appended = records.length;

@@ -68,11 +68,12 @@ export class VolatileStore {
   #place(text: string): number {
     const bytesMax = text.length * 3;
     if (headBytes + text.length > this.#slotBytesMax)
-      throw new Error(`state of ${text.length} characters`);
+      throw new Error(`the guard's state is too large (${text.length} characters)`);
     if (this.#buffer.length < headBytes + bytesMax)
       this.#buffer = Buffer.alloc(headBytes + bytesMax * 2);
     const length = this.#buffer.write(text, headBytes);
-    if (headBytes + length > this.#slotBytesMax) throw new Error(`state of ${length} bytes`);
+    if (headBytes + length > this.#slotBytesMax)
+      throw new Error(`the guard's state is too large (${length} bytes)`);
     return length;
   }
 
