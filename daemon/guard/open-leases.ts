@@ -1,13 +1,13 @@
-/** Until when work may run behind an open gate, as the core says. */
+/** Determines from the lease core's status how long the workload in each open gate may run. */
 import type { LeaseStatus } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
 
-/** Work that is parked, or that may go on without its lease, runs on without a guard. */
+/** Whether the workload keeps running without a guard, because its lease is parked or has `onLoss: keep`. */
 export function isEndless({ state, onLoss }: Pick<LeaseStatus, 'state' | 'onLoss'>): boolean {
   return state === 'parked' || onLoss === 'keep';
 }
 
-/** On the authority clock; Infinity: no end. Leases whose gate is closed are left out. */
+/** Returns the deadline of each lease with an open gate, on the authority clock, or Infinity if it has none. */
 export function openUntil(
   leases: readonly LeaseStatus[],
   authorityMs: number,

@@ -1,4 +1,4 @@
-/** Arguments of the guard's program. */
+/** Parses the command-line arguments of the guard process. */
 import { parseArgs } from 'node:util';
 import { ClusterError, reasonOf } from '../errors.ts';
 import { leasePortDefault } from '../lease/guard-start.ts';
@@ -7,9 +7,9 @@ export interface Settings {
   readonly stateDir: string;
   readonly runDir: string;
   readonly listen: { readonly address: string; readonly port: number };
-  /** Null: the machine's. */
+  /** The cgroup directory in which to create gates, or null for the machine's freezer hierarchy. */
   readonly cgroupRoot: string | null;
-  /** Null: what the machine looks like, until the daemon says what the engine uses. */
+  /** The container engine's cgroup driver, or null to detect it from the machine until the daemon reports it. */
   readonly cgroupDriver: 'cgroupfs' | 'systemd' | null;
   readonly watchdogPath: string | null;
   readonly sysrqPath: string | null;
@@ -32,7 +32,7 @@ export const usage = `trellis guard: holds leases and their gates on this host, 
 
 Environment: TRELLIS_BOOT_ID_PATH.`;
 
-/** Throws USAGE. */
+/** Parses the guard's arguments. Throws USAGE if they are invalid. */
 export function readSettings(argv: readonly string[]): Settings | 'help' | 'version' {
   const values = parse(argv);
   if (values.help === true) return 'help';
@@ -69,7 +69,7 @@ function parse(argv: readonly string[]) {
         'cgroup-driver': { type: 'string' },
         watchdog: { type: 'string', default: '/dev/watchdog' },
         'allow-panic': { type: 'boolean' },
-        // For tests: a file in the place of the kernel's.
+        // Lets tests substitute a regular file for the kernel's SysRq trigger.
         'sysrq-trigger': { type: 'string', default: '/proc/sysrq-trigger' },
         'no-traffic': { type: 'boolean' },
         'no-realtime': { type: 'boolean' },

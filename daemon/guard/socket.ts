@@ -1,6 +1,6 @@
 /**
- * The guard's socket: one JSON value per line (`guard-api.ts`). Only root may open it. Several may be connected: one daemon,
- * and tools that take a lease for as long as they run.
+ * The guard's Unix socket, which carries one JSON value per line (`guard-api.ts`) and is accessible only to root. Its
+ * clients are the daemon and any tools that hold a lease while they run.
  */
 import { chmodSync, rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -9,29 +9,34 @@ import type { Log } from '../ports.ts';
 import { isLineId } from './desired-fault.ts';
 import { LineSplitter } from './lines.ts';
 
-/** A wish of 4096 leases is 3 MB. */
+/** Maximum length of a line. A desired state with 4096 leases takes 3 MB. */
 const lineBytesMax = 8 << 20;
 const connectionsMax = 64;
-/** Longest time for clients' lines in one pass of the event loop; the rest waits, so that no flood delays a renewal. */
+/**
+ * Maximum time spent on client requests per event loop iteration. The rest wait, so that a flood cannot delay renewals.
+ */
 const passMs = 5;
-/** Bytes that may wait for a client. One that reads so little is disconnected, and gets the whole state when it comes back. */
+/**
+ * Maximum unread output per client. A client that exceeds it is disconnected, and gets the full state when it
+ * reconnects.
+ */
 const unreadBytesMax = 32 << 20;
 
 export interface SocketEvents {
   onOpen(connection: Connection): void;
   onLine(connection: Connection, line: ToGuard): void;
-  /** A line of a kind that is not known here, of a later release; `id` when it asks for an answer. */
+  /** Called for a message of an unknown kind, from a newer release. `id` is set if it expects a reply. */
   onUnknown(connection: Connection, kind: string, id: number | null): void;
   onClose(connection: Connection): void;
 }
 
 export class Connection {
   readonly #socket: Socket;
-  /** Sent `desired`: it is the daemon. */
+  /** True once the client has sent `desired`, which identifies it as the daemon. */
   isDaemon = false;
-  /** Said hello: gets status and notices. */
+  /** True once the client has sent `hello`, which subscribes it to status updates and notices. */
   isGreeted = false;
-  /** Leases that it has, and that end with it. */
+  /** The leases that this client holds. They are released when it disconnects. */
   readonly acquired = new Set<string>();
 
   constructor(socket: Socket) {
@@ -42,19 +47,19 @@ export class Connection {
     this.sendText(JSON.stringify(line));
   }
 
-  /** The same text goes to several. */
+  /** Sends an already serialized line, so that one serialization can serve several clients. */
   sendText(text: string): void {
     if (this.#socket.destroyed) return;
     this.#socket.write(`${text}\n`);
     if (this.#socket.writableLength > unreadBytesMax) this.#socket.destroy();
   }
 
-  /** After what was sent. */
+  /** Closes the connection after all queued data has been sent. */
   end(): void {
     this.#socket.end();
   }
 
-  /** The client has yet to read what was sent before, and the next status would only wait behind that. */
+  /** Whether the client has unread output, behind which another status update would only queue up. */
   get isBehind(): boolean {
     return this.#socket.writableLength > 0;
   }
@@ -65,9 +70,9 @@ export class GuardSocket {
   readonly #log: Log;
   readonly #events: SocketEvents;
   readonly #connections = new Set<Connection>();
-  /** Lines that wait for their turn; nothing more is read from these meanwhile. */
+  /** The unprocessed lines of each connection. Reading from these connections is paused until they are processed. */
   readonly #backlog = new Map<Connection, { readonly socket: Socket; lines: readonly string[] }>();
-  /** Of this pass of the event loop; null: nothing was asked in it yet. */
+  /** The end of the time budget for this event loop iteration, or null if no request has arrived in it yet. */
   #passEndMs: number | null = null;
 
   constructor(options: { readonly log: Log; readonly events: SocketEvents }) {
@@ -80,7 +85,10 @@ export class GuardSocket {
     return createServer((socket) => this.#accept(socket));
   }
 
-  /** The single-instance lock is held: a socket that is there is a dead guard's. Again, once it was removed: connections stay. */
+  /**
+   * Listens on the socket, replacing any existing one, which must be stale because this guard holds the instance lock.
+   * Can be called again after the socket was deleted; existing connections stay open.
+   */
   listen(path: string): Promise<void> {
     if (this.#server.listening) {
       this.#server.close();
@@ -89,7 +97,7 @@ export class GuardSocket {
     rmSync(path, { force: true });
     return new Promise((resolve, reject) => {
       this.#server.once('error', reject);
-      // The mask closes the moment between making the socket and its mode.
+      // The umask keeps the socket private between its creation and the chmod.
       const mask = process.umask(0o177);
       this.#server.listen(path, () => {
         process.umask(mask);
@@ -132,7 +140,7 @@ export class GuardSocket {
     this.#events.onOpen(connection);
   }
 
-  /** As many as fit into this pass. */
+  /** Processes as many of the lines as the current time budget allows, and queues the rest. */
   #takeAll(connection: Connection, socket: Socket, lines: readonly string[]): void {
     if (this.#passEndMs === null) {
       this.#passEndMs = performance.now() + passMs;
@@ -145,7 +153,7 @@ export class GuardSocket {
       if (!this.#take(connection, all[taken] ?? '')) return this.#giveUp(socket);
       taken += 1;
     }
-    // Behind all others that wait.
+    // Move the connection to the back of the queue, for fairness.
     if (taken > 0) this.#backlog.delete(connection);
     if (taken === all.length) socket.resume();
     else {
@@ -174,7 +182,7 @@ export class GuardSocket {
 }
 
 const kinds = new Set(['hello', 'desired', 'command', 'status', 'test-gate']);
-/** Are answered, under the number that they give. */
+/** The message kinds that need a request id, because they get a reply. */
 const questions = new Set(['command', 'status', 'test-gate']);
 
 interface UnknownLine {
@@ -182,7 +190,10 @@ interface UnknownLine {
   readonly id: number | null;
 }
 
-/** Checks the form of a line only; its content is checked where it is used. Null: not our protocol. */
+/**
+ * Parses a line and checks only its envelope; the content is validated where it is used. Returns null on a protocol
+ * violation.
+ */
 function parseLine(text: string): ToGuard | UnknownLine | null {
   try {
     const value = JSON.parse(text) as unknown;
@@ -192,7 +203,7 @@ function parseLine(text: string): ToGuard | UnknownLine | null {
     if (!kinds.has(kind)) return { unknown: kind, id: isLineId(id) ? (id as number) : null };
     return questions.has(kind) && !isLineId(id) ? null : (value as ToGuard);
   } catch {
-    // Not our protocol: the caller disconnects.
+    // The line is not JSON, so the caller disconnects the client.
     return null;
   }
 }

@@ -1,4 +1,4 @@
-/** The status of a guard that no daemon has told yet which cluster it belongs to. */
+/** The status of a guard that has not yet learned from a daemon which cluster it belongs to. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { GuardStatus } from '../lease/guard-api.ts';
 

@@ -1,12 +1,13 @@
 /**
- * Parking without an operator: what a guard holds when it, or the voters that it needs, are stopped in order runs on, nobody
- * takes it over, and it is taken up again when a majority is back. What an operator parked stays parked.
+ * Parks leases automatically when a guard, or the voters that it depends on, are stopped cleanly. The workloads keep
+ * running, no other host takes over, and the leases are resumed once a quorum is back. Leases that an operator parked
+ * stay parked.
  *
- * A voter that is stopped says so and stays for a moment, since a park takes a majority: so everything may be stopped at once,
- * or one after the other in any order.
+ * Parking needs a quorum, so a stopping voter announces its shutdown and stays up briefly. All guards can therefore be
+ * stopped at once, or one by one in any order.
  *
- * When the machine shuts down, only replicated storage is parked, because other hosts may lack its last writes. Other leases are
- * released. A voter then delays its shutdown for as long as a holder needs its vote.
+ * When the machine shuts down, only replicated storage is parked, because other hosts may be missing its last writes.
+ * Other leases are released. A voter then delays its shutdown for as long as a holder needs its vote.
  */
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -19,15 +20,21 @@ import type { GuardCommand, GuardReply, GuardStatus, LeaseStatus } from '../leas
 import { isOfObject, majorityOf } from '../lease/model.ts';
 import type { LeaseName } from '../lease/model.ts';
 
-/** A majority has it on disk by then, or does not answer. */
+/** The timeout for parking. By then a majority has either stored the park or is not responding. */
 const parkMsMax = 2_000;
-/** Others that are stopped at the same time have said so by then. */
+/** How long to wait for shutdown announcements from other guards that are being stopped at the same time. */
 const hearMs = 300;
-/** For those who cannot do without this vote. */
+/** How long a stopping voter stays up for holders that need its vote to park their leases. */
 const stayMs = 1_000;
-/** A command to move work is put off for so long after a stop; after that the work counts as parked by an operator. */
+/**
+ * For this long after a guard stop, clients are told to retry commands that move an automatically parked lease. After
+ * that, it is treated as parked by an operator.
+ */
 const takeUpMs = 10_000;
-/** A voter that said that it is being stopped, and is heard after this, is back: where it is asked for nothing that shows it. */
+/**
+ * A voter that is heard from this long after announcing its shutdown counts as restarted. This covers voters that
+ * receive no requests.
+ */
 const goneMsMax = 5_000;
 
 /** The longest that a voter delays a shutdown. A handover allows ten minutes for containers to stop. */
@@ -35,8 +42,8 @@ export const shutdownStayMsMax = 12 * 60_000;
 
 export interface StoppedWorkParts {
   /**
-   * On a file system that a boot empties and no disk holds up: the park has to be known as ours before it can be granted. After
-   * a boot nothing is left that runs, and the core ends such parks by itself.
+   * A directory on tmpfs, so that no slow disk delays recording a park as automatic, which must happen before it is
+   * granted. It is cleared at boot, when no workload is left and the lease core ends such parks itself.
    */
   readonly runDir: string;
   readonly log: Log;
@@ -44,27 +51,32 @@ export interface StoppedWorkParts {
   readonly ask: (command: GuardCommand) => Promise<GuardReply>;
   readonly status: () => Pick<GuardStatus, 'env' | 'self' | 'voters' | 'leases'>;
   readonly isReplicated: (name: LeaseName) => boolean;
-  /** To all other guards: this one is being stopped. False: there are none. */
+  /** Announces this guard's shutdown to all other guards. Returns false if there are none. */
   readonly say: () => boolean;
 }
 
 interface StoppingVoter {
   readonly sinceMs: number;
-  /** The last connection to it has ended: from then on, messages of this host come from its next guard. */
+  /**
+   * True once the last connection to the voter has closed. Any later message from that host comes from its restarted
+   * guard.
+   */
   isDisconnected: boolean;
 }
 
 export class StoppedWork {
   readonly #parts: StoppedWorkParts;
   readonly #path: string;
-  /** Parked here without an operator. */
+  /** The leases that this host parked automatically. */
   #names: readonly string[];
   readonly #stopping = new Map<HostId, StoppingVoter>();
-  /** When this guard was started, or another one stopped. */
+  /** The time at which this guard started or another voter last announced its shutdown. */
   #sinceMs: number;
   #takingUp: Promise<unknown> | null = null;
   #parking: Promise<void> | null = null;
-  /** Parks that were asked for and may still come to something: for longer than anybody here waits. */
+  /**
+   * The number of park requests without a reply. They may still succeed after this module has stopped waiting for them.
+   */
   #unanswered = 0;
   #isEnding = false;
 
@@ -75,7 +87,7 @@ export class StoppedWork {
     this.#names = (readText(this.#path) ?? '').split('\n').filter((name) => name !== '');
   }
 
-  /** Another guard is being stopped. */
+  /** Handles another voter's shutdown announcement by parking this host's leases if the quorum would be lost. */
   onStopping(from: HostId): void {
     if (!this.#parts.status().voters.some(({ host }) => host === from)) return;
     this.#sinceMs = this.#parts.nowMs();
@@ -83,18 +95,24 @@ export class StoppedWork {
     if (!this.#isEnding && !this.#isMajorityLeft()) void this.#park();
   }
 
-  /** No connection to another guard is left. */
+  /** Records that the last connection to another guard has closed. */
   onDisconnected(from: HostId): void {
     const voter = this.#stopping.get(from);
     if (voter !== undefined) voter.isDisconnected = true;
   }
 
-  /** Another guard's vote works. Guards that are replaced one after the other, however fast, park nothing but their own work. */
+  /**
+   * Records that a restarted voter is granting leases again. In a rolling restart, however fast, each guard then parks
+   * only its own leases.
+   */
   onAccepted(from: HostId): void {
     if (this.#stopping.get(from)?.isDisconnected === true) this.#stopping.delete(from);
   }
 
-  /** This guard is being stopped. Never rejects. The caller freezes or kills what is not parked. */
+  /**
+   * Parks or releases leases because this guard is stopping. Never rejects. The caller freezes or kills workloads that
+   * are not parked.
+   */
   async end(isHostStopping: () => Promise<boolean>): Promise<void> {
     this.#isEnding = true;
     if (await isHostStopping()) return await this.#shutDown();
@@ -113,7 +131,7 @@ export class StoppedWork {
     await this.#settleOwnLeases();
     if (!voters.some(({ host }) => host === self)) return;
     const dueMs = nowMs() + shutdownStayMsMax;
-    // Repeated, because a holder cannot park during a handover, and the handover may fail.
+    // Repeat the announcement, because a holder cannot park during a handover, and the handover may fail.
     for (let round = 0; say(); round += 1) {
       await pause(hearMs);
       this.#stopping.set(self, { sinceMs: nowMs(), isDisconnected: false });
@@ -124,7 +142,10 @@ export class StoppedWork {
     }
   }
 
-  /** The containers have stopped by now, and the daemon has handed over what it could. */
+  /**
+   * Releases or parks the remaining leases at machine shutdown. By now the containers have stopped and the daemon has
+   * handed over what it could.
+   */
   async #settleOwnLeases(): Promise<void> {
     const { ask, status, isReplicated } = this.#parts;
     const reason = 'its host shuts down';
@@ -135,7 +156,10 @@ export class StoppedWork {
     await this.#park();
   }
 
-  /** To be called now and then: without a majority it stays parked, and runs on. */
+  /**
+   * Resumes automatically parked leases, and should be called periodically. Without a quorum they stay parked and their
+   * workloads keep running.
+   */
   async takeUp(): Promise<void> {
     const { ask, status } = this.#parts;
     if (this.#names.length === 0 || this.#isEnding) return;
@@ -150,8 +174,9 @@ export class StoppedWork {
   }
 
   /**
-   * A park by an operator takes the lease out of this list, since only an operator ends it. A lease that was parked here is taken up
-   * before it can move, and the client is told to ask again. Null: the core answers.
+   * Intercepts client commands. An operator's park turns an automatic park into one that only an operator ends. An
+   * automatically parked lease must be resumed before it can move, so the client is told to retry. Returns null to pass
+   * the command to the lease core.
    */
   onCommand(command: GuardCommand): GuardReply | null {
     if (command.kind === 'park') {
@@ -159,7 +184,7 @@ export class StoppedWork {
       if (left.length < this.#names.length) this.#keep(left);
     }
     if (command.kind === 'unpark' && this.#isWaitingForQuorum(command.name)) {
-      // Voters that are stopping would still grant it, and the lease would then expire without them.
+      // Voters that are stopping would still grant the unpark, and the lease would then expire without them.
       const details = { env: this.#parts.status().env, reason: 'it stays parked and runs on' };
       return { isOk: false, code: 'NO_QUORUM', details };
     }
@@ -168,7 +193,7 @@ export class StoppedWork {
     const lease = leases.find(({ name }) => name === command.name);
     const isSoon = this.#parts.nowMs() - this.#sinceMs < takeUpMs;
     const isOurs = lease?.state === 'parked' && this.#names.includes(command.name);
-    // One that ends would park it in the middle of the move, and has the next one take up what it has parked.
+    // A stopping guard would park the lease in the middle of the move, and leave it to its successor to resume.
     const isParking = this.#unanswered > 0 && this.#names.includes(command.name);
     const isLeft = isOurs
       ? isSoon || this.#isEnding
@@ -178,7 +203,7 @@ export class StoppedWork {
     return { isOk: false, code: 'GUARD_UNREACHABLE', details };
   }
 
-  /** Says of each that is parked for a moment that it is. */
+  /** Sets `isForMoment` on the leases that were parked automatically. */
   mark(leases: readonly LeaseStatus[]): readonly LeaseStatus[] {
     if (this.#names.length === 0) return leases;
     const isOurs = ({ name, state }: LeaseStatus): boolean =>
@@ -198,12 +223,13 @@ export class StoppedWork {
   async #parkNow(): Promise<void> {
     const { ask, status, log } = this.#parts;
     const limit = pause(parkMsMax, null, { ref: false });
-    // A lease that is being taken up is neither parked nor active, and would be missed.
+    // Wait for any unpark in progress, because such a lease is neither parked nor active and would be missed.
     if (this.#takingUp !== null) await Promise.race([this.#takingUp, limit]);
-    // A lease that was taken by command ends with its taker, and others may go on without this host's planner.
+    // Park only services and storage. Leases acquired by command end with their client, and another host can become the
+    // planner.
     const held = status().leases.filter(isActiveObject);
     if (held.length === 0) return;
-    // Written first: a park that the next guard did not know to be ours would stay.
+    // Record the names first. The next guard would never resume a park that it does not know to be automatic.
     this.#keep([...new Set([...this.#names, ...held.map(({ name }) => name)])]);
     this.#unanswered += 1;
     const asked = Promise.all(held.map(({ name }) => ask({ kind: 'park', name }))).finally(
@@ -214,7 +240,7 @@ export class StoppedWork {
     log[isParked ? 'info' : 'warn']('guard.parked', { leases: held.length, isParked });
   }
 
-  /** Of voters that can be reached and are not being stopped. */
+  /** Whether a majority of the voters is reachable and not shutting down. */
   #isMajorityLeft(): boolean {
     const { self, voters } = this.#parts.status();
     const nowMs = this.#parts.nowMs();

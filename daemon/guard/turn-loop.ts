@@ -1,31 +1,32 @@
 /**
- * Turns: everything that came is handed to the core in order, then what the core wants is carried out. One wake-up is set:
- * for the core's next deadline, and every `tickMs` while a gate is open. A wake-up that comes late costs availability only.
+ * The guard's event loop. Each tick passes all queued events to the lease core in order and then executes the resulting
+ * effects. A single timer wakes it at the core's next deadline, and every `tickMs` while a gate is open. A late wake-up
+ * affects only availability.
  */
 import { tickMs, type CoreEffect, type CoreEvent } from '../lease/core-api.ts';
 import type { GuardStatus } from '../lease/guard-api.ts';
 import type { Instant } from '../lease/model.ts';
 import type { Clocks } from './clocks.ts';
 
-/** The side of `GuardCore` that this process uses; tests put a smaller core in its place. */
+/** The part of `GuardCore` that the guard process uses. Tests substitute a simpler implementation. */
 export interface Core {
   handle(event: CoreEvent, now: Instant): readonly CoreEffect[];
-  /** On the monotonic clock; Infinity: none. */
+  /** Returns the next deadline on the monotonic clock, or Infinity if there is none. */
   nextDeadlineMs(): number;
-  /** `wallMs`: of the wall clock, for times that only people read. */
+  /** Returns the status. `wallMs` is the current wall-clock time, used only for displayed timestamps. */
   status(now: Instant, wallMs: number): GuardStatus;
   volatileState(): unknown;
-  /** Differs from before when there is something new in a lease's history. */
+  /** Returns a counter that changes whenever any lease's history does. */
   historyChanges(): number;
-  /** Not held here, and its gate was left empty. */
+  /** Whether the lease is not held here and its gate was left empty. */
   isVacant(name: string): boolean;
 }
 
-/** The rest waits for the next turn, so that no flood keeps effects back. */
+/** Maximum number of events per tick. The rest wait for the next, so that a flood cannot delay effects. */
 const eventsPerTurnMax = 1_024;
-/** Longest sleep: the clocks are compared at least so often. */
+/** The longest sleep, which ensures that the clocks are checked for jumps at least this often. */
 const idleMs = 1_000;
-/** So often the core is asked although it has named a later deadline. */
+/** The core gets a tick on every tenth wake-up, even if its next deadline is later. */
 const wakesPerTick = 10;
 
 interface Queued {
@@ -44,7 +45,7 @@ export class TurnLoop {
   #wakeAtMs = 0;
   #isScheduled = false;
   #isStopped = false;
-  /** Longest delay of a wake-up so far, milliseconds. */
+  /** The longest delay of any wake-up so far, in milliseconds. */
   latenessMs = 0;
   turns = 0;
   #wakes = 0;
@@ -68,7 +69,7 @@ export class TurnLoop {
     this.#schedule();
   }
 
-  /** The first turn: an unmoved clock and a tick. */
+  /** Starts the loop with an initial tick event. */
   start(): void {
     this.enqueue({ kind: 'tick' });
   }
@@ -78,7 +79,7 @@ export class TurnLoop {
     if (this.#timer !== null) clearTimeout(this.#timer);
   }
 
-  /** At the end of this pass over the sockets: what came together is handled together. */
+  /** Schedules a tick after the current round of I/O, so that events that arrived together are handled in one batch. */
   #schedule(): void {
     if (this.#isScheduled || this.#isStopped) return;
     this.#isScheduled = true;
@@ -91,7 +92,7 @@ export class TurnLoop {
   #turn(): void {
     this.turns += 1;
     const batch = this.#queue.splice(0, eventsPerTurnMax);
-    // Before anything else: what came over a suspend of this host must not be taken for news.
+    // Handle clock jumps first, so that messages received before a suspend are not mistaken for current ones.
     const jump = this.#clocks.jump();
     if (jump !== null) batch.unshift({ event: { kind: 'clock', what: jump }, then: [] });
     const effects: CoreEffect[] = [];
@@ -121,14 +122,14 @@ export class TurnLoop {
     const nowMs = this.#clocks.monoMs();
     this.latenessMs = Math.max(this.latenessMs, nowMs - this.#wakeAtMs);
     this.#wakes += 1;
-    // Most wake-ups find that no clock jumped and no deadline came: they cost microseconds, a turn costs a tenth of a millisecond.
+    // Most wake-ups find no clock jump and no deadline. Skipping the tick then costs microseconds instead of 0.1 ms.
     const isDue = nowMs >= this.#core.nextDeadlineMs() || this.#wakes % wakesPerTick === 0;
     if (!isDue && this.#queue.length === 0 && !this.#clocks.hasJumped()) {
       this.#setWake();
       return;
     }
     this.#queue.push({ event: { kind: 'tick' }, then: [] });
-    // Not `setImmediate`: deadlines come first, and messages that wait in the sockets after them.
+    // Run now rather than through `setImmediate`, so that deadlines are handled before messages waiting in the sockets.
     this.#turn();
   }
 }

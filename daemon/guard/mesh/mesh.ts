@@ -1,6 +1,6 @@
 /**
- * Messages to and from other guards: who this guard is, and whom it speaks with. Key and
- * certificate are the daemon's to make; until they are there, nobody is spoken with.
+ * Exchanges messages with the other guards, using this guard's identity and list of peers. The daemon creates the key
+ * and certificate, and no connections are made until they exist.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -30,7 +30,7 @@ export interface MeshOptions {
   readonly random: Random;
   readonly nowMs: () => number;
   readonly onMessage: (from: HostId, message: Message) => void;
-  /** A peer became reachable or ceased to be. */
+  /** Called when a peer becomes reachable or unreachable. */
   readonly onPeer: (host: HostId) => void;
 }
 
@@ -41,14 +41,17 @@ export class Mesh {
   #retry: NodeJS.Timeout | null = null;
   #messagesIn = 0;
   #messagesOut = 0;
-  /** 0 until it listens. */
+  /** The port that the guard listens on, or 0 until it is listening. */
   port = 0;
 
   constructor(options: MeshOptions) {
     this.#options = options;
   }
 
-  /** Rejects when the port is taken. Without an identity it waits for one. */
+  /**
+   * Starts listening, and rejects if the port is in use. If the key and certificate are missing, it retries in the
+   * background.
+   */
   async start(): Promise<void> {
     const { stateDir, log, random, nowMs, onPeer, listen } = this.#options;
     const identity = readIdentity(stateDir, log);
@@ -108,7 +111,7 @@ export class Mesh {
   }
 }
 
-/** Null when it is not there yet, or not good. */
+/** Reads the guard's key and certificate, or returns null if they are missing or invalid. */
 function readIdentity(stateDir: string, log: Log): Identity | null {
   try {
     const seed = unhex(readFileSync(join(stateDir, guardStateFiles.key), 'utf8').trim());

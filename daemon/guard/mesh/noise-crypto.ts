@@ -1,6 +1,6 @@
 /**
- * The cryptography of Noise, by node:crypto alone. The default of its library takes WebAssembly for short messages: faster by some
- * microseconds a frame, and 5 MB more for as long as a guard runs.
+ * Implements the Noise primitives with node:crypto only. The library's default uses WebAssembly for short messages,
+ * which saves a few microseconds per frame but permanently costs 5 MB of memory.
  */
 import {
   createCipheriv,
@@ -19,13 +19,13 @@ type Bytes = Uint8Array | { subarray(): Uint8Array };
 
 const cipher = 'chacha20-poly1305';
 const tagBytes = 16;
-/** DER in front of raw X25519 keys (RFC 8410): PKCS #8 of a private, SPKI of a public one. */
+/** The DER prefixes for raw X25519 keys (RFC 8410): PKCS #8 for private keys and SPKI for public keys. */
 const pkcs8Prefix = Buffer.from('302e020100300506032b656e04220420', 'hex');
 const spkiPrefix = Buffer.from('302a300506032b656e032100', 'hex');
 
 export const noiseCrypto: ICryptoInterface = {
   hashSHA256: (data) => hash('sha256', whole(data), 'buffer'),
-  // Three keys of 32 bytes. Noise's HKDF is RFC 5869 with the chaining key as salt and no context.
+  // Derives three 32-byte keys. Noise uses the HKDF of RFC 5869, with the chaining key as salt and no context.
   getHKDF: (chainingKey, material) => {
     const keys = new Uint8Array(hkdfSync('sha256', material, chainingKey, '', 96));
     return [keys.subarray(0, 32), keys.subarray(32, 64), keys.subarray(64, 96)];
@@ -45,7 +45,7 @@ export const noiseCrypto: ICryptoInterface = {
     const encryption = createCipheriv(cipher, key, nonce, { authTagLength: tagBytes });
     const bytes = whole(plaintext);
     encryption.setAAD(ad, { plaintextLength: bytes.length });
-    // A stream cipher: `final` has nothing left to give.
+    // ChaCha20 is a stream cipher, so `final` produces no more output.
     const sealed = encryption.update(bytes);
     encryption.final();
     return Buffer.concat([sealed, encryption.getAuthTag()]);
@@ -58,7 +58,7 @@ export const noiseCrypto: ICryptoInterface = {
     decryption.setAAD(ad, { plaintextLength: length });
     decryption.setAuthTag(bytes.subarray(length));
     const plaintext = decryption.update(bytes.subarray(0, length));
-    // Throws when it is not what the other end sealed.
+    // Throws if the message fails authentication.
     decryption.final();
     return plaintext;
   },
@@ -77,7 +77,7 @@ function privateKeyObject(raw: Uint8Array): KeyObject {
   });
 }
 
-/** In one piece. */
+/** Returns the bytes as one contiguous array. */
 function whole(bytes: Bytes): Uint8Array {
   return bytes instanceof Uint8Array ? bytes : bytes.subarray();
 }

@@ -1,4 +1,4 @@
-/** Noise over a plain TCP socket: who is at the other end, and frames of bytes to and from it. */
+/** A Noise-encrypted channel over a plain TCP socket. It authenticates the peer's key and carries frames of bytes. */
 import type { Socket } from 'node:net';
 import { noise } from '@libp2p/noise';
 import { privateKeyFromRaw } from '@libp2p/crypto/keys';
@@ -9,35 +9,40 @@ import { keyPairFromSeed } from '../../crypto.ts';
 import { noiseCrypto } from './noise-crypto.ts';
 import { SocketStream, silent } from './socket-stream.ts';
 
-/** The head of the first frame in every version: one byte of kind, four of length, then so many bytes. */
+/** The first frame has the same header in every wire version: one byte for the kind and four for the length. */
 const firstHeadBytes = 5;
-/** The head of all later frames: kind and length as one number, 7 bits a byte, low ones first. */
+/**
+ * All later frames have a varint header (7 bits per byte, least significant first) that combines the kind and the
+ * length.
+ */
 const headBytesMax = 5;
 const kindBits = 3;
 
 export interface Frame {
-  /** From 0 to 7. */
+  /** The frame kind, from 0 to 7. */
   readonly kind: number;
   readonly body: Uint8Array;
 }
 
 export interface SecureChannel {
-  /** Public lease key of the other end, 64 hex digits: it proved that it has the private one. */
+  /** The peer's public lease key, as 64 hex digits. The handshake proved that the peer has the private key. */
   readonly leaseKey: string;
   send(frame: Frame): void;
-  /** Bytes that the kernel has not taken yet. */
+  /** The number of bytes not yet handed to the kernel. */
   readonly queuedBytes: number;
   close(): void;
-  /** As `close`, after what was sent has left. */
+  /** Closes the channel after all queued data has been sent. */
   end(): void;
 }
 
 export interface ChannelEvents {
   onFrame(frame: Frame): void;
-  /** Once. */
+  /** Called exactly once, when the channel closes. */
   onClose(): void;
   onDrain(): void;
-  /** Largest body that is accepted now: small until the other end has proved to be a member. */
+  /**
+   * Returns the largest frame body currently accepted. It is small until the peer has been authenticated as a member.
+   */
   bodyBytesMax(): number;
 }
 
@@ -47,16 +52,17 @@ export type OpenChannel = (
   signal: AbortSignal,
 ) => Promise<(events: ChannelEvents) => SecureChannel>;
 
-/** `seed`: 32 bytes of the guard's own key. */
+/** Returns a function that opens encrypted channels. `seed` is the 32-byte seed of this guard's key. */
 export function channelOpener(seed: Uint8Array): OpenChannel {
-  // Seed and public key: with the seed alone it would compute the other by libraries that nothing else here needs.
+  // Pass the public key along with the seed. Otherwise libp2p would derive it with libraries that nothing else here
+  // needs.
   const privateKey = privateKeyFromRaw(Buffer.concat([seed, keyPairFromSeed(seed).publicKey]));
   if (privateKey.type !== 'Ed25519') throw new Error('a lease key is an Ed25519 key');
   const encrypter = noise({ crypto: noiseCrypto })({
     privateKey,
     peerId: peerIdFromPrivateKey(privateKey),
     logger: { forComponent: () => silent },
-    // Muxers are negotiated by libp2p's upgrader, which is not here: there is one stream.
+    // There is only one stream per connection, so stub out libp2p's upgrader, which negotiates multiplexers.
     upgrader: { getStreamMuxers: () => new Map() } as never,
   });
   return async (socket, direction, signal) => {
@@ -92,7 +98,7 @@ function channelOver(
     isClosed = true;
     events.onClose();
   });
-  // A frame that cannot be decrypted ends the stream without closing the socket.
+  // A decryption failure ends the stream but leaves the socket open, so close it here.
   stream.addEventListener('close', () => socket.destroy());
   socket.on('drain', () => events.onDrain());
   return {
@@ -135,7 +141,7 @@ class FrameReader {
   #buffer: Buffer = Buffer.alloc(0);
   #isFirst = true;
 
-  /** False when the other end breaks the rules. */
+  /** Buffers received bytes and emits complete frames. Returns false if the peer violates the protocol. */
   push(bytes: Uint8Array, events: ChannelEvents): boolean {
     this.#buffer =
       this.#buffer.length === 0 ? Buffer.from(bytes) : Buffer.concat([this.#buffer, bytes]);
@@ -153,13 +159,13 @@ class FrameReader {
   }
 }
 
-/** Null: not all of it is there. */
+/** Parses the first frame's header, or returns null if it is incomplete. */
 function firstHeadIn(buffer: Buffer): Head | null {
   if (buffer.length < firstHeadBytes) return null;
   return { kind: buffer.readUInt8(0), length: buffer.readUInt32LE(1), bytes: firstHeadBytes };
 }
 
-/** Null: not all of it is there, or it has no end. */
+/** Parses a varint frame header, or returns null if it is incomplete or too long. */
 function headIn(buffer: Buffer): Head | null {
   let value = 0;
   for (let at = 0; at < Math.min(buffer.length, headBytesMax); at++) {

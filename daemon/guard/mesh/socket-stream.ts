@@ -1,9 +1,11 @@
-/** A TCP socket as the message stream that `@libp2p/noise` wants; nothing else of libp2p is used. */
+/**
+ * Adapts a TCP socket to the message stream interface that `@libp2p/noise` requires. No other part of libp2p is used.
+ */
 import type { Socket } from 'node:net';
 import type { Logger } from '@libp2p/interface';
 import { AbstractMessageStream, type SendResult } from '@libp2p/utils';
 
-/** Received and not yet taken. */
+/** Maximum number of received bytes that have not been consumed yet. */
 const readBufferBytesMax = 2 << 20;
 
 export class SocketStream extends AbstractMessageStream {
@@ -18,9 +20,9 @@ export class SocketStream extends AbstractMessageStream {
     socket.on('close', () => this.onTransportClosed());
   }
 
-  // The list is of type Uint8ArrayList, which libp2p does not give on.
+  // The argument is a Uint8ArrayList, a type that libp2p does not re-export.
   override sendData(data: Parameters<AbstractMessageStream['sendData']>[0]): SendResult {
-    // One write, one packet: the length and the body of a noise message are two parts of the list.
+    // Join the list, so that a Noise message's length and body go out in a single write and packet.
     return { sentBytes: data.byteLength, canSendMore: this.#socket.write(data.subarray()) };
   }
 
@@ -51,5 +53,5 @@ function makeSilent(): Logger {
   });
 }
 
-/** Strangers cause errors at will: what matters of them is counted by the transport. */
+/** A no-op logger. Unauthenticated peers can cause any number of errors, and the transport counts those that matter. */
 export const silent: Logger = makeSilent();

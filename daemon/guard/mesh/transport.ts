@@ -1,10 +1,10 @@
 /**
- * Frames between guards: a full mesh of the guards that this one needs, one connection of its own to each, and those that
- * they dial. What is sent takes the connection on which the other end was heard last, so that an answer comes back on the
- * way of its question and a half-dead connection swallows nothing for long.
+ * Carries frames between guards over a full mesh. This guard dials each peer and also accepts their connections. A
+ * frame is sent on the connection that most recently received data, so that a response takes the same path as its
+ * request and a half-dead connection does not lose frames for long.
  *
- * Best effort: frames may be lost, and are dropped, oldest first, when they cannot be sent soon. Strangers are refused before
- * anything of theirs is parsed besides one certificate of at most 1 KiB.
+ * Delivery is best effort: frames that cannot be sent soon are dropped, oldest first. An unauthenticated peer is
+ * rejected after at most one certificate of 1 KiB has been parsed.
  */
 import { createServer, connect, type Server, type Socket } from 'node:net';
 import { addressGroup } from '../../address-group.ts';
@@ -18,21 +18,27 @@ import { reasonOf } from '../../errors.ts';
 import { Link, type LinkEvents } from './link.ts';
 import type { OpenChannel } from './secure-channel.ts';
 
-/** Connections that have not proved anything yet; beyond it the oldest is closed. */
+/** Maximum number of unauthenticated connections. Beyond this, the oldest is closed. */
 const unprovenMax = 32;
 const unprovenPerAddressMax = 8;
-/** Time for handshake and certificates. */
+/** The timeout for the handshake and certificate exchange. */
 const provingMs = 1_500;
-/** A peer that restarts dials again before its old connections are known to be dead. */
+/**
+ * Several inbound connections per peer are allowed, because a restarted peer reconnects before its old ones are known
+ * to be dead.
+ */
 const inboundPerPeerMax = 4;
 const dialLimitMs = 1_000;
 const backoffMsMin = 50;
 const backoffMsMax = 1_000;
-/** Frames that wait for a connection: lease messages are worth nothing when they are old. */
+/** Limits on the frames that wait for a connection. They are small because stale lease messages are useless. */
 const queuedFramesMax = 16;
 const queuedMsMax = 1_000;
 const lookMs = 200;
-/** In looks: a ping after 400 ms without an answer, the end after a second, a ping on an idle connection every 15 s. */
+/**
+ * Keepalive limits in timer ticks: ping after 400 ms without a response, close after one second, and ping an idle
+ * connection every 15 s.
+ */
 const looks = { pingAfter: 2, closeAfter: 5, idle: 75 };
 
 export interface TransportCounters {
@@ -43,7 +49,7 @@ export interface TransportCounters {
   framesDropped: number;
   framesRejected: number;
   strangers: number;
-  /** Members met that speak no version of frames that is spoken here. */
+  /** The number of connections from or to members that had no wire version in common with this guard. */
   otherVersions: number;
   dials: number;
   linksLost: number;
@@ -62,7 +68,7 @@ interface Peer {
   redial: NodeJS.Timeout | null;
   failures: number;
   lastHeardMs: number | null;
-  /** Oldest and newest version of frames that it speaks, none of them spoken here; '': not so. */
+  /** The range of wire versions that the peer supports if none is compatible, and otherwise ''. */
   otherVersions: string;
 }
 
@@ -99,7 +105,7 @@ export class Transport {
     readonly random: Random;
     readonly nowMs: () => number;
     readonly onMessages: (from: HostId, messages: readonly Message[]) => void;
-    /** A peer became reachable or ceased to be. */
+    /** Called when a peer becomes reachable or unreachable. */
     readonly onPeer: (host: HostId) => void;
   }) {
     this.#open = options.open;
@@ -114,7 +120,7 @@ export class Transport {
     this.#looker.unref();
   }
 
-  /** Resolves with the port. Rejects when the address is taken. */
+  /** Starts listening and resolves with the port. Rejects if the address is in use. */
   listen(address: string, port: number): Promise<number> {
     return new Promise((resolve, reject) => {
       this.#server.once('error', reject);
@@ -129,7 +135,7 @@ export class Transport {
     });
   }
 
-  /** Everybody else is disconnected. Without this host itself. */
+  /** Sets the peers, which must not include this host, and disconnects all others. */
   setPeers(entries: readonly GuardPeer[]): void {
     const wanted = new Map(entries.map((entry) => [entry.host, entry]));
     for (const [host, peer] of this.#peers) {
@@ -160,7 +166,7 @@ export class Transport {
     }
   }
 
-  /** Never throws and never blocks. `isAnswer`: nothing is expected to come back for these. */
+  /** Queues messages for a peer. Never throws or blocks. `isAnswer` means that no response is expected. */
   send(to: HostId, messages: readonly Message[], { isAnswer = false } = {}): void {
     const peer = this.#peers.get(to);
     if (peer === undefined) {
@@ -179,7 +185,7 @@ export class Transport {
     return [...(this.#peers.get(host)?.links ?? [])].some((link) => !link.isClosed);
   }
 
-  /** Monotonic milliseconds at which anything came from it. */
+  /** Returns the monotonic time at which anything was last received from the peer. */
   lastHeardMs(host: HostId): number | null {
     const peer = this.#peers.get(host);
     if (peer === undefined) return null;
@@ -202,7 +208,7 @@ export class Transport {
     const from = addressGroup(socket.remoteAddress ?? '');
     const entry = { from, close: () => void socket.destroy() };
     this.#unproven.add(entry);
-    // Somebody with one address must not keep guards elsewhere from connecting again.
+    // Limit connections per address, so that a single source cannot keep other guards from reconnecting.
     const same = [...this.#unproven].filter((one) => one.from === from);
     const [oldest] = same.length > unprovenPerAddressMax ? same : this.#unproven;
     if (same.length > unprovenPerAddressMax || this.#unproven.size > unprovenMax) oldest?.close();
@@ -219,7 +225,7 @@ export class Transport {
         this.#unproven.delete(entry);
       });
     } catch {
-      // Port scanners and cut connections: the counter says that they come.
+      // Port scans and dropped connections are only counted, not logged.
       this.counters.strangers += 1;
       socket.destroy();
     }
@@ -265,7 +271,7 @@ export class Transport {
     }
   }
 
-  /** Every address at once in turn, then pauses that double. */
+  /** Returns the delay before redialing, which doubles after each round through the peer's addresses. */
   #backoffMs(peer: Peer): number {
     const rounds = Math.floor(peer.failures / Math.max(1, peer.entry.addresses.length));
     const capped = Math.min(backoffMsMax, backoffMsMin * 2 ** Math.min(rounds, 10));
@@ -305,11 +311,14 @@ export class Transport {
       },
     };
     const certificate = this.#certificate;
-    // The link lives by its socket's events.
+    // The socket's event listeners keep the link alive.
     void new Link({ open, direction, certificate, events, nowMs: this.#nowMs });
   }
 
-  /** The handshake has proved `leaseKey`; the certificate says that a member gave it to its guard. */
+  /**
+   * Authenticates a peer. The handshake proved that it owns `leaseKey`, and the certificate must show that a member
+   * issued that key.
+   */
   #admit(certificate: LeaseCertificate, leaseKey: string, expected: HostId | null): HostId | null {
     const { host, node, clusterId } = certificate;
     const peer = this.#peers.get(host);
@@ -322,7 +331,7 @@ export class Transport {
     return isGood ? host : null;
   }
 
-  /** Said once for each version that it has: it dials again and again. */
+  /** Logs a version mismatch only once per version range, because the peer keeps reconnecting. */
   #onOtherVersion(host: HostId, theirs: readonly [number, number]): void {
     this.counters.otherVersions += 1;
     const peer = this.#peers.get(host);
@@ -378,7 +387,7 @@ export class Transport {
         this.counters.framesDropped += 1;
         continue;
       }
-      // Only now: what a frame says depends on what its connection was told before.
+      // Encode only when sending, because the encoding depends on the definitions already sent on that connection.
       const { frames, bytes } = link.sendMessages(frame.messages, frame);
       this.counters.framesOut += frames;
       this.counters.bytesOut += bytes;
@@ -392,7 +401,7 @@ export class Transport {
   }
 }
 
-/** Heard last; of equals our own. */
+/** Returns the usable connection that most recently received data, preferring an outbound one on a tie. */
 function bestOf(links: ReadonlySet<Link>): Link | null {
   let best: Link | null = null;
   for (const link of links) {
@@ -414,7 +423,7 @@ function connected(socket: Socket): Promise<void> {
   });
 }
 
-/** 'address:port', '[v6]:port'. */
+/** Parses 'address:port' or '[v6]:port'. */
 function splitAddress(text: string): { host: string; port: number } {
   const at = text.lastIndexOf(':');
   return { host: text.slice(0, at).replace(/^\[|\]$/g, ''), port: Number(text.slice(at + 1)) };
