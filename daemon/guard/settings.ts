@@ -38,10 +38,10 @@ export function readSettings(argv: readonly string[]): Settings | 'help' | 'vers
   if (values.help === true) return 'help';
   if (values.version === true) return 'version';
   const { state, run } = values;
-  if (state === undefined || run === undefined) throw usageError('--state and --run are needed');
+  if (state === undefined || run === undefined) throw usageError('--state and --run are required');
   const driver = values['cgroup-driver'] ?? null;
   if (driver !== null && driver !== 'cgroupfs' && driver !== 'systemd') {
-    throw usageError(`--cgroup-driver ${driver} is neither cgroupfs nor systemd`);
+    throw usageError(`--cgroup-driver must be cgroupfs or systemd, not ${driver}`);
   }
   const { watchdog } = values;
   return {
@@ -85,7 +85,8 @@ function parse(argv: readonly string[]) {
 function parseListen(text: string): { address: string; port: number } {
   const match = /^(?:\[([0-9a-f:.]+)\]|([^:]*)):(\d{1,5})$/.exec(text);
   const port = Number(match?.[3]);
-  if (match === null || port > 65_535) throw usageError(`--listen ${text} is not ADDRESS:PORT`);
+  if (match === null || port > 65_535)
+    throw usageError(`--listen must have the form ADDRESS:PORT, not ${text}`);
   const address = match[1] ?? match[2] ?? '';
   return { address: address === '' ? '0.0.0.0' : address, port };
 }

@@ -148,7 +148,7 @@ export class StoppedWork {
    */
   async #settleOwnLeases(): Promise<void> {
     const { ask, status, isReplicated } = this.#parts;
-    const reason = 'its host shuts down';
+    const reason = 'the host is shutting down';
     const released = status()
       .leases.filter((lease) => isActiveObject(lease) && !isReplicated(lease.name))
       .map(({ name }) => ask({ kind: 'release', name, reason }));
@@ -185,7 +185,10 @@ export class StoppedWork {
     }
     if (command.kind === 'unpark' && this.#isWaitingForQuorum(command.name)) {
       // Voters that are stopping would still grant the unpark, and the lease would then expire without them.
-      const details = { env: this.#parts.status().env, reason: 'it stays parked and runs on' };
+      const details = {
+        env: this.#parts.status().env,
+        reason: 'the lease stays parked and its workload keeps running',
+      };
       return { isOk: false, code: 'NO_QUORUM', details };
     }
     if (command.kind !== 'switch' && command.kind !== 'release') return null;
@@ -199,7 +202,7 @@ export class StoppedWork {
       ? isSoon || this.#isEnding
       : (isParking || this.#isEnding) && lease?.state === 'active';
     if (!isLeft) return null;
-    const details = { host: self, reason: 'it was stopped, and takes up again what it held' };
+    const details = { host: self, reason: 'it is restarting and has not resumed its leases yet' };
     return { isOk: false, code: 'GUARD_UNREACHABLE', details };
   }
 

@@ -118,9 +118,9 @@ function readIdentity(stateDir: string, log: Log): Identity | null {
     const text = readFileSync(join(stateDir, guardStateFiles.certificate), 'utf8');
     const certificate = readLeaseCertificate(JSON.parse(text), systemCrypto);
     if (seed?.length !== 32 || certificate === null)
-      throw new Error('key or certificate is damaged');
+      throw new Error("the guard's key or certificate is corrupt");
     if (hex(keyPairFromSeed(seed).publicKey) !== certificate.leaseKey) {
-      throw new Error('the certificate is for another key');
+      throw new Error("the guard's certificate does not match its key");
     }
     return { seed, certificate };
   } catch (error) {

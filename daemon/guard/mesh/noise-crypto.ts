@@ -53,7 +53,7 @@ export const noiseCrypto: ICryptoInterface = {
   chaCha20Poly1305Decrypt: (ciphertext, nonce, ad, key) => {
     const bytes = whole(ciphertext);
     const length = bytes.length - tagBytes;
-    if (length < 0) throw new Error('a message is shorter than its proof');
+    if (length < 0) throw new Error('the message is shorter than its authentication tag');
     const decryption = createDecipheriv(cipher, key, nonce, { authTagLength: tagBytes });
     decryption.setAAD(ad, { plaintextLength: length });
     decryption.setAuthTag(bytes.subarray(length));

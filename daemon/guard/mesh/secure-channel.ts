@@ -57,7 +57,7 @@ export function channelOpener(seed: Uint8Array): OpenChannel {
   // Pass the public key along with the seed. Otherwise libp2p would derive it with libraries that nothing else here
   // needs.
   const privateKey = privateKeyFromRaw(Buffer.concat([seed, keyPairFromSeed(seed).publicKey]));
-  if (privateKey.type !== 'Ed25519') throw new Error('a lease key is an Ed25519 key');
+  if (privateKey.type !== 'Ed25519') throw new Error('the lease key must be an Ed25519 key');
   const encrypter = noise({ crypto: noiseCrypto })({
     privateKey,
     peerId: peerIdFromPrivateKey(privateKey),
@@ -74,7 +74,7 @@ export function channelOpener(seed: Uint8Array): OpenChannel {
         ? await encrypter.secureOutbound(stream, options)
         : await encrypter.secureInbound(stream, options);
     const key = secured.remotePeer.publicKey?.raw;
-    if (key === undefined) throw new Error('the other end has no public key');
+    if (key === undefined) throw new Error('the peer has no public key');
     return (events) => channelOver(socket, secured.connection, hex(key), events);
   };
 }

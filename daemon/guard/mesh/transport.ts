@@ -256,7 +256,9 @@ export class Transport {
       await connected(socket);
       const open = await this.#open(socket, 'outbound', signal);
       await new Promise<void>((resolve, reject) => {
-        socket.once('close', () => reject(new Error('closed before it was proved')));
+        socket.once('close', () =>
+          reject(new Error('the connection closed before the peer was authenticated')),
+        );
         this.#link(open, 'outbound', peer.host, resolve);
       });
       peer.failures = 0;
