@@ -1,21 +1,26 @@
-/** Leases as operations and planning see them; `exclusive/link.ts` implements this over the guard's socket. */
+/** The lease interface used by operations and planning. `exclusive/link.ts` implements it over the guard's socket. */
 import type { LeaseFact } from '../../crdt/facts/lease-fact.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 import type { GuardCommand, GuardReply, GuardStatus } from '../lease/guard-api.ts';
 
 export interface LeaseApi {
-  /** Newest of this host's guard; null: it is not connected. Cheap. */
+  /** Returns the latest cached status of this host's guard, or null if it is not connected. */
   status(): GuardStatus | null;
-  /** Asked now: nothing in it is older than the question. Rejects GUARD_UNREACHABLE. */
+  /** Requests a fresh status from the guard. Rejects with GUARD_UNREACHABLE. */
   look(signal: AbortSignal): Promise<GuardStatus>;
-  /** Rejects GUARD_UNREACHABLE; refusals are answers. */
+  /**
+   * Sends a command to the guard. Rejects only with GUARD_UNREACHABLE; a refused command resolves with an error reply.
+   */
   command(command: GuardCommand, signal: AbortSignal): Promise<GuardReply>;
-  /** This host goes down soon: for so long it acquires nothing. `isShutdown`: a failed handover restarts no container either. */
+  /**
+   * Stops this host from acquiring leases for the given time because it is about to go down. With `isShutdown`, a
+   * failed handover does not restart containers either.
+   */
   abstain(forMs: number, isShutdown?: boolean): void;
-  /** Freezes, starts and kills for real in a gate of its own. */
+  /** Tests freezing, starting and killing a real process in a scratch gate. */
   testGate(signal: AbortSignal): Promise<GuardReply>;
-  /** The lease facts of all hosts, by owner. */
+  /** Returns the lease status facts of all hosts, each with the host that published it. */
   facts(): readonly { readonly owner: NodeId; readonly ageMs: number; readonly fact: LeaseFact }[];
-  /** Fires after `status()` has changed; returns unsubscribe. */
+  /** Registers a callback for changes of `status()`, and returns a function that unsubscribes it. */
   onChange(handle: () => void): () => void;
 }

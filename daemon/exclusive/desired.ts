@@ -1,7 +1,7 @@
 /**
- * The wish that the daemon sends to this host's guard: every lease of the environment, who may hold it in which order, whether this host would
- * take it, and whom to speak with. A pure function of what the node knows; every daemon makes the same lists of candidates
- * from the same knowledge, and where knowledge differs for a moment, a majority of acceptors still decides.
+ * Computes the desired state that the daemon sends to its guard: the environment's leases, their ranked candidates,
+ * whether this host may acquire each, and the peers. It is a pure function, so daemons with the same information
+ * compute the same candidates. If they briefly disagree, a majority of acceptors still decides.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { hash32 } from '../../crdt/hash32.ts';
@@ -29,42 +29,47 @@ export interface LeaseDesiredInput extends FilesInput {
   readonly clusterId: ClusterId;
   readonly env: string;
   readonly self: HostId;
-  /** Committed, with hosts as alive as they are now; null: nothing was ever committed. */
+  /** The committed plan inputs with current host liveness, or null if nothing has been committed yet. */
   readonly inputs: PlanInputs | null;
-  /** The document as it stands now, committed or not: freezes take effect without a commit. */
+  /** The current configuration, including uncommitted changes, because freezes take effect without a commit. */
   readonly view: Pick<EnvView, 'services' | 'storage' | 'hosts' | 'isFrozen' | 'needs' | 'window'>;
-  /** Members of the environment, this host too; those that have left are none. */
+  /** The members of the environment, including this host and excluding those that have left. */
   readonly hosts: readonly HostView[];
-  /** All addresses that a host says it has, the advertised first. */
+  /** The addresses that each host reports, with its advertised address first. */
   readonly addresses: ReadonlyMap<HostId, readonly string[]>;
   readonly leaseFacts: readonly HostLeaseFact[];
-  /** Measured, 0 to 1. */
+  /** The measured load of each host, from 0 to 1. */
   readonly load: ReadonlyMap<HostId, number>;
   readonly holders: ReadonlyMap<LeaseName, Holder>;
-  /** By its guard: leases that are held here, whatever their state. */
+  /** The leases that this host holds in any state, according to its guard. */
   readonly ownHeld: ReadonlySet<LeaseName>;
   readonly ownChosen: ChosenConfig | null;
-  /** This host made the environment, and it is not known that it has made the first configuration already. */
+  /** True if this host founded the environment and the first voter configuration is not known to exist yet. */
   readonly isFounder: boolean;
-  /** Voters that there should be; null: as they are. Only the holder of the planner's lease says so. */
+  /** The desired voters, or null to leave them unchanged. Used only if this host holds the planner lease. */
   readonly votersWanted: readonly HostId[] | null;
   readonly engine: 'ok' | 'absent' | 'hung';
-  /** Of this host's guard. */
+  /** The reason why this host's guard cannot fence workloads, or null if it can. */
   readonly gateFault: string | null;
-  /** Leases under which the workload did not come up here, and why. */
+  /** The leases whose workload failed to start on this host, with the reason. */
   readonly startFailures: ReadonlyMap<LeaseName, string>;
-  /** Leases whose containers could not be started at once, and why: an image is being pulled, the engine refuses. */
+  /**
+   * The leases whose containers could not start immediately, with the reason, such as an image pull or an engine error.
+   */
   readonly unready: ReadonlyMap<LeaseName, string>;
-  /** Could all run of it but what cannot be made here? `others`: all candidates besides this host. */
+  /**
+   * Whether everything under the lease could run here except containers that cannot be created. `others` lists the
+   * other candidates.
+   */
   isNearlyReady(lease: LeaseName, others: readonly HostId[]): boolean;
   readonly failingProbes: readonly string[];
-  /** This host is being taken out of the cluster. */
+  /** Whether this host is leaving the cluster. */
   readonly isLeaving: boolean;
-  /** Addresses of this host's containers, by service. */
+  /** The addresses of this host's containers, by service. */
   readonly containers: ReadonlyMap<string, readonly string[]>;
 }
 
-/** One lease with everything that was weighed: moves of leases to better hosts go by it, too. */
+/** A lease with its evaluated candidates. Also used to decide whether to move the lease to a better host. */
 export interface LeaseOutlook {
   readonly subject: LeaseSubject;
   readonly candidates: Candidates;
@@ -110,7 +115,8 @@ function leaseDesired(outlook: LeaseOutlook, input: LeaseDesiredInput): LeaseDes
   const { subject, candidates } = outlook;
   const { lease, title, settings } = subject;
   const why = refusalOf(outlook, input);
-  // A host that may not have it and does not hold it needs no gate: nothing of it is made there.
+  // A host that neither holds the lease nor could acquire it needs no gate, because none of its containers are created
+  // there.
   const forceable = forceableOf(outlook, input);
   const isInvolved =
     [...candidates.hosts, ...forceable].includes(input.self) || input.ownHeld.has(lease);
@@ -126,7 +132,7 @@ function leaseDesired(outlook: LeaseOutlook, input: LeaseDesiredInput): LeaseDes
     wish: hash32(JSON.stringify(subject.services)).toString(16),
     isFrozen: isFrozenNow(subject, input),
     gate: isInvolved ? gateOf(input.clusterId.slice(0, 8), subject.id, input.self) : null,
-    // Work that may go on without its lease keeps its network.
+    // A workload that may keep running without its lease also keeps its network access.
     traffic:
       isInvolved && settings.onLoss !== 'keep'
         ? subject.services
@@ -142,8 +148,8 @@ function leaseDesired(outlook: LeaseOutlook, input: LeaseDesiredInput): LeaseDes
 }
 
 /**
- * Candidates in the order in which they take over from a lost holder: newest files first. A handover in order brings all that was
- * written along, and goes to the host that policy prefers.
+ * Orders the candidates for failover, with the newest data first. A graceful handover transfers all writes anyway, so
+ * it goes to the host that the placement policy prefers.
  */
 function inOrder(
   { subject, candidates: { hosts, leaving } }: LeaseOutlook,
@@ -155,7 +161,9 @@ function inOrder(
   return leaving === null ? ordered : [...ordered, leaving.host];
 }
 
-/** Hosts that lack nothing but a new copy of the storage: an operator may prefer an old one to none. */
+/**
+ * Returns the hosts that would be eligible except for a stale replica. An operator may prefer stale data to an outage.
+ */
 function forceableOf(
   { subject, candidates }: LeaseOutlook,
   input: LeaseDesiredInput,
@@ -168,8 +176,8 @@ function forceableOf(
 }
 
 /**
- * Held by somebody, and not wanted any more: listed for as long as it is held, because acceptors that do not know it would
- * let it run out, and its workload would be killed instead of stopped.
+ * Returns leases that are still held but no longer configured. They stay listed while held, because acceptors would
+ * otherwise let them expire, and the workload would be killed instead of stopped gracefully.
  */
 function removedLeases(
   outlooks: readonly LeaseOutlook[],
@@ -195,7 +203,7 @@ function removedLeases(
   });
 }
 
-/** Null: a lease of another kind or environment. */
+/** Returns the id of the lease's service or storage, or null for a lease of another kind or environment. */
 function objectOf(lease: LeaseName, env: string): ObjectId | null {
   const [kind = '', inEnv, object = ''] = lease.split('/');
   const isObject = ['service', 'storage'].includes(kind) && inEnv === env;
@@ -203,8 +211,8 @@ function objectOf(lease: LeaseName, env: string): ObjectId | null {
 }
 
 /**
- * Nothing runs under it, so every member may: it decides who plans by itself and who tends the voters. That takes a daemon, so
- * it does not stay where none runs.
+ * Builds the planner lease, whose holder plans automatically and manages the voters. It has no workload, so any member
+ * may hold it, but it moves away from a host whose daemon is down.
  */
 function plannerLease({ env, self, hosts, view, isLeaving }: LeaseDesiredInput): LeaseDesired {
   const isDrained = hosts.find(({ id }) => id === self)?.isDrained === true;
@@ -246,7 +254,7 @@ function bareLease(name: LeaseName, title: string): LeaseDesired {
   };
 }
 
-/** Why this host would not take it now; '': it would. */
+/** Returns the reason why this host will not acquire the lease now, or '' if it will. */
 function refusalOf(
   { subject, candidates: { hosts, passedOver, leaving } }: LeaseOutlook,
   input: LeaseDesiredInput,
@@ -266,7 +274,7 @@ function refusalOf(
   if (failure !== undefined && isForOthers(subject.lease, hosts, input))
     return `it did not start here: ${failure}`;
   const unready = input.ownHeld.has(subject.lease) ? undefined : input.unready.get(subject.lease);
-  // One service whose container cannot be made must not keep all others of its project from running anywhere.
+  // One service whose container cannot be created must not prevent the rest of its project from running anywhere.
   const isEnough = (): boolean =>
     !isForOthers(subject.lease, hosts, input) &&
     input.isNearlyReady(
@@ -278,7 +286,10 @@ function refusalOf(
   return input.failingProbes.length > 0 ? `failing here: ${input.failingProbes.join(', ')}` : '';
 }
 
-/** Another host has the lease, or would take it. Where nobody else does, work is tried even where it failed before. */
+/**
+ * Whether another host holds the lease or could acquire it. If none can, this host retries the workload even though it
+ * failed here before.
+ */
 function isForOthers(
   lease: LeaseName,
   candidates: readonly HostId[],
@@ -293,7 +304,7 @@ function isForOthers(
   );
 }
 
-/** By the document as it is now. Objects that were deleted from it count as they were committed. */
+/** Whether the lease is frozen in the current configuration. For deleted objects, the committed setting applies. */
 function isFrozenNow(
   { storage, services, settings }: LeaseSubject,
   { view }: LeaseDesiredInput,
@@ -325,7 +336,7 @@ function peersOf({ self, hosts, addresses, leaseFacts }: LeaseDesiredInput): Gua
   return hosts
     .filter(({ id }) => id !== self)
     .map(({ id, name, node }) => {
-      // A guard that is down now comes back at its port of before, or at the default one.
+      // A guard that is down is expected to return on its last reported port, or on the default one.
       const port = ports.get(id) || leasePortDefault;
       const known = addresses.get(id) ?? [];
       return {

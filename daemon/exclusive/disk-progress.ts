@@ -1,13 +1,16 @@
 /**
- * Does a disk do its work at all? One that is busy with many writes keeps a new one waiting, and finishes others meanwhile; one that
- * fails finishes none. Read from the kernel's counters, which need no disk.
+ * Detects whether a disk is making progress. A busy disk delays a new write but completes others, whereas a failing
+ * disk completes none. This reads the kernel's I/O counters, which needs no disk access.
  */
 import { readFileSync, statSync } from 'node:fs';
 
-/** Fields of `/sys/dev/block/…/stat`: reads and writes that have finished. */
+/** The indexes of the completed reads and writes in `/sys/dev/block/…/stat`. */
 const finishedFields = [0, 4];
 
-/** Of the disk below a directory. Returns a count that grows with what is finished; null: it has none that the kernel tells of. */
+/**
+ * Returns a function that reads the number of completed I/O operations on the directory's disk, or null if the kernel
+ * reports none.
+ */
 export function diskProgress(directory: string): () => number | null {
   const file = statFileOf(directory);
   return () => {
@@ -19,7 +22,10 @@ export function diskProgress(directory: string): () => number | null {
   };
 }
 
-/** Null: the file system lies on no disk of its own, as in memory, in layers or on another machine. */
+/**
+ * Returns the path of the disk's statistics file, or null if the file system has no block device (tmpfs, overlay or a
+ * network file system).
+ */
 function statFileOf(directory: string): string | null {
   try {
     const { dev } = statSync(directory, { bigint: true });
@@ -27,7 +33,7 @@ function statFileOf(directory: string): string | null {
     const minor = (dev & 0xffn) | ((dev >> 12n) & ~0xffn);
     return major === 0n ? null : `/sys/dev/block/${major}:${minor}/stat`;
   } catch {
-    // Not there yet: then nothing is known of its disk.
+    // The directory does not exist yet, so its disk is unknown.
     return null;
   }
 }
@@ -36,7 +42,7 @@ function textOf(file: string): string | null {
   try {
     return readFileSync(file, 'latin1');
   } catch {
-    // Hidden in a container.
+    // The file may be hidden inside a container.
     return null;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The facts of hosts about their leases (topic 'lease'): made, read, and compared. Facts are hints: they say where to look and
- * whom to ask, and nothing exclusive is decided by them.
+ * Builds, parses and compares the status facts that hosts publish about their leases (topic 'lease'). These are only
+ * hints about which host to contact. Exclusivity never depends on them.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
@@ -18,7 +18,10 @@ export interface HostLeaseFact {
   readonly fact: LeaseFact;
 }
 
-/** The fact of this host. `leasePort`: of its guard; 0: none runs. `known`: the last facts of all hosts. */
+/**
+ * Builds this host's lease fact. `leasePort` is its guard's port, or 0 if none is running, and `known` has the latest
+ * facts of all hosts.
+ */
 export function leaseFactOf(
   status: GuardStatus | null,
   leasePort: number,
@@ -50,7 +53,7 @@ export function leaseFactOf(
   };
 }
 
-/** A voter's word, against which no host is believed: see `exclusive/grants.ts`. */
+/** Lists this voter's grants, which override any host's own claims. See `exclusive/grants.ts`. */
 function grantedBy(status: GuardStatus | null, self: HostId): Pick<LeaseFact, 'granted'> {
   const isVoter = status?.chosen?.config.voters.includes(self) === true && !status.hasForgotten;
   if (!isVoter) return {};
@@ -61,10 +64,10 @@ function grantedBy(status: GuardStatus | null, self: HostId): Pick<LeaseFact, 'g
 }
 
 /**
- * The configuration of voters is most of a fact, and changes for all hosts at once: so the voters say it, and other hosts repeat it
- * only while no voter does. The host that counted the votes may know it first, and voters may be gone. The configuration of a single
- * voter is always repeated: should that voter lose its memory, nobody else could tell it that there were voters already, and a founder
- * would make the first ones again.
+ * Decides whether to include the voter configuration in this host's fact. It makes up most of the fact and changes for
+ * all hosts at once, so non-voters publish it only while no voter does (the proposer may learn it first, or the voters
+ * may be down). A single-voter configuration is always published. If that voter lost its state, nothing else could tell
+ * it that voters already exist, and a founder would create them again.
  */
 function chosenToSay(
   own: ChosenConfig | null,
@@ -85,14 +88,14 @@ function chosenToSay(
 }
 
 const whyCharsMax = 120;
-/** A fact has a bound; which host would not take which lease is for people. */
+/** Limits the ineligible leases listed in a fact. Facts have a size limit, and this list is mainly for display. */
 const unfitMax = 512;
 const grantedMax = 1024;
 
-/** A fact is read once: it is asked for at every change of anything. */
+/** Caches parsed facts, because they are read again on every change in the cluster. */
 const readBefore = new WeakMap<object, LeaseFact | null>();
 
-/** From the value of a fact; null: of no use. */
+/** Parses the value of a lease fact, or returns null if it is invalid. */
 export function readLeaseFact(value: unknown): LeaseFact | null {
   if (typeof value !== 'object' || value === null) return null;
   const before = readBefore.get(value);
@@ -127,7 +130,10 @@ function read(value: object): LeaseFact | null {
   };
 }
 
-/** Would a host take a lease that it is a candidate for? By what it says. */
+/**
+ * Returns a function that tells whether a candidate host would acquire a lease, according to the host's own status
+ * fact.
+ */
 export function fitnessOf({
   hosts,
   leaseFacts,
@@ -145,8 +151,9 @@ export function fitnessOf({
 }
 
 /**
- * The newest configuration of voters that anybody speaks of; guards check it before they believe it. Where there are others
- * of the same number as `own`, which only two forces (or two founders) make, it is theirs: our guard raises the alarm then.
+ * Returns the newest voter configuration that any host reports; guards validate it before adopting it. If a different
+ * one has the same number as `own`, which takes two forced reconfigurations or two founders, that one is returned so
+ * that the local guard raises an alarm.
  */
 export function newestChosen(
   own: ChosenConfig | null,
@@ -173,7 +180,10 @@ function isNewer(a: ChosenConfig, b: ChosenConfig): boolean {
     : a.config.n > b.config.n;
 }
 
-/** As the guards read it: one that they refuse would take the rest of the daemon's wish with it. */
+/**
+ * Validates a voter configuration the same way as the guard, which would reject the entire desired state over an
+ * invalid one.
+ */
 export function readChosen(value: unknown): ChosenConfig | null {
   try {
     return chosenConfig(value).config.voters.length === 0 ? null : (value as ChosenConfig);

@@ -1,4 +1,7 @@
-/** Files that a host must have of a storage to begin under its lease, and who has the newest, by what hosts say now. */
+/**
+ * Determines which hosts have the data needed to start under a storage lease, and which have the newest, from their
+ * current status facts.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
 import type { Storage } from '../../crdt/objects.ts';
@@ -14,17 +17,22 @@ import { filesOf, isOfOneHost, keepersOf } from '../plan/storage-files.ts';
 
 export interface FilesInput {
   readonly storageFacts: ReadonlyMap<HostId, StorageFact>;
-  /** The newest epoch under which any host was active with a storage, by its identifier. Remembered while all hosts are off. */
+  /**
+   * The newest epoch in which any host was the primary, by storage id. It is preserved even if all hosts are shut down.
+   */
   readonly storageEpochs: ReadonlyMap<string, number>;
-  /** The number of the newest use of each storage, likewise. */
+  /** The number of the newest use of each storage, preserved in the same way. */
   readonly storageUses: ReadonlyMap<string, number>;
-  /** Data that services without storage have written into volumes of their images. Absent: none. */
+  /** Tracks the data that services without storage have written to their images' volumes. Omitted if there is none. */
   readonly kept?: Pick<KeptData, 'hostsOf'>;
 }
 
 type Copy = StorageFact['storage'][number];
 
-/** Null: every candidate has all files that the work needs. `lastHolder`: as far as it is known. */
+/**
+ * Returns the hosts that have the data that the workload needs, or null if every candidate does. `lastHolder` is the
+ * last known holder.
+ */
 export function filesNow(
   subject: LeaseSubject,
   inputs: PlanInputs,
@@ -51,7 +59,10 @@ export function filesNow(
   return { hosts, isPassing, ...more, ...(empty === null ? {} : { empty }) };
 }
 
-/** Hosts that have no files of it. Null: those that were chosen have some, or have not said. */
+/**
+ * Returns the hosts that have no files for the storage, or null if any of the chosen hosts has files or has not
+ * reported.
+ */
 function emptyOf(
   files: StorageFiles | undefined,
   chosen: ReadonlySet<HostId>,
@@ -61,7 +72,10 @@ function emptyOf(
   return chosen.size > 0 && [...chosen].every((host) => empty.has(host)) ? empty : null;
 }
 
-/** In volumes: nobody else has them. What an earlier holder left behind counts only when that of the last one is not known. */
+/**
+ * Finds the hosts whose local volumes contain the service's data. Data left on an earlier holder counts only if the
+ * last holder is not known to have any.
+ */
 function dataNow(
   { services }: LeaseSubject,
   { hosts }: PlanInputs,
@@ -80,7 +94,7 @@ function dataNow(
   return { hosts: new Set(keepers), why, isPassing: false };
 }
 
-/** Of the lease, or what the services under it follow. */
+/** Returns the lease's own storage, or the storage that its services follow. */
 export function storageUnder(
   { storage, services }: LeaseSubject,
   inputs: PlanInputs,
@@ -88,13 +102,13 @@ export function storageUnder(
   return storage ?? services.map((service) => storageOf(service, inputs)).find(Boolean) ?? null;
 }
 
-/** Null while nobody ever was active with it: then nobody has a copy. */
+/** Returns the hosts with an in-sync replica, or null if the storage has never had a primary and so has no replicas. */
 function inSyncOf(
   storage: string,
   { storageFacts, storageEpochs }: FilesInput,
 ): ReadonlySet<HostId> | null {
   const copies = copiesOf(storage, storageFacts);
-  // A host that was away still says what it said before another had the storage.
+  // A host that was offline may still report being in sync with an earlier epoch, so compare against the newest one.
   const newest = Math.max(
     storageEpochs.get(storage) ?? 0,
     ...[...copies.values()].map((copy) => copy.newest?.epoch ?? copy.epoch),
@@ -105,8 +119,8 @@ function inSyncOf(
 }
 
 /**
- * The same hosts, those with the newest copy first, so that of several copies that may take over the newest one does. Hosts that
- * do not answer stay behind all others.
+ * Sorts hosts by the freshness of their replica, so that the newest eligible one takes over. Unreachable hosts come
+ * last.
  */
 export function newestFirst(
   hosts: readonly HostId[],

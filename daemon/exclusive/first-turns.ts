@@ -1,7 +1,8 @@
 /**
- * A lease that nobody has held yet goes to the best candidate, although another host may be ready sooner because it has the image
- * already: policies and reservations would else mean little. Work that ran before it came under its lease begins where it was, since
- * its files are there. After the first start readiness alone decides: a host that takes over must not wait for anybody.
+ * Gives a lease that has never been held to the best candidate, even if another host is ready sooner because it already
+ * has the image. Placement policies and reservations would otherwise mean little. A service that ran before it became
+ * exclusive starts on the same host, where its files are. After the first start, only readiness counts, because
+ * failover must not wait.
  */
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
@@ -14,36 +15,44 @@ import { reportedInstances } from '../plan/reported.ts';
 export interface FirstTurnsInput {
   readonly self: HostId;
   readonly nowMs: number;
-  /** Leases as this host's guard knows them. */
+  /** The leases that this host's guard knows. */
   readonly known: readonly Pick<LeaseStatus, 'name' | 'epoch' | 'history'>[];
-  /** Leases that some host says it holds. */
+  /** The leases that some host reports holding. */
   readonly held: { has(lease: LeaseName): boolean };
-  /** Where the committed plan has services. */
+  /** The placement of services in the committed plan. */
   readonly placements: readonly Pick<Placement, 'service' | 'host'>[];
-  /** Name and fact 'docker' of a host that is alive and could fence what it holds; null: it is none. */
+  /** Returns a host's name and 'docker' status fact if it is alive and able to fence workloads, and otherwise null. */
   readonly rival: (host: HostId) => { readonly name: string; readonly docker: unknown } | null;
 }
 
-/** 'ending': it still has what it had before that came under the lease. */
+/**
+ * A host's progress in preparing a workload. 'ending' means that it still has the container from before the service
+ * became exclusive.
+ */
 type Stage = 'unheard' | 'ending' | 'preparing' | 'ready' | 'failed';
 
-/** A host that comes first is waited for so long while it does not say that it gets ready, or is ready and does not begin. */
+/** How long to wait for a preferred host that has not reported any progress, or is ready but does not start. */
 const silentMsMax = 5_000;
-/** A host that fetches an image or makes the container is waited for so long; one with the files until it begins, too. */
+/**
+ * How long to wait for a preferred host that is pulling an image or creating the container, or for the host with the
+ * files to start.
+ */
 const preparingMsMax = 30_000;
 
-/** A lease that nobody has held, and how long this host has let others go first. */
+/** Tracks how long this host has deferred to others for a lease that has never been held. */
 interface Wait {
-  /** When this host heard of it. */
+  /** The time at which this host learned of the lease. */
   readonly sinceMs: number;
-  /** From when the host with its files is waited for: not before it has ended what it had. */
+  /**
+   * The start of the wait for the host that has the files. It begins only once that host has stopped its old container.
+   */
   homeMs: number;
 }
 
 export class FirstTurns {
   #waits: ReadonlyMap<LeaseName, Wait> = new Map();
 
-  /** Leases whose turn is another host's, with the reason for people. */
+  /** Returns the leases for which this host defers to a preferred host, each with a reason for display. */
   refusals(
     outlooks: readonly LeaseOutlook[],
     input: FirstTurnsInput,
@@ -67,7 +76,7 @@ export class FirstTurns {
       const home = input.placements.find(({ service }) => services.includes(service))?.host;
       const hosts = candidates.hosts.toSorted((a, b) => Number(b === home) - Number(a === home));
       const place = hosts.indexOf(input.self);
-      // A host without its files may not begin at all: then all of the others come first.
+      // If this host is not a candidate, for example because it is missing the files, all candidates take precedence.
       const first = hosts.slice(0, place < 0 ? hosts.length : place).find((host) => {
         const stage = stages.of(host, lease, services);
         if (host === home) return isHomeAwaited(stage, wait, nowMs, graceMs);
@@ -82,7 +91,10 @@ export class FirstTurns {
   }
 }
 
-/** The host with the files is waited for longer: work that begins elsewhere begins without them. */
+/**
+ * Whether to keep waiting for the host that has the files. It gets more time, because the workload would start without
+ * them elsewhere.
+ */
 function isHomeAwaited(stage: Stage, wait: Wait, nowMs: number, graceMs: number): boolean {
   if (stage === 'failed') return false;
   if (stage === 'ending') {
@@ -92,7 +104,7 @@ function isHomeAwaited(stage: Stage, wait: Wait, nowMs: number, graceMs: number)
   return nowMs - wait.homeMs < (stage === 'unheard' ? silentMsMax : preparingMsMax);
 }
 
-/** How far hosts have got by what they say; each is read once. */
+/** Determines each host's preparation stage from its status fact, which is parsed only once. */
 class Stages {
   readonly #rival: FirstTurnsInput['rival'];
   readonly #byHost = new Map<HostId, ReadonlyMap<string, InstanceFact> | null>();
@@ -116,7 +128,10 @@ class Stages {
     return services.some((service) => all.has(service)) ? 'ending' : 'unheard';
   }
 
-  /** By service: what is exclusive has one instance. Null: the host cannot begin. */
+  /**
+   * Returns the host's instances by service (an exclusive service has only one), or null if the host cannot start
+   * anything.
+   */
   #reported(host: HostId): ReadonlyMap<string, InstanceFact> | null {
     const known = this.#byHost.get(host);
     if (known !== undefined) return known;

@@ -1,6 +1,6 @@
 /**
- * Whether the first configuration of voters is known to have been made. Kept outside the guard's directory: should that be lost,
- * this host must not found the chain of voters again.
+ * Records that the first voter configuration has been created. The marker is stored outside the guard's directory, so
+ * that this host does not create a second initial configuration if that directory is lost.
  */
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,19 +23,19 @@ export class Founding {
     return this.#isFounded;
   }
 
-  /** As the guard says. */
+  /** Writes the marker once the guard reports a voter configuration. */
   look(status: GuardStatus | null): void {
     if (status?.chosen == null || this.#isFounded) return;
     this.#isFounded = true;
     try {
       writeFileDurablySync(this.#path, Buffer.from('1\n'));
     } catch (error) {
-      // The guard remembers as well; this is for the day on which its directory is lost.
+      // The guard also stores the configuration. The marker matters only if the guard's directory is lost.
       this.#log.warn('lease.not-marked', { error: String(error) });
     }
   }
 
-  /** This host belongs to no cluster any more. */
+  /** Removes the marker because this host has left its cluster. */
   forget(): void {
     rmSync(this.#path, { force: true });
   }

@@ -1,9 +1,10 @@
 /**
- * Which words about leases are believed. Every host says itself what it holds and has, and one that is broken or was taken over
- * may say anything. What most voters deny is not so; of what they granted to nobody only hosts with the role can speak.
+ * Decides which claims about leases to trust. Each host reports its own leases and storage, and a faulty or compromised
+ * host may report anything. A claim is ignored if a majority of voters contradicts it. If they granted the lease to no
+ * known host, only hosts with the required role are trusted.
  *
- * Voters speak of what they have granted since their machine started. What an old disk of theirs remembers must not stand against
- * the host that has the newest data.
+ * Voters report only grants made since they booted, so that stale state on a voter's disk cannot count against the host
+ * with the newest data.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
@@ -18,7 +19,8 @@ import { leaseNameOf, leaseSubjects } from '../plan/leases.ts';
 import type { Grant, Grants, Holder } from '../plan/leases.ts';
 
 /**
- * Null: fewer than most voters speak. `facts` are of hosts that answer: a voter whose daemon is away may have granted something since.
+ * Derives each lease's grant from the voters' facts, or returns null if fewer than a majority report. `facts` must come
+ * from live hosts, because a voter whose daemon is down may have made newer grants.
  */
 export function grantsOf(
   voters: readonly HostId[],
@@ -39,7 +41,7 @@ export function grantsOf(
   }
   const grants = new Map<LeaseName, Grant>();
   for (const [name, words] of said) {
-    // So few know of less that a majority may have granted this one, and of no higher one.
+    // Find the highest epoch that a majority may have granted, given how many voters report only lower ones.
     const epoch = words.map((word) => word.epoch).toSorted((a, b) => a - b)[most - 1];
     if (epoch === undefined) continue;
     const named = words.filter((word) => word.epoch === epoch).map(({ host }) => host);
@@ -49,13 +51,13 @@ export function grantsOf(
   return grants;
 }
 
-/** The voters cannot have granted it under this epoch to this host. */
+/** Whether the voters cannot have granted the lease to this host in this epoch. */
 function isDenied(grant: Grant, { host, epoch }: Holder): boolean {
   if (epoch !== grant.epoch) return epoch > grant.epoch;
   return grant.host !== null && grant.host !== host;
 }
 
-/** A host's fact without the claims that are not believed. */
+/** Returns a host's lease fact without the claims that cannot be trusted. */
 export function believedFact(
   said: HostLeaseFact,
   { grants, inputs }: { readonly grants: Grants | null; readonly inputs: PlanInputs | null },
@@ -65,13 +67,16 @@ export function believedFact(
   const held = fact.held.filter(({ name, epoch }) => {
     const grant = grants.get(name);
     if (grant !== undefined && isDenied(grant, { host, epoch })) return false;
-    // A host that has lost its role keeps the lease until another one has taken over.
+    // A host that has lost its role keeps the lease until another host takes over.
     return grant?.host === host || inputs === null || mayCarry(name, inputs, host);
   });
   return held.length === fact.held.length ? said : { host, fact: { ...fact, held } };
 }
 
-/** Role and metadata decide alone: room, drains and files change nothing for a host that has the lease already. */
+/**
+ * Whether the host's role and metadata allow it to hold the lease. Capacity, draining and data do not matter for a host
+ * that already holds it.
+ */
 function mayCarry(lease: LeaseName, inputs: PlanInputs, id: HostId): boolean {
   const subject = leaseSubjects(inputs).get(lease);
   const host = inputs.hosts.find((one) => one.id === id);
@@ -83,7 +88,10 @@ function mayCarry(lease: LeaseName, inputs: PlanInputs, id: HostId): boolean {
   );
 }
 
-/** A host's fact about storage, likewise: nothing of epochs that never were, no original under another's. */
+/**
+ * Returns a host's storage fact without untrusted claims: epochs that were never granted, or being the primary in
+ * another host's epoch.
+ */
 export function believedStorage(
   host: HostId,
   fact: StorageFact,
@@ -106,7 +114,7 @@ interface Voices {
   fact(topic: string, owner: HostView['node']): { readonly value: unknown } | null;
 }
 
-/** Voters' grants, worked out again only when a voter says something else: they are asked for at every look at anything. */
+/** Caches the voters' grants and recomputes them only when a voter's fact changes, because they are read very often. */
 export class VotersWord {
   #key: readonly unknown[] = [];
   #grants: Grants | null = null;

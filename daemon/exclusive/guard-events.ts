@@ -1,4 +1,4 @@
-/** Puts the guard's words for people among the events of this host. */
+/** Records the guard's events in this host's event log. */
 import { hostNames, withHostNames } from '../host-names.ts';
 import type { GuardNotice, GuardStatus } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
@@ -10,7 +10,7 @@ export function emitGuardEvent(
   notice: Extract<GuardNotice, { kind: 'event' }>,
 ): void {
   const { event, severity, name } = notice;
-  // One more at every tick of every job would leave no room for anything else.
+  // Skip routine events of short-lived leases. One for every job run would crowd out all other events.
   if (severity === 'info' && name !== null && isPassing(name)) return;
   const title = status?.leases.find((lease) => lease.name === name)?.title ?? name;
   const text = `${title === null ? '' : `${title}: `}${notice.text}`;
@@ -22,7 +22,7 @@ export function emitGuardEvent(
   });
 }
 
-/** Taken for a moment, again and again. */
+/** Whether the lease is of a kind that is acquired briefly and repeatedly. */
 function isPassing(name: LeaseName): boolean {
   return /^(?:job|invite|rollout)\//.test(name);
 }

@@ -1,7 +1,7 @@
 /**
- * Starting the guard. It is a process of its own session, so that nothing that happens to the daemon reaches it, and it is
- * never stopped with the daemon: what it holds goes on being held. Its parent is a keeper that starts it again when it is
- * killed, with or without a daemon.
+ * Starts the guard process. It runs in its own session, so nothing that happens to the daemon affects it, and it keeps
+ * its leases when the daemon stops. Its parent is a supervisor shell that restarts it if it is killed, with or without
+ * a daemon.
  */
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readdirSync, rmdirSync } from 'node:fs';
@@ -20,26 +20,29 @@ import { keeperCommand } from '../guard/keeper.ts';
 import type { Log } from '../ports.ts';
 import { privateDirMode, privateFileMode } from '../store/durable.ts';
 
-/** Where the service manager would start one by itself, for the daemon that uses the default directories. */
+/** The locations of the guard's systemd unit, which applies to a daemon that uses the default directories. */
 const unitFiles = [
   '/etc/systemd/system/trellis-guard.service',
   '/usr/lib/systemd/system/trellis-guard.service',
 ];
 const unitRunDir = '/run/trellis/guard';
 
-/** systemd runs here and starts the guard by its own unit: then it is not ours to start. */
+/** Whether systemd starts the guard through its own unit, in which case the daemon must not start it. */
 export function isGuardOfServiceManager(start: GuardStart): boolean {
   return (
     start.runDir === unitRunDir && existsSync('/run/systemd/system') && unitFiles.some(existsSync)
   );
 }
 
-/** False in a tree or bundle that has none. */
+/** Whether the source tree or bundle includes the guard program. */
 export function hasGuardProgram(): boolean {
   return existsSync(guardProgram());
 }
 
-/** Starts a guard with its keeper. The socket shows that it lives; `onEnd` is called when the keeper has ended, or could not be started. */
+/**
+ * Starts the guard under its supervisor. Connect to its socket to check that it is running. `onEnd` is called when the
+ * supervisor exits or fails to start.
+ */
 export function startGuard(
   start: GuardStart,
   { log, onEnd }: { readonly log: Log; readonly onEnd: () => void },
@@ -50,7 +53,7 @@ export function startGuard(
     const guard = [process.execPath, ...guardNodeFlags, guardProgram(), ...guardArguments(start)];
     const { program, args } = keeperCommand(start.runDir, guard);
     const child = spawn(program, args, {
-      // A session of its own: no terminal's ^C and no end of the daemon's session reaches it.
+      // Use a separate session, so that neither Ctrl-C nor the end of the daemon's session reaches the guard.
       detached: true,
       cwd: '/',
       stdio: ['ignore', output, output],
@@ -73,8 +76,8 @@ export function startGuard(
 }
 
 /**
- * Takes away the gates of a host that is no member any more, in all hierarchies and under either driver's spelling. What is
- * still busy stays: an empty directory does no harm, and a gate with something in it is not ours to open.
+ * Removes the gates of a host that has left the cluster, in all cgroup hierarchies and for both drivers. Busy gates are
+ * left alone: an empty directory is harmless, and a gate with processes must not be opened here.
  */
 export function removeGates(cluster8: string, host: HostId, log: Log): void {
   const pattern = new RegExp(`^trellis-x-${cluster8}-[0-9a-z]+-${host.slice(0, 6)}$`);
@@ -106,8 +109,8 @@ function removeTree(dir: string): void {
 }
 
 /**
- * Loading takes five times as long on a busy host, and a guard that is started again has a second. What the keeper starts
- * inherits it; the guard does this itself later.
+ * Raises the supervisor's priority, which the guard inherits until it sets its own. Startup takes five times as long on
+ * a busy host, and a restarted guard has only a second.
  */
 function hurry(pid: number | undefined, log: Log): void {
   if (pid === undefined) return;
@@ -118,7 +121,7 @@ function hurry(pid: number | undefined, log: Log): void {
   }
 }
 
-/** Beside the daemon's single file in a bundle, from the sources in development. */
+/** Returns the path of the guard program: next to the daemon in a bundle, or the source file in development. */
 function guardProgram(): string {
   const here = import.meta.filename;
   return here.endsWith('.ts')

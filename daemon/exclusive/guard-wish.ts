@@ -1,6 +1,6 @@
 /**
- * Works out the wish for this host's guard from all that is known of the cluster: which leases there are, which of them this host
- * would take now, and which hosts are to vote. Where this host has to wait for something, the wish says so.
+ * Builds the desired state for this host's guard from the cluster state: the leases, which of them this host may
+ * acquire now, and which hosts should vote. If this host has to wait for something, the reason is included.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import { nextWanted } from '../lease/chain/voters.ts';
@@ -32,11 +32,14 @@ export interface GuardWishParts {
   readonly starts: StartWatch;
   readonly probes: Pick<LeaseProbes, 'failing'>;
   readonly storageEpochs: StorageEpochs;
-  /** Something that could wait is to be made ready now. */
+  /** Requests a reconciliation because deferred preparation is now due. */
   readonly requestReconcile: () => void;
 }
 
-/** Before the plugins have looked at this host it would say that it is ready for nothing; not longer than this. */
+/**
+ * The longest delay of the first push while plugins scan this host. Before the scan, the host would report that it is
+ * ready for nothing.
+ */
 const firstPushMsMax = 5_000;
 
 export class GuardWish {
@@ -48,7 +51,7 @@ export class GuardWish {
   readonly #voterHosts = new VoterHosts();
   #startedAtMs = 0;
   #hasLooked = false;
-  /** This host is about to leave the cluster, and takes nothing any more. */
+  /** True if this host is about to leave the cluster and so acquires no more leases. */
   isLeaving = false;
 
   constructor(parts: GuardWishParts) {
@@ -59,28 +62,31 @@ export class GuardWish {
     this.#startedAtMs = this.#parts.clock.monotonicMs();
   }
 
-  /** Time alone changes the wish. */
+  /** Whether the desired state can change merely because time passes. */
   get isWaiting(): boolean {
     const parts = [this.#hearing, this.#primaryWait, this.#standbys];
     return parts.some(({ isWaiting }) => isWaiting) || !this.#hasLooked;
   }
 
-  /** The docker plugin has looked at this host. */
+  /** Records that the Docker plugin has completed a scan of this host. */
   onLooked(): void {
     this.#hasLooked = true;
   }
 
-  /** The lease is about to be handed over to this host. */
+  /** Stops deferring preparation for a lease that is about to be handed over to this host. */
   hurry(lease: LeaseName): void {
     this.#standbys.hurry(lease);
   }
 
-  /** See `ExclusiveControl.askLater`. */
+  /** Returns the leases whose preparation can be deferred, with the reason. See `ExclusiveControl.askLater`. */
   later(leases: ReadonlySet<LeaseName>): ReadonlyMap<LeaseName, string> {
     return this.#standbys.later(leases, this.#standbyInput());
   }
 
-  /** Tells the guard. Returns what the wish was made of; null: it is too early for one. */
+  /**
+   * Sends the desired state to the guard and returns the inputs that it was built from, or null if it is too early to
+   * send one.
+   */
   push(): {
     readonly input: LeaseDesiredInput;
     readonly outlooks: readonly LeaseOutlook[];
@@ -124,7 +130,10 @@ export class GuardWish {
     });
   }
 
-  /** A lease that is taken before its container can be started is held for nothing; what is new begins on the best host. */
+  /**
+   * Returns the leases that this host should not acquire yet, because their containers cannot start or because a better
+   * host gets the first start.
+   */
   #unready(outlooks: readonly LeaseOutlook[]): ReadonlyMap<LeaseName, string> {
     const { member, workload } = this.#parts;
     const unready = new Map(this.#turnsOfOthers(outlooks));
@@ -155,7 +164,7 @@ export class GuardWish {
     return standbyInput(this.#parts.member.node, outlooks, { nowMs, turnsOfOthers });
   }
 
-  /** Null while no voters are known here: nobody tends what it cannot see. */
+  /** Returns the desired voters, or null while the current ones are unknown to this host. */
   #votersWanted(): readonly HostId[] | null {
     const { member, clock, link } = this.#parts;
     const current = link.status()?.chosen?.config.voters;

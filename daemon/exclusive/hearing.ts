@@ -1,7 +1,8 @@
 /**
- * A host that was without a majority, or off, does not know what was written meanwhile: its copies look whole to it. When the holder
- * has died by the time it is back, an old copy would be taken up although a host beside it has a new one. So copies count for nothing
- * until the majority has been there for as long as it takes to hear what others have.
+ * Delays failover to a host that has just regained quorum or restarted. Such a host does not know about recent writes,
+ * so its replicas appear complete. If the holder has died in the meantime, a stale replica could be promoted even
+ * though another host has a newer one. Replicas therefore do not count until the quorum has been up long enough for
+ * other hosts' status to arrive.
  */
 import type { LeaseDesiredInput, LeaseOutlook } from './desired.ts';
 import type { LeaseName } from '../lease/model.ts';
@@ -9,29 +10,32 @@ import type { LeaseName } from '../lease/model.ts';
 export const hearingMs = 2_500;
 
 export class Hearing {
-  /** Since when there is a majority; null: there is none. */
+  /** The time since which there has been a quorum, or null if there is none. */
   #sinceMs: number | null = null;
   #hasHeard = false;
 
-  /** Has this host heard by now what it may have missed? Asked at every look. */
+  /** Updates the state and returns whether this host has had time to learn what it missed. Called on every poll. */
   look(hasQuorum: boolean, nowMs: number): boolean {
     this.#sinceMs = hasQuorum ? (this.#sinceMs ?? nowMs) : null;
     this.#hasHeard = this.#sinceMs !== null && nowMs >= this.#sinceMs + hearingMs;
     return this.#hasHeard;
   }
 
-  /** As of the last look. */
+  /** Whether this host had caught up as of the last poll. */
   get hasHeard(): boolean {
     return this.#hasHeard;
   }
 
-  /** Time alone changes the answer. */
+  /** Whether the result will change merely because time passes. */
   get isWaiting(): boolean {
     return this.#sinceMs !== null && !this.#hasHeard;
   }
 }
 
-/** Leases that are not to be taken before this host has heard, and why. The newest original is as good as it ever was. */
+/**
+ * Returns the leases that must not be acquired until this host has caught up, with the reason. The most recent primary
+ * is exempt, because its data cannot be stale.
+ */
 export function unheardLeases(
   outlooks: readonly Pick<LeaseOutlook, 'subject'>[],
   {

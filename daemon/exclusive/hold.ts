@@ -1,11 +1,11 @@
 /**
- * Work of the daemon that one host at a time does: `withLease` takes a lease through this host's guard, runs the work, and
- * gives the lease back.
+ * Runs daemon tasks that only one host may run at a time. `withLease` acquires a lease through the local guard, runs
+ * the task and releases the lease.
  *
- * Nothing stops such work but itself: there is no gate around it. So the work gets a signal that fires before the lease ends,
- * `assertHeld` for the moment before a step that counts, and the epoch for whoever can refuse lower ones. How long the lease
- * lasts is counted by our own clock from before the guard was asked, so that neither a slow socket nor a stalled event loop
- * makes it longer than it is.
+ * Such a task has no gate, so it must stop itself. It gets an abort signal that fires before the lease expires,
+ * `assertHeld` to call before each critical step, and the epoch as a fencing token. The lease's remaining time is
+ * measured on the daemon's clock from before the guard was queried, so a slow socket or stalled event loop cannot
+ * extend it.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import { ClusterError, errorTable, reasonOf } from '../errors.ts';
@@ -17,33 +17,36 @@ import type { Epoch, LeaseName, ProfileName } from '../lease/model.ts';
 import { profiles } from '../lease/profiles.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 
-/** A lease in the hands of the work that was begun under it. */
+/** A held lease, as passed to the task that runs under it. */
 export interface Hold {
   readonly name: LeaseName;
-  /** Grows with every holder. */
+  /** The fencing token, which increases with every new holder. */
   readonly epoch: Epoch;
-  /** Fires before the lease ends, and when the caller or the daemon ends. */
+  /** Aborts before the lease expires, and when the caller cancels or the daemon stops. */
   readonly signal: AbortSignal;
-  /** By the clock of this moment. Throws LEASE_LOST. */
+  /** Checks the lease against the current time, and throws LEASE_LOST if it may have expired. */
   assertHeld(): void;
 }
 
 export interface HoldOptions {
-  /** For people; the default is the name. */
+  /** A display name for the lease. Defaults to its name. */
   readonly title?: string;
-  /** Default `wan`: work without a gate can afford to be taken over in five seconds, and should not be lost to a busy host. */
+  /**
+   * The timing profile. Defaults to `wan`, because a daemon task can tolerate a five-second failover and should not
+   * lose its lease on a busy host.
+   */
   readonly profile?: ProfileName;
-  /** Milliseconds for which another holder is waited for; 0, the default: not at all. */
+  /** How long to wait for another holder to release the lease, in milliseconds. Defaults to 0. */
   readonly waitMs?: number;
-  /** The epoch is at least this, and just this when nobody ever had one as high. */
+  /** The minimum epoch. The lease gets exactly this epoch if none as high was ever granted. */
   readonly epochMin?: Epoch;
   readonly signal?: AbortSignal;
 }
 
 /**
- * Rejects LEASE_BUSY (somebody has it), NO_QUORUM, GUARD_UNREACHABLE and BUSY before the work was begun; LEASE_LOST when the
- * lease went before the work had ended, whatever the work made of it; else with what the work rejects. Settles when the
- * work has.
+ * Runs a task under a lease and settles once the task has. Before the task starts, it may reject with LEASE_BUSY,
+ * NO_QUORUM, GUARD_UNREACHABLE or BUSY. It rejects with LEASE_LOST if the lease was lost before the task finished,
+ * regardless of the task's result, and otherwise with the task's own error.
  */
 export type WithLease = <T>(
   name: LeaseName,
@@ -58,21 +61,21 @@ export interface LeaseHoldsOptions {
   readonly env: string;
   readonly self: HostId;
   hostName(): string;
-  /** Members of the environment, for hints among guards. */
+  /** Returns the members of the environment, which the guard sends hints to. */
   hosts(): readonly HostId[];
 }
 
 export const holdLimits = Object.freeze({
-  /** Leases held or asked for at once by this daemon. */
+  /** Maximum number of leases that this daemon holds or requests at once. */
   holdsMax: 64,
-  /** Another one of this very host is being given back: asked again after this. */
+  /** The retry delay when the lease is busy, for example because this host is still releasing it. */
   askAgainMs: 100,
   releaseMsMax: 5_000,
 });
 
 export class LeaseHolds {
   readonly #options: LeaseHoldsOptions;
-  /** By name, the end of the queue: work of this host that wants the same lease waits for the work before it. */
+  /** The tail of the queue for each lease. Local tasks that need the same lease run one after another. */
   readonly #tails = new Map<LeaseName, Promise<void>>();
   readonly #ending = new AbortController();
   #count = 0;
@@ -81,7 +84,7 @@ export class LeaseHolds {
     this.#options = options;
   }
 
-  /** Everything under way is told to end. What it holds goes with the connection to the guard. */
+  /** Aborts all running tasks. Their leases are released when the connection to the guard closes. */
   stop(): void {
     this.#ending.abort(this.#unreachable('the daemon is stopping'));
   }
@@ -110,7 +113,7 @@ export class LeaseHolds {
     }
   };
 
-  /** Rejects LEASE_BUSY when it does not come in time. */
+  /** Waits for the previous local task with the same lease. Rejects with LEASE_BUSY if it does not finish in time. */
   async #turn(
     name: LeaseName,
     before: Promise<void>,
@@ -148,7 +151,7 @@ export class LeaseHolds {
       try {
         reply = await guard.command(command, signal);
       } catch (error) {
-        // The guard may be granted the lease yet, and nobody would use it.
+        // Cancel the request, because the guard could still acquire the lease with nothing left to use it.
         await this.#release(name, 'it is not wanted any more');
         throw error;
       }
@@ -185,7 +188,7 @@ export class LeaseHolds {
     }
   }
 
-  /** Never rejects: what is not given back runs out, or goes with the connection. */
+  /** Releases the lease. Never rejects, because an unreleased lease expires or ends with the connection. */
   async #release(name: LeaseName, reason: string): Promise<void> {
     const { guard, log } = this.#options;
     const limit = AbortSignal.timeout(holdLimits.releaseMsMax);
@@ -209,7 +212,7 @@ export class LeaseHolds {
   #refusal(name: LeaseName, reply: GuardReply & { readonly isOk: false }): ClusterError {
     const { env } = this.#options;
     const { code, details } = reply;
-    // A holder would have answered that it has the lease: too few voters did.
+    // A timeout means that too few voters responded. If another host held the lease, the error would be LEASE_BUSY.
     if (code === 'LEASE_TIMED_OUT')
       return new ClusterError('NO_QUORUM', { env, reason: `lease ${name} was not granted` });
     if (code === 'GUARD_UNREACHABLE') return this.#unreachable(String(details['reason']));
@@ -234,13 +237,13 @@ interface KeeperOptions extends LeaseHoldsOptions {
   readonly profile: ProfileName;
 }
 
-/** Watches one lease that is held, and knows until when it surely is. */
+/** Monitors a held lease and tracks the time until which it is certainly valid. */
 class Keeper {
   readonly hold: Hold;
   lost: ClusterError | null = null;
   readonly #options: KeeperOptions;
   readonly #controller = new AbortController();
-  /** By our clock; the margin before the end is taken off. */
+  /** The lease's deadline on the daemon's clock, minus the safety margin. */
   #untilMs = Number.NEGATIVE_INFINITY;
   #endTimer: Timer | null = null;
   #lookTimer: Timer | null = null;
@@ -254,11 +257,11 @@ class Keeper {
     this.hold = { name, epoch, signal, assertHeld: () => this.#assertHeld() };
   }
 
-  /** Rejects LEASE_LOST: it went in the moment in which it came. */
+  /** Starts monitoring. Rejects with LEASE_LOST if the lease was lost right after it was acquired. */
   async start(): Promise<void> {
     await this.#look();
     this.#assertHeld();
-    // Heard from here on only: an earlier word of the guard could be older than its answer.
+    // Subscribe only now, because an earlier status update could predate the guard's reply.
     this.#unsubscribe = this.#options.guard.onChange(() =>
       this.#judge(this.#options.guard.status()),
     );
@@ -272,7 +275,7 @@ class Keeper {
     this.#lookTimer?.cancel();
   }
 
-  /** Not lost, but not wanted any more. */
+  /** Aborts the task because it was canceled, not because the lease was lost. */
   abort(reason: unknown): void {
     this.#controller.abort(reason);
   }
@@ -292,7 +295,10 @@ class Keeper {
     });
   }
 
-  /** Never rejects: a guard that does not answer is met by the end of what it said last. */
+  /**
+   * Asks the guard for the lease's remaining time. Never rejects; if the guard does not respond, the last known
+   * deadline applies.
+   */
   async #look(): Promise<void> {
     const { clock, guard, log, name } = this.#options;
     const askedMs = clock.monotonicMs();
@@ -314,7 +320,10 @@ class Keeper {
     this.#endTimer = clock.setTimer(leftMs, () => this.#lose('it was not renewed in time'));
   }
 
-  /** The lease as the guard sees it; null: the guard does not hold it for this work any more, which loses it. */
+  /**
+   * Returns the lease's status. If the guard no longer holds it in this task's epoch, marks it as lost and returns
+   * null.
+   */
   #judge(status: GuardStatus | null): LeaseStatus | null {
     const { name, epoch } = this.#options;
     if (status === null) {
@@ -344,14 +353,14 @@ class Keeper {
   }
 }
 
-/** A lease that is taken by command. Any member may have it, this host first: it is the one that asks. */
+/** Describes a lease to acquire by command. All members are candidates, with the requesting host first. */
 export function leaseByCommand(options: {
   readonly name: LeaseName;
   readonly title: string;
   readonly profile: ProfileName;
   readonly self: HostId;
   readonly hosts: readonly HostId[];
-  /** Null: nothing runs under it that the guard could stop. */
+  /** The name of the gate, or null if the lease has no processes that the guard could stop. */
   readonly gate?: string | null;
 }): LeaseDesired {
   const { name, title, profile, self, hosts, gate = null } = options;

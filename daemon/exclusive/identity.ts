@@ -1,6 +1,6 @@
 /**
- * The guard's key and its certificate, made by the daemon before it starts the guard: the certificate needs the host's
- * key, which the guard must not have.
+ * Creates the guard's key and certificate. The daemon does this before starting the guard, because signing needs the
+ * host key, which the guard must not have.
  */
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,8 +13,8 @@ import type { KeyPair, Random } from '../ports.ts';
 import { isAbsent, privateDirMode, writeFileDurablySync } from '../store/durable.ts';
 
 /**
- * Makes what is missing or does not belong to this member, in `<state>/lease`. A lost key costs nothing but new connections:
- * others know a guard by its certificate. Throws DISK_FULL.
+ * Creates the key and certificate in `<state>/lease` if they are missing or belong to another member. Losing the key
+ * only causes reconnects, because peers identify a guard by its certificate. Throws DISK_FULL.
  */
 export function ensureLeaseIdentity(
   dir: string,
@@ -38,7 +38,7 @@ export function ensureLeaseIdentity(
 
 const seedBytes = 32;
 
-/** Null: absent or damaged. */
+/** Reads the key's seed, or returns null if the file is missing or corrupt. */
 function readSeed(path: string): Uint8Array | null {
   const seed = unhex((readText(path) ?? '').trim());
   return seed?.length === seedBytes ? seed : null;
@@ -50,7 +50,7 @@ function readCertificate(path: string): ReturnType<typeof readLeaseCertificate> 
   try {
     return readLeaseCertificate(JSON.parse(text), systemCrypto);
   } catch {
-    // Torn by a power cut of long ago: made again.
+    // The file is corrupt, perhaps from a power failure, and will be recreated.
     return null;
   }
 }

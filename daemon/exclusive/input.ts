@@ -1,4 +1,4 @@
-/** Gathers what `exclusive/desired.ts` decides on: from the node's views and facts, and from what only this host knows. */
+/** Collects the input for `exclusive/desired.ts` from the node's views, status facts and local state. */
 import type { HostId } from '../../crdt/ids.ts';
 import { readInventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
@@ -18,15 +18,18 @@ import type { StandbyInput } from './standbys.ts';
 import { holdersOf, isHeld } from '../plan/holders.ts';
 import { reportedInstances } from '../plan/reported.ts';
 
-/** Knowledge of this host alone, which no fact carries. */
+/** Local lease state that is not published in any status fact. */
 export interface LocalLeases {
   readonly status: GuardStatus | null;
-  /** The first configuration of voters is known to have been made. */
+  /** Whether the first voter configuration is known to exist. */
   readonly isFounded: boolean;
   readonly votersWanted: readonly HostId[] | null;
   readonly engine: 'ok' | 'absent' | 'hung';
   readonly startFailures: ReadonlyMap<LeaseName, string>;
-  /** `isSharedFault`: no other candidate can make all of it either. */
+  /**
+   * Whether the workload could run except for containers that cannot be created. `isSharedFault` means that no other
+   * candidate can create all of them either.
+   */
   isNearlyReady(lease: LeaseName, isSharedFault: boolean): boolean;
   readonly failingProbes: readonly string[];
   readonly storageEpochs: ReadonlyMap<string, number>;
@@ -86,7 +89,7 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
   };
 }
 
-/** Of the members of this environment, as far as they are believed. */
+/** Returns the lease facts of this environment's members, without claims that the voters contradict. */
 export function leaseFactsOf(node: TrellisNode): readonly HostLeaseFact[] {
   const hosts = new Map(node.hosts().map((host) => [host.node as string, host]));
   const known = { grants: node.leaseGrants(), inputs: node.leaseInputs() };
@@ -99,7 +102,7 @@ export function leaseFactsOf(node: TrellisNode): readonly HostLeaseFact[] {
   });
 }
 
-/** Facts about leases with the host that says each, and its age; also those of other environments. */
+/** Returns the lease facts of all environments, each with its publishing host and age. */
 export function leaseFactsByOwner(node: TrellisNode): ReturnType<LeaseApi['facts']> {
   const own = new Map(leaseFactsOf(node).map(({ host, fact }) => [host, fact]));
   const hosts = new Map(node.hosts().map((host) => [host.node as string, host.id]));
@@ -110,7 +113,7 @@ export function leaseFactsByOwner(node: TrellisNode): ReturnType<LeaseApi['facts
   });
 }
 
-/** Hosts that could begin something now, by what they say. */
+/** Returns a function that looks up hosts that, according to their status facts, could start a workload now. */
 export function rivalsOf(node: TrellisNode): FirstTurnsInput['rival'] {
   const hosts = new Map(node.hosts().map((host) => [host.id, host]));
   const facts = new Map(leaseFactsOf(node).map(({ host, fact }) => [host, fact]));
@@ -121,7 +124,7 @@ export function rivalsOf(node: TrellisNode): FirstTurnsInput['rival'] {
   };
 }
 
-/** For `standbys.ts`, which says what the rest is. */
+/** Builds the input for `standbys.ts`, which documents the fields. */
 export function standbyInput(
   node: TrellisNode,
   outlooks: readonly LeaseOutlook[],
@@ -144,13 +147,16 @@ export function standbyInput(
   };
 }
 
-/** Something of it cannot be made or started there, by the word of that host; null: a host that can take nothing. */
+/**
+ * Whether the host reports a failed container for the lease. Also true for null, which stands for a host that cannot
+ * start anything.
+ */
 export function failsWith(lease: LeaseName, rival: ReturnType<FirstTurnsInput['rival']>): boolean {
   const ofLease = reportedInstances(rival?.docker).filter((one) => one.lease === lease);
   return rival === null || ofLease.some(({ state }) => state === 'failed');
 }
 
-/** Members of the environment, as candidates of what is taken by command. */
+/** Returns the environment's members, which are the candidates for leases acquired by command. */
 export function envHosts(node: TrellisNode): HostId[] {
   return node
     .hosts()
@@ -160,9 +166,9 @@ export function envHosts(node: TrellisNode): HostId[] {
 }
 
 /**
- * Does this host make the first configuration of voters? The member that the authority itself admitted does: by
- * construction there is one. In an environment that was opened by an invitation it is the member that was admitted first,
- * and only once all others have said what they know, so that nothing is made a second time.
+ * Whether this host creates the first voter configuration. That is the member that the cluster authority admitted
+ * directly, of which there is exactly one. In an environment created by an invitation, it is the first member admitted,
+ * but only after all others have published their state, so that no second configuration is created.
  */
 function isFounder(node: TrellisNode, facts: readonly HostLeaseFact[]): boolean {
   const members = [...node.replica.roster.members().values()].filter(
@@ -185,7 +191,7 @@ function addressesOf(value: unknown): readonly string[] | null {
   return all.length === 0 ? null : [...new Set(all)].slice(0, addressesMax);
 }
 
-/** Of the scarcer of processors and memory. */
+/** Returns the host's load from 0 to 1, as the higher of its CPU and memory utilization. */
 function readLoad(value: unknown): number | null {
   const { load, processors, memoryBytes, availableBytes } = readInventoryFact(value);
   if (load === null || processors === null || memoryBytes === null || availableBytes === null)

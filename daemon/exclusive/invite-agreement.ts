@@ -1,4 +1,7 @@
-/** Uses of invitations are agreed on among the voters: so an invitation for one host lets in one, whichever members are asked. */
+/**
+ * Has the voters agree on each use of an invitation, so that a single-use invitation admits only one host, whichever
+ * members are contacted.
+ */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { OwnMember } from '../member/own-member.ts';
 import type { Clock, Log } from '../ports.ts';
