@@ -196,7 +196,7 @@ function removedLeases(
       {
         ...bareLease(lease, `${lease.split('/')[0] ?? ''} ${object}`),
         candidates: [host],
-        why: 'it was removed',
+        why: 'its service or storage was removed',
         gate: host === input.self ? gate : null,
       },
     ];
@@ -219,7 +219,7 @@ function plannerLease({ env, self, hosts, view, isLeaving }: LeaseDesiredInput):
   const isFrozen = view.hosts.get(self)?.isFrozen === true;
   const isOld = (view.needs ?? firstLevel) > knownLevel;
   const passing = isDrained ? 'it is drained' : isFrozen ? 'it is frozen' : '';
-  const why = isLeaving ? leavingWhy : isOld ? 'it needs a newer release' : passing;
+  const why = isLeaving ? leavingWhy : isOld ? 'it needs a newer version of Trellis' : passing;
   return {
     ...bareLease(plannerLeaseOf(env), `planner ${env}`),
     candidates: hosts
@@ -232,7 +232,7 @@ function plannerLease({ env, self, hosts, view, isLeaving }: LeaseDesiredInput):
   };
 }
 
-const leavingWhy = 'it leaves the cluster';
+const leavingWhy = 'it is leaving the cluster';
 
 function bareLease(name: LeaseName, title: string): LeaseDesired {
   const { profile, onLoss, fence, fenceCommand, lockDelayMs, onDaemonDown } = leaseDefaults;
@@ -268,7 +268,7 @@ function refusalOf(
   const { services, storage } = subject;
   if (storage === null && services.every(({ isEnabled }) => !isEnabled))
     return `${services.map(({ name }) => name).join(', ')} is stopped`;
-  if (gateFault !== null) return `exclusive work cannot be fenced here: ${gateFault}`;
+  if (gateFault !== null) return `exclusive workloads cannot be fenced on this host: ${gateFault}`;
   if (services.length > 0 && engine !== 'ok') return `the container engine is ${engine}`;
   const failure = startFailures.get(subject.lease);
   if (failure !== undefined && isForOthers(subject.lease, hosts, input))
@@ -283,7 +283,9 @@ function refusalOf(
     );
   if (unready !== undefined && !isEnough()) return unready;
   if (input.view.hosts.get(self)?.isFrozen === true) return 'this host is frozen';
-  return input.failingProbes.length > 0 ? `failing here: ${input.failingProbes.join(', ')}` : '';
+  return input.failingProbes.length > 0
+    ? `health probes are failing on this host: ${input.failingProbes.join(', ')}`
+    : '';
 }
 
 /**

@@ -37,7 +37,7 @@ export function leaseFactOf(
     chosen: chosenToSay(status?.chosen ?? null, self, known),
     hasQuorum: status?.hasQuorum ?? false,
     ...(status?.hasForgotten === true && { hasForgotten: true }),
-    gateFault: status === null ? 'no guard runs' : status.gateFault,
+    gateFault: status === null ? 'the guard process is not running' : status.gateFault,
     held: leases
       .filter((lease) => isHeld(lease) || goesOnUnheld(lease))
       .map((lease) => ({

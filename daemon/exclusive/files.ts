@@ -45,7 +45,7 @@ export function filesNow(
   const isPassing = storage.driver === 'sync';
   const inSync = isPassing ? inSyncOf(storage.id, input) : null;
   if (inSync !== null)
-    return { hosts: inSync, why: `has no copy of ${storage.name} that is in sync`, isPassing };
+    return { hosts: inSync, why: `has no in-sync replica of ${storage.name}`, isPassing };
   const [files] = filesOf([storage], input.storageFacts, input.storageUses);
   const { hosts, ...more } = keepersOf({
     storage,
@@ -90,7 +90,7 @@ function dataNow(
   const found = own.found.filter((id) => id === lastHolder);
   const keepers = found.length > 0 ? found : own.found;
   const names = hosts.flatMap(({ id, name }) => (keepers.includes(id) ? [name] : []));
-  const why = `has no data of ${own.name}: it is on ${names.join(' and ')}`;
+  const why = `does not have the data of ${own.name}, which is on ${names.join(' and ')}`;
   return { hosts: new Set(keepers), why, isPassing: false };
 }
 

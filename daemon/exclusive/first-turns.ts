@@ -84,7 +84,8 @@ export class FirstTurns {
         return stage !== 'failed' && nowMs - wait.sinceMs < maxMs;
       });
       const name = first === undefined ? undefined : input.rival(first)?.name;
-      if (name !== undefined) refusals.set(lease, `${name} comes first, and gets ready`);
+      if (name !== undefined)
+        refusals.set(lease, `${name} is the preferred host and is preparing to start it`);
     }
     this.#waits = waits;
     return refusals;

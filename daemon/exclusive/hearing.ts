@@ -56,4 +56,4 @@ export function unheardLeases(
   return new Map(waiting.map(({ subject }) => [subject.lease, why]));
 }
 
-const why = 'this host was away, and has not heard yet what was written meanwhile';
+const why = 'this host was offline and is still checking whether its replica is up to date';

@@ -123,7 +123,9 @@ export class LeaseHolds {
     const late = Promise.withResolvers<never>();
     const { clock } = this.#options;
     const timer = clock.setTimer(Math.max(0, dueMs - clock.monotonicMs()), () =>
-      late.reject(new ClusterError('LEASE_BUSY', { name, reason: 'this daemon has it' })),
+      late.reject(
+        new ClusterError('LEASE_BUSY', { name, reason: 'another task in this daemon holds it' }),
+      ),
     );
     const onAbort = (): void => late.reject(signal.reason as Error);
     signal.addEventListener('abort', onAbort, { once: true });
@@ -152,7 +154,7 @@ export class LeaseHolds {
         reply = await guard.command(command, signal);
       } catch (error) {
         // Cancel the request, because the guard could still acquire the lease with nothing left to use it.
-        await this.#release(name, 'it is not wanted any more');
+        await this.#release(name, 'the request was canceled');
         throw error;
       }
       if (reply.isOk) return reply.epoch ?? 0;
@@ -184,7 +186,7 @@ export class LeaseHolds {
     } finally {
       signal.removeEventListener('abort', onAbort);
       keeper.stop();
-      await this.#release(name, 'what it was taken for has ended');
+      await this.#release(name, 'the task has finished');
     }
   }
 
@@ -217,7 +219,9 @@ export class LeaseHolds {
       return new ClusterError('NO_QUORUM', { env, reason: `lease ${name} was not granted` });
     if (code === 'GUARD_UNREACHABLE') return this.#unreachable(String(details['reason']));
     if (!Object.hasOwn(errorTable, code))
-      return new ClusterError('INTERNAL', { reason: `the guard answered ${code}` });
+      return new ClusterError('INTERNAL', {
+        reason: `the guard process returned the unknown error code ${code}`,
+      });
     return new ClusterError(code as ErrorCode, {
       host: this.#options.hostName(),
       reason: code,
@@ -327,12 +331,12 @@ class Keeper {
   #judge(status: GuardStatus | null): LeaseStatus | null {
     const { name, epoch } = this.#options;
     if (status === null) {
-      this.#lose('the guard is not heard');
+      this.#lose('the connection to the guard process was lost');
       return null;
     }
     const lease = status.leases.find((one) => one.name === name);
     if (lease?.state === 'active' && lease.epoch === epoch) return lease;
-    this.#lose('the guard has it no more');
+    this.#lose('the guard process no longer holds it');
     return null;
   }
 
