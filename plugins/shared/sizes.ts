@@ -1,4 +1,4 @@
-/** Numbers of bytes, for people. */
+/** Formats byte counts for display. */
 
 const units = ['B', 'kB', 'MB', 'GB', 'TB'] as const;
 

@@ -1,4 +1,4 @@
-/** Runs the host's network tools, bounded in time and output. What users wrote is never part of a script. */
+/** Runs the host's network tools with limits on time and output. User input never becomes part of a shell script. */
 import { PluginError } from '../api.ts';
 import { launch } from './launcher.ts';
 import { installCommand } from './packages.ts';
@@ -6,17 +6,17 @@ import { installCommand } from './packages.ts';
 export interface ToolResult {
   readonly stdout: string;
   readonly stderr: string;
-  /** Exit code, or null when the tool could not be run to its end. */
+  /** The exit code, or null if the tool did not run to completion. */
   readonly code: number | null;
   readonly isMissing: boolean;
 }
 
 const outputCharsMax = 64 << 20;
 const toolTimeoutMs = 20_000;
-/** As shells say it. */
+/** The exit code for "command not found". */
 const notFound = 127;
 
-/** Never throws. */
+/** Runs a tool and returns its result. Never throws. */
 export async function runTool(
   tool: string,
   args: readonly string[],
@@ -27,7 +27,9 @@ export async function runTool(
   return { ...ended, isMissing: ended.code === notFound };
 }
 
-/** Like runTool, but anything except exit code 0 throws a PluginError. `name`: of what `tool` runs for us. */
+/**
+ * Like `runTool`, but throws a PluginError for any exit code other than 0. `name` overrides the tool's name in errors.
+ */
 export async function mustRunTool(
   program: string,
   args: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * Finds out by trying for which processors this kernel runs programs: a container does not see which emulators its host has. Each processor has a program of a
- * few instructions that ends with a code of its own.
+ * Detects which CPU architectures this kernel can run by executing test programs, because a container cannot see its
+ * host's emulators. Each architecture has a tiny program that exits with a known code.
  */
 import { execFile } from 'node:child_process';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -11,12 +11,12 @@ const exitCode = 42;
 const runMsMax = 2_000;
 
 interface Kind {
-  /** `e_machine` of ELF. */
+  /** The ELF `e_machine` value. */
   readonly machine: number;
   readonly bits: 32 | 64;
   readonly isBigEndian?: true;
   readonly flags?: number;
-  /** Calls exit(42). */
+  /** Machine code, in hex, that calls exit(42). */
   readonly code: string;
 }
 
@@ -30,13 +30,16 @@ const kinds: ReadonlyMap<string, Kind> = new Map<string, Kind>([
   ['s390x', { machine: 22, bits: 64, isBigEndian: true, code: 'a729002a 0a01' }],
 ]);
 
-/** Null: nobody can tell, since not even programs for `own` run where they can be written. */
+/**
+ * Returns the emulated architectures. Null if even the native program (`own`) cannot run from the temporary directory.
+ */
 export async function triedProcessors(own: string): Promise<readonly string[] | null> {
   const dir = await mkdtemp(path.join(tmpdir(), 'trellis-processors-')).catch(() => null);
   if (dir === null) return null;
   try {
     const names: string[] = [];
-    // One is not run while another is written: the kernel refuses a file that a new process still has open.
+    // Run the programs one at a time, because the kernel refuses to execute a file that a forked process still has open
+    // for writing.
     for (const [name, kind] of kinds) if (await runs(path.join(dir, name), kind)) names.push(name);
     return names.includes(own) ? names.filter((name) => name !== own) : null;
   } finally {
@@ -48,7 +51,8 @@ async function runs(file: string, kind: Kind): Promise<boolean> {
   await writeFile(file, programOf(kind));
   await chmod(file, 0o700);
   return await new Promise((resolve) => {
-    // A file that the kernel refuses is handed to a shell, which finds no program to call there and ends with another code.
+    // A file that the kernel cannot execute is passed to a shell, which finds no commands on this PATH and exits with a
+    // different code.
     const dir = path.dirname(file);
     execFile(file, { cwd: dir, env: { PATH: dir }, timeout: runMsMax }, (error) =>
       resolve(error?.code === exitCode),
@@ -56,7 +60,7 @@ async function runs(file: string, kind: Kind): Promise<boolean> {
   });
 }
 
-/** A whole ELF file with one segment. */
+/** Builds a complete ELF executable with one segment. */
 function programOf({ bits, machine, isBigEndian, flags = 0, ...rest }: Kind): Buffer {
   const code = Buffer.from(rest.code.replaceAll(' ', ''), 'hex');
   const isWide = bits === 64;
@@ -67,7 +71,7 @@ function programOf({ bits, machine, isBigEndian, flags = 0, ...rest }: Kind): Bu
   const put = (bytes: 2 | 4 | 8, ...values: readonly number[]): void => {
     for (const value of values) {
       const piece = Buffer.alloc(bytes);
-      // No value here needs more than four bytes.
+      // All values here fit in four bytes.
       const at = bytes === 8 && isBigEndian === true ? 4 : 0;
       if (isBigEndian === true) piece.writeUIntBE(value, at, Math.min(bytes, 4));
       else piece.writeUIntLE(value, at, Math.min(bytes, 4));

@@ -1,9 +1,9 @@
-/** Runs a program that only looks, such as `iptables -S`. */
+/** Runs a read-only probe command, such as `iptables -S`. */
 import { execFile } from 'node:child_process';
 
 const limitMs = 10_000;
 
-/** Null when it succeeded, else why not, in one line. */
+/** Returns null if the command succeeds, or a one-line reason if it fails. */
 export function tryProgram(program: string, args: readonly string[]): Promise<string | null> {
   return new Promise((resolve) => {
     execFile(program, [...args], { timeout: limitMs }, (error, _stdout, stderr) =>

@@ -1,9 +1,12 @@
-/** The network interfaces through which a host reaches other machines. */
+/** Finds the network interfaces through which a host reaches other machines. */
 import type { Ended } from './launcher.ts';
 
 export type RunIp = (args: readonly string[]) => Promise<Ended>;
 
-/** IPv4 and IPv6. Empty if the host has no default route, or no `ip`. */
+/**
+ * Returns the interfaces of the IPv4 and IPv6 default routes. Empty if there is no default route or `ip` is not
+ * installed.
+ */
 export async function defaultRouteInterfaces(ip: RunIp): Promise<readonly string[]> {
   const names = new Set<string>();
   for (const family of ['-4', '-6']) {
@@ -14,7 +17,9 @@ export async function defaultRouteInterfaces(ip: RunIp): Promise<readonly string
   return [...names];
 }
 
-/** The smallest MTU on the way to the internet and to other members. Null if it is unknown. */
+/**
+ * Returns the smallest MTU of the interfaces to the internet and to other cluster members, or null if it is unknown.
+ */
 export async function uplinkMtu(ip: RunIp, advertise: string): Promise<number | null> {
   const names = new Set(await defaultRouteInterfaces(ip));
   if (advertise !== '') {

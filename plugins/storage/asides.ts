@@ -1,6 +1,7 @@
 /**
- * Content that was set aside beside one path, because it was in the way or nobody else may have it. People decide what becomes
- * of it: nothing here is deleted, replaced or used without being asked, but for copies whose every byte the original began with.
+ * Manages quarantined data next to a storage path: content that was in the way or that may exist on no other host. It
+ * is never deleted, replaced or used without an operator's request, except for replicas that the primary is known to
+ * contain completely.
  */
 import { lstat, readdir, readlink, rename, rm, symlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
@@ -13,29 +14,32 @@ import { isIn } from './state.ts';
 const prefix = 'aside-';
 
 export interface Aside {
-  /** Of its directory. */
+  /** The name of the quarantined directory. */
   readonly name: string;
   readonly path: string;
-  /** When it was set aside, on the wall clock of this host. */
+  /** When the data was quarantined, by this host's wall clock. */
   readonly atMs: number;
 }
 
 export class Asides {
   readonly #work: string;
 
-  /** `work`: the directory in which they lie. */
+  /** `work` is the directory that contains the quarantined data. */
   constructor(work: string) {
     this.#work = work;
   }
 
-  /** Moves a directory of the same file system there. Resolves to its new path. */
+  /** Quarantines a directory on the same file system by moving it, and resolves to its new path. */
   async add(from: string, name: string): Promise<string> {
     const path = join(this.#work, await this.#freeName(name));
     await rename(from, path);
     return path;
   }
 
-  /** Links to a subvolume that the caller then creates in `directory`. Resolves to the subvolume's path. */
+  /**
+   * Adds a quarantine link to a subvolume that the caller then creates in `directory`. Resolves to the subvolume's
+   * path.
+   */
   async addLink(directory: string, name: string): Promise<string> {
     const target = join(directory, await this.#freeName(name, directory));
     await symlink(target, join(this.#work, basename(target)));
@@ -56,7 +60,7 @@ export class Asides {
       await rename(latest.path, path);
   }
 
-  /** Rejects if there is none of that name. */
+  /** Returns the quarantined data with this name, or rejects if there is none. */
   async get(name: string): Promise<Aside> {
     const aside = (await this.list()).find((one) => one.name === name);
     if (aside === undefined)
@@ -64,7 +68,7 @@ export class Asides {
     return aside;
   }
 
-  /** Newest first; [] when there is none. */
+  /** Lists the quarantined data, newest first. */
   async list(): Promise<readonly Aside[]> {
     const names = (await isThere(this.#work)) ? await readdir(this.#work) : [];
     const found = await Promise.all(
@@ -73,7 +77,7 @@ export class Asides {
         try {
           return [{ name, path, atMs: Math.round((await lstat(path)).ctimeMs) }];
         } catch (error) {
-          // Discarded or restored since the directory was read.
+          // The entry was discarded or restored after the directory was listed.
           if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
           throw error;
         }
@@ -82,7 +86,10 @@ export class Asides {
     return found.flat().toSorted((a, b) => b.atMs - a.atMs);
   }
 
-  /** Deletes copies of other storage of which all is in what `inherited` says. Resolves to their names. */
+  /**
+   * Deletes quarantined replicas of a previous storage whose content is fully included in `inherited`. Resolves to
+   * their names.
+   */
   async dropInherited(inherited: readonly InheritedVersion[]): Promise<readonly string[]> {
     const dropped: string[] = [];
     for (const { name } of await this.list()) {
@@ -98,7 +105,7 @@ export class Asides {
     return dropped;
   }
 
-  /** Somebody asked for it. False: there is none of that name. */
+  /** Deletes quarantined data. Returns false if there is none with this name. */
   async remove(name: string): Promise<boolean> {
     const aside = (await this.list()).find((one) => one.name === name);
     if (aside === undefined) return false;
@@ -113,7 +120,10 @@ export class Asides {
   }
 }
 
-/** Of a copy of other storage that had the path before; says what it is a copy of. */
+/**
+ * Returns the quarantine name for a replica of the storage that previously had this path. The name encodes its storage
+ * ID and version.
+ */
 export function formerCopyName(id: string, { epoch, version }: StorageVersion): string {
   return `copy-${id.slice(0, 8)}-${epoch}-${version}`;
 }

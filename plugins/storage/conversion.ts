@@ -1,4 +1,7 @@
-/** Moves the data of a primary between a plain directory and a subvolume. The previous files are set aside, never deleted. */
+/**
+ * Converts a primary's data between a plain directory and a btrfs subvolume. The previous files are quarantined, never
+ * deleted.
+ */
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { deleteSubvolumes, syncFileSystem } from './btrfs/commands.ts';
 import { setFstabEntry } from './btrfs/fstab.ts';
@@ -9,10 +12,10 @@ import { bytesIn } from './files.ts';
 import type { StorageParts } from './replicator.ts';
 import { assertRoom } from './room.ts';
 
-/** The name under which the files of the previous method are set aside. */
+/** The name under which the files from before the conversion are quarantined. */
 const asideName = 'before-convert';
 
-/** One conversion. `prepare` may run while services write; for `finish` they must be stopped. */
+/** One conversion. `prepare` may run while services are writing, but they must be stopped for `finish`. */
 export interface Conversion {
   prepare(): Promise<void>;
   /** Resolves to the subvolumes that the path uses from now on, or to null for a plain directory. */
@@ -26,7 +29,7 @@ export async function toSnapshots(parts: StorageParts): Promise<Conversion> {
   const { path } = layout;
   const linked = await Subvolumes.find(path);
   const subvolumes = linked ?? (await Subvolumes.create(path));
-  // Left by a conversion that a crash interrupted, or by a storage whose state somebody has deleted.
+  // Live data may be left over from an interrupted conversion, or from a storage whose state file was deleted.
   if (await subvolumes.hasLive()) await subvolumes.removeLive('found-in-pool');
   return {
     prepare: async () => copyRoughly(parts, path, await prepareImport(path, subvolumes)),
@@ -77,7 +80,7 @@ export function toRsync(parts: StorageParts, subvolumes: Subvolumes): Conversion
   };
 }
 
-/** A program that keeps writing to the previous files would lose its writes. */
+/** Rejects if a process is using the path, because its writes to the previous files would be lost. */
 async function assertUnused(path: string): Promise<void> {
   const user = await processUsing(path);
   if (user !== null) throw new Error(`${path} is in use by ${user}`);

@@ -1,4 +1,4 @@
-/** A failed transfer. The code and the message go to the other host, and into the storage's status. */
+/** A failed transfer. Its code and message are sent to the other host and shown in the storage's status. */
 export class CopyError extends Error {
   readonly code: string;
 

@@ -1,16 +1,16 @@
 /**
- * Detects writes without reading any file: btrfs records the last transaction that changed each subvolume. One scan serves all
- * storage on a file system, so idle storage costs no snapshot and no process of its own.
+ * Detects writes without reading any files, using the last transaction that btrfs records for each subvolume. One scan
+ * covers all storage on a file system, so idle storage needs no snapshot and no process of its own.
  */
 import { runScript } from './commands.ts';
 
 interface Subvolume {
-  /** The transaction that last changed it. */
+  /** The btrfs transaction that last changed the subvolume. */
   readonly generation: number;
-  /** The transaction that created it. */
+  /** The btrfs transaction that created the subvolume. */
   readonly created: number;
   readonly uuid: string;
-  /** The subvolume that it is a snapshot of. */
+  /** The UUID of the subvolume that this one is a snapshot of. */
   readonly parentUuid: string;
   readonly path: string;
 }
@@ -30,9 +30,9 @@ export class Changes {
   }
 
   /**
-   * Whether the subvolume from which a snapshot was taken has changed since. `snapshot` is the end of the snapshot's path. A scan
-   * that started after `notBeforeMs` is reused. `asOfMs` is the time up to which the answer covers all writes. `nested` is a
-   * subvolume inside that subvolume, which snapshots leave out.
+   * Whether a snapshot's source subvolume has changed since the snapshot was taken. `snapshot` is the end of the
+   * snapshot's path, and a scan that started after `notBeforeMs` is reused. In the result, `asOfMs` is the time up to
+   * which all writes are covered, and `nested` names a nested subvolume, which snapshots would omit.
    */
   async since(
     snapshot: string,
@@ -59,7 +59,7 @@ export class Changes {
   }
 }
 
-/** Syncs first: a write that is still in the page cache has no transaction yet. */
+/** Lists the subvolumes after a sync, because a write that is still in the page cache has no transaction yet. */
 async function listSubvolumes(directory: string): Promise<readonly Subvolume[]> {
   const text = await runScript('sync -f "$1" && exec btrfs subvolume list -cqu "$1"', [directory]);
   const line = /^ID \d+ gen (\d+) cgen (\d+) .*?parent_uuid (\S+) +uuid (\S+) +path (.*)$/gm;

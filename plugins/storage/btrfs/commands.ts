@@ -2,7 +2,7 @@
 import { lstat } from 'node:fs/promises';
 import { launch } from '../../shared/launcher.ts';
 
-/** Longest time a command may take, unless it works through all the data. */
+/** The default command timeout. Commands that process all of a storage's data have none. */
 const commandTimeoutMs = 600_000;
 /** The longest delay that a timer accepts, about 24 days. */
 export const noTimeoutMs = 2 ** 31 - 1;
@@ -10,7 +10,7 @@ const outputCharsMax = 16 << 20;
 /** The root directory of every subvolume has this inode number. */
 const subvolumeInode = 256;
 
-/** Resolves to the standard output. Rejects with the program's own error message. */
+/** Runs a command and resolves to its standard output. Rejects with the command's own error message. */
 export async function run(
   [program = '', ...args]: readonly string[],
   options: { readonly signal?: AbortSignal; readonly timeoutMs?: number } = {},
@@ -24,17 +24,17 @@ export async function run(
   throw new Error(`${program === 'btrfs' ? `btrfs ${args[0]}` : program} failed: ${reason}`);
 }
 
-/** Runs a fixed shell script. Paths go in as `$1`, `$2` and so on, and are never part of the script. */
+/** Runs a fixed shell script. Paths are passed as `$1`, `$2` and so on, and never become part of the script. */
 export function runScript(script: string, args: readonly string[]): Promise<string> {
   return run(['sh', '-c', script, 'sh', ...args]);
 }
 
-/** Writes everything on the file system of `path` to disk. */
+/** Flushes the file system that contains `path` to disk. */
 export async function syncFileSystem(path: string): Promise<void> {
   await run(['sync', '-f', path]);
 }
 
-/** The snapshot is on disk when this resolves. */
+/** Takes a btrfs snapshot, which is on disk when this resolves. */
 export async function snapshot(
   from: string,
   to: string,
@@ -60,19 +60,19 @@ export async function isSubvolume(path: string): Promise<boolean> {
   }
 }
 
-/** Paths that do not exist are skipped. The kernel frees the space in the background. */
+/** Deletes subvolumes, skipping paths that do not exist. The kernel frees the space in the background. */
 export async function deleteSubvolumes(paths: readonly string[]): Promise<void> {
   const exists = await Promise.all(paths.map(isSubvolume));
   const found = paths.filter((_, index) => exists[index]);
   if (found.length > 0) await run(['btrfs', 'subvolume', 'delete', ...found]);
 }
 
-/** Whether two read-only snapshots differ in more than time stamps. Reads no file data. */
+/** Whether two read-only snapshots differ in anything but timestamps. Reads no file data. */
 export async function snapshotsDiffer(older: string, newer: string): Promise<boolean> {
   const dump = await runScript(
     'btrfs -q send --no-data -p "$1" "$2" | btrfs receive --dump | grep -v "^utimes " | head -n 2',
     [older, newer],
   );
-  // Equal snapshots give the header alone. A failed send gives nothing, and counts as a difference.
+  // Identical snapshots produce only the header. A failed send produces nothing, which counts as a difference.
   return !/^snapshot [^\n]*\n?$/.test(dump);
 }

@@ -1,4 +1,4 @@
-/** Entries in /etc/fstab for pools and storage paths, so that they are mounted at boot without the daemon. */
+/** Manages the /etc/fstab entries for pools and storage paths, so that they are mounted at boot without the daemon. */
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { readText } from '../../shared/kept-file.ts';
@@ -11,19 +11,22 @@ interface FstabEntry {
   readonly options: string;
 }
 
-/** Marks our entries; `mount` ignores options that start with `x-`. */
+/** Marks the entries that Trellis manages. `mount` ignores options that start with `x-`. */
 const marker = 'x-trellis';
-/** A failed mount does not stop the boot. systemd mounts before all services start, and unmounts after they have stopped. */
+/**
+ * With these options, a failed mount does not stop the boot, and systemd mounts before services start and unmounts
+ * after they stop.
+ */
 const bootOptions = `nofail,x-systemd.before=local-fs.target,${marker}`;
 
 const inTurn = oneAtATime();
 
-/** Tests that run several hosts in one process name another file. */
+/** Returns the path of fstab. Tests that run several hosts in one process override it. */
 function fstabPath(): string {
   return process.env['TRELLIS_FSTAB'] ?? '/etc/fstab';
 }
 
-/** Sets the entry for a mount point, or removes it if `entry` is null. Other lines stay as they are. */
+/** Sets the fstab entry for a mount point, or removes it if `entry` is null. Other lines are unchanged. */
 export async function setFstabEntry(point: string, entry: FstabEntry | null): Promise<void> {
   await inTurn(async () => {
     const file = (await isThere(fstabPath())) ? await realpath(fstabPath()) : fstabPath();
@@ -31,12 +34,14 @@ export async function setFstabEntry(point: string, entry: FstabEntry | null): Pr
     const after = withFstabEntry(before, point, entry);
     if (after === before) return;
     await writeFileAtomic(file, after, 0o644);
-    // A stale mount unit would mount a removed entry again.
+    // Reload systemd, or a stale mount unit would mount a removed entry again.
     if (existsSync('/run/systemd/system')) await run(['systemctl', 'daemon-reload']);
   });
 }
 
-/** A new entry goes last, after the file systems that it lies on. */
+/**
+ * Returns the updated fstab text. A new entry is appended, so that it comes after the file systems that it depends on.
+ */
 export function withFstabEntry(text: string, point: string, entry: FstabEntry | null): string {
   const lines = text === '' ? [] : text.replace(/\n$/, '').split('\n');
   const wanted =
@@ -50,7 +55,7 @@ export function withFstabEntry(text: string, point: string, entry: FstabEntry | 
     .join('');
 }
 
-/** The mount point of one of our entries, still escaped; null for any other line. */
+/** Returns the still-escaped mount point of a Trellis entry, or null for any other line. */
 function pointOf(line: string): string | null {
   const [source = '', point = '', , options = ''] = line.trim().split(/[ \t]+/);
   return !source.startsWith('#') && options.split(',').includes(marker) ? point : null;

@@ -1,4 +1,4 @@
-/** The snapshots that this host has of one storage, and their expiry. */
+/** Tracks this host's snapshots of one storage, and deletes them when they expire. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { StorageParts } from '../replicator.ts';
 import { roomAt } from '../room.ts';
@@ -6,18 +6,21 @@ import { retain, sortSnapshots } from './snapshots.ts';
 import type { KeepReason, Snapshot } from './snapshots.ts';
 import type { Subvolumes } from './subvolumes.ts';
 
-/** The kernel needs some seconds to free the space of a deleted snapshot. */
+/** The delay between evictions, because the kernel needs a few seconds to free the space of a deleted snapshot. */
 const evictionIntervalMs = 5_000;
 
 export class History {
   readonly #parts: StorageParts;
   readonly #subvolumes: Subvolumes;
   #all: readonly Snapshot[];
-  /** Snapshots from before this process started. One of them may be the base of a host that has not been heard since. */
+  /**
+   * Snapshots from before this process started. One of them may be the incremental base for a host that has not
+   * reported since.
+   */
   #inherited: readonly Snapshot[];
-  /** The snapshots of each standby's latest transfer: the one sent, and its parent. */
+  /** The snapshots used by each standby's latest transfer: the one that was sent and its parent. */
   readonly #lent = new Map<HostId, readonly string[]>();
-  /** Snapshots that are being read, once for each reader. */
+  /** Snapshots that are being read, with one entry per reader. */
   readonly #reading: string[] = [];
   #evictedMs = Number.NEGATIVE_INFINITY;
 
@@ -27,12 +30,12 @@ export class History {
     this.#all = this.#inherited = sortSnapshots(found, parts.standing.desired.id);
   }
 
-  /** Oldest first. */
+  /** All snapshots, oldest first. */
   get all(): readonly Snapshot[] {
     return this.#all;
   }
 
-  /** The snapshot that the state names: the replica on a standby, the latest one on the primary. */
+  /** The snapshot that the saved state refers to: the replica on a standby, or the latest snapshot on the primary. */
   get current(): Snapshot | undefined {
     return this.#all.find(({ name }) => name === this.#parts.standing.state.snapshot);
   }
@@ -41,7 +44,10 @@ export class History {
     this.#all = sortSnapshots([...this.#all, snapshot], this.#parts.standing.desired.id);
   }
 
-  /** Protects snapshots while `work` reads them. Afterwards they expire with the next call for the same host, or on a full disk. */
+  /**
+   * Protects snapshots from deletion while `work` reads them. They stay protected until the next call for the same
+   * host, or until the disk is full.
+   */
   async lend<T>(host: HostId, names: readonly string[], work: () => Promise<T>): Promise<T> {
     this.#lent.set(host, names);
     this.#reading.push(...names);
@@ -79,7 +85,10 @@ export class History {
     await this.remove(this.#all.filter(({ name }) => !kept.has(name)));
   }
 
-  /** Deletes the oldest automatic snapshot if the disk is nearly full. The current one and those of running transfers stay. */
+  /**
+   * Deletes the oldest automatic snapshot if the disk is nearly full. The current snapshot and those of running
+   * transfers are kept.
+   */
   async evictIfFull(): Promise<void> {
     const { context, standing } = this.#parts;
     if (context.clock.monotonicMs() < this.#evictedMs + evictionIntervalMs) return;

@@ -1,4 +1,4 @@
-/** Notices when a service that uses a storage gets another image, which is the moment for a snapshot. */
+/** Detects when a service that uses a storage gets a different image, which triggers a snapshot. */
 import { join } from 'node:path';
 import type { DesiredInstance } from '../../api.ts';
 import { keepFile, readText } from '../../shared/kept-file.ts';
@@ -6,15 +6,17 @@ import { workDirectory } from '../files.ts';
 
 export class ImageRecord {
   readonly #file: string;
-  /** Lines of 'SERVICE IMAGE'; null until the file has been read. */
+  /** The recorded 'SERVICE IMAGE' lines, or null until the file has been read. */
   #known: readonly string[] | null = null;
 
-  /** `realPath`: the storage's path without links. */
+  /** `realPath` is the storage's path with symbolic links resolved. */
   constructor(realPath: string) {
     this.#file = join(workDirectory(realPath), 'images');
   }
 
-  /** Records the images of the services that mount part of `path`. True if one differs from the previous record. */
+  /**
+   * Records the images of the services that mount part of `path`. Returns true if one differs from the previous record.
+   */
   async update(path: string, instances: readonly DesiredInstance[]): Promise<boolean> {
     const lines = instances
       .filter(({ mounts = [] }) => mounts.some(({ source }) => `${source}/`.startsWith(`${path}/`)))

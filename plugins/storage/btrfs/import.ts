@@ -10,10 +10,13 @@ import type { Subvolumes } from './subvolumes.ts';
 
 type Parts = Pick<StorageParts, 'standing' | 'stopped'>;
 
-/** Exit codes of rsync for files that vanished or shrank while they were read. */
+/** A wrapper that ignores rsync's exit codes for files that vanished or shrank while they were read. */
 const tolerateChanges = 'rsync "$@"; code=$?; [ $code = 23 ] || [ $code = 24 ] || exit $code';
 
-/** Copies a directory that nothing writes to into a subvolume, and resolves to the subvolume's path. */
+/**
+ * Copies a directory into a subvolume and resolves to the subvolume's path. Nothing may write to the directory
+ * meanwhile.
+ */
 export async function importDirectory(
   parts: Parts,
   source: string,
@@ -32,7 +35,7 @@ export async function prepareImport(source: string, subvolumes: Subvolumes): Pro
   return target;
 }
 
-/** A first pass while services still write, which shortens the time for which they are stopped. */
+/** Makes a first pass while services are still writing, which shortens their downtime. */
 export async function copyRoughly(parts: Parts, source: string, target: string): Promise<void> {
   parts.standing.progress = `copying ${sizeOf(await bytesIn(source))} of files`;
   await withinRoom(target, parts.stopped, (signal) =>
@@ -43,7 +46,7 @@ export async function copyRoughly(parts: Parts, source: string, target: string):
   );
 }
 
-/** Makes `target` equal to `source`, compares both by checksum, and writes `target` to disk. */
+/** Makes `target` identical to `source`, verifies it by checksum, and flushes it to disk. */
 export async function copyVerified(parts: Parts, source: string, target: string): Promise<void> {
   const { standing, stopped } = parts;
   const rsync = (options: readonly string[]): Promise<string> =>
@@ -58,7 +61,7 @@ export async function copyVerified(parts: Parts, source: string, target: string)
   await rsync([]);
   standing.progress = 'verifying the copied files';
   if ((await compare()) !== '') {
-    // Writes through mmap can leave a file's time stamp unchanged after an earlier pass has copied it.
+    // Copy again by checksum, because writes through mmap can change a file without updating its timestamp.
     await rsync(['--checksum']);
     const [differing] = (await compare()).split('\n');
     if (differing !== '')

@@ -1,10 +1,11 @@
 /**
- * A pool is a btrfs file system in an image file. It holds all storage whose paths are on one file system that is not btrfs:
+ * A pool is a btrfs file system in an image file. It contains all storage whose paths are on the same non-btrfs file
+ * system:
  *
- *   /var/lib/trellis-pool/pool.img   the image; for another file system, MOUNTPOINT/.trellis-pool/pool.img
- *   /var/lib/trellis-pool/mnt/       its mount point, with one directory per storage path
+ * - /var/lib/trellis-pool/pool.img is the image (MOUNTPOINT/.trellis-pool/pool.img on other file systems).
+ * - /var/lib/trellis-pool/mnt/ is its mount point, with one directory per storage path.
  *
- * The image is fully allocated, because a write to a sparse image on a full disk is an I/O error. It grows online.
+ * The image is fully allocated, because a write to a sparse image on a full disk causes an I/O error. It grows online.
  */
 import { mkdir, readFile, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
@@ -18,14 +19,17 @@ import { setFstabEntry } from './fstab.ts';
 export const defaultPoolDirectory = '/var/lib/trellis-pool';
 
 const mebibyte = 1 << 20;
-/** A smaller btrfs runs out of metadata space too easily. */
+/** The minimum pool size. A smaller btrfs file system runs out of metadata space too easily. */
 const imageBytesMin = 512 * mebibyte;
-/** The pool keeps this much free, or a quarter of its used space if that is more. */
+/** The pool keeps this much space free, or a quarter of its used space if that is more. */
 const headroomBytes = 2_048 * mebibyte;
-/** Upper limit of `headroomBytes` as a share of the underlying file system. */
+/** The upper limit of `headroomBytes`, as a share of the underlying file system. */
 const headroomShareMax = 0.1;
 const growthBytesMin = 16 * mebibyte;
-/** Discarding would punch holes into the image. Data checksums would add writes to each commit, and ext4 has none either. */
+/**
+ * Discard is off because it would punch holes in the image. Data checksums are off because they add writes to each
+ * commit, and ext4 has none either.
+ */
 const mountOptions = 'loop,noatime,nodiscard,nodatasum';
 
 const pools = new Map<string, Pool>();
@@ -35,9 +39,9 @@ export class Pool {
   readonly #directory: string;
   readonly #image: string;
   readonly #inTurn = oneAtATime();
-  /** The loop device, once this process has opened the pool. */
+  /** The pool's loop device, or null until this process has opened the pool. */
   #device: string | null = null;
-  /** The pool's directory in /sys/fs/btrfs; null where sysfs is not available. */
+  /** The pool's directory in /sys/fs/btrfs, or null if sysfs is not available. */
   #sysfs: string | null = null;
   #usedBytes = Number.POSITIVE_INFINITY;
 
@@ -53,24 +57,24 @@ export class Pool {
     return pool;
   }
 
-  /** The pool for storage on the file system mounted at `point`. It may not exist yet. */
+  /** Returns the pool for storage on the file system mounted at `point`. The pool may not exist yet. */
   static async on(point: string): Promise<Pool> {
     const { disk } = await (await Disks.look()).find(dirname(defaultPoolDirectory));
     return Pool.#at(disk.point === point ? defaultPoolDirectory : join(point, '.trellis-pool'));
   }
 
-  /** The pool that holds a storage's directory; null if that is on a btrfs partition. */
+  /** Returns the pool that contains a storage's directory, or null if the directory is on a btrfs partition. */
   static holding(directory: string): Pool | null {
     const isInPool = dirname(directory).endsWith('trellis-pool/mnt');
     return isInPool ? Pool.#at(dirname(dirname(directory))) : null;
   }
 
-  /** The pools that storage of this process has used. */
+  /** Returns the pools that this process has used. */
   static known(): readonly Pool[] {
     return [...pools.values()];
   }
 
-  /** Null if the pool exists or can be created. */
+  /** Returns why the pool cannot be created, or null if it exists or can be. */
   async problem(): Promise<string | null> {
     if (await isThere(this.#image)) return null;
     if (!(await isThere('/dev/loop-control'))) return 'the kernel has no loop devices';
@@ -79,7 +83,7 @@ export class Pool {
     return `a pool needs ${sizeOf(imageBytesMin)} in ${dirname(this.#directory)}, and ${sizeOf(available)} is available`;
   }
 
-  /** True if the image was deleted. A disk that is not mounted is caught earlier, by the check of the storage path. */
+  /** Whether the pool's image was deleted. An unmounted disk is detected earlier, when the storage path is checked. */
   async isMissing(): Promise<boolean> {
     return !(await isThere(this.#image));
   }
@@ -89,7 +93,7 @@ export class Pool {
     await this.#inTurn(() => this.#mount());
   }
 
-  /** Creates the directory of a storage, and the pool itself if there is none. */
+  /** Creates a storage's directory in the pool, and the pool itself if necessary. */
   async add(directory: string): Promise<void> {
     await this.#inTurn(async () => {
       if (await this.isMissing()) await this.#create();
@@ -99,7 +103,7 @@ export class Pool {
     await this.maintain();
   }
 
-  /** Deletes the pool if it holds no storage. */
+  /** Deletes the pool if it contains no storage. */
   async removeIfEmpty(): Promise<void> {
     await this.#inTurn(async () => {
       if (!(await this.isMissing())) {
@@ -115,7 +119,7 @@ export class Pool {
     });
   }
 
-  /** Makes room for `bytes` of new data. Rejects with NoRoomError, and does not grow, if the disk is too small for that. */
+  /** Grows the pool for `bytes` of new data. If the disk is too small, rejects with NoRoomError without growing it. */
   async reserve(bytes: number): Promise<void> {
     const { freeBytes, floorBytes } = await roomAt(this.mountPoint);
     const available = Math.max(0, freeBytes - floorBytes) + (await availableOn(this.#directory));
@@ -126,19 +130,19 @@ export class Pool {
     await this.maintain(bytes);
   }
 
-  /** Grows the pool, as far as its disk allows, until it has its headroom and `extraBytes` free. */
+  /** Grows the pool, as far as its disk allows, until it has its headroom plus `extraBytes` free. */
   async maintain(extraBytes = 0): Promise<void> {
     await this.#inTurn(async () => {
       const device = this.#device;
       if (device === null) return;
       const { size, blocks } = await stat(this.#image);
-      // `fstrim` punches holes into the image.
+      // Reallocate the image, because `fstrim` punches holes in it.
       if (blocks * 512 < size - growthBytesMin)
         await run(['fallocate', '-l', `${size}`, this.#image]);
       const room = await roomAt(this.mountPoint);
       const freeBytes = room.freeBytes - (await this.#cachedBytes());
       const usedBytes = room.totalBytes - freeBytes;
-      // Growing takes time, so a burst of writes gets room for several more of its size.
+      // Growing takes time, so after a burst of writes, reserve space for several more of the same size.
       const burstBytes = 4 * Math.max(0, usedBytes - this.#usedBytes);
       this.#usedBytes = usedBytes;
       const disk = await roomAt(this.#directory);
@@ -153,21 +157,24 @@ export class Pool {
     });
   }
 
-  /** Data in the page cache has reserved its space, but still counts as free. Programs can write gigabytes of it in a second. */
+  /**
+   * Returns the size of data in the page cache that has reserved space but still counts as free. Programs can write
+   * gigabytes of it per second.
+   */
   async #cachedBytes(): Promise<number> {
     if (this.#sysfs === null) return 0;
     return Number(await readFile(join(this.#sysfs, 'allocation/data/bytes_may_use'), 'utf8'));
   }
 
   async #create(): Promise<void> {
-    // Somebody has deleted the image of a mounted pool.
+    // The image of a mounted pool was deleted, so unmount it first.
     if ((await mountAt(this.mountPoint)) !== null) await run(['umount', '-l', this.mountPoint]);
     this.#device = null;
     const draft = `${this.#image}.new`;
     await mkdir(this.mountPoint, { recursive: true, mode: 0o700 });
     try {
-      // A second copy of the metadata in the same file would only double its writes. After a snapshot, changing a tree node
-      // updates a reference for each of its entries, so nodes are as small as possible.
+      // Use single metadata, because a duplicate in the same file would only double the writes. Use the smallest node
+      // size, because changing a node after a snapshot updates a reference for each of its entries.
       await runScript(
         `umask 077 && rm -f "$1" && fallocate -l "$2" "$1" && page=$(getconf PAGESIZE) &&
           mkfs.btrfs -q --nodiscard --metadata single --sectorsize $page --nodesize $page "$1"`,
@@ -190,7 +197,7 @@ export class Pool {
     }
     if (this.#device !== null) return;
     const device = (await mountAt(this.mountPoint))?.source ?? '';
-    // Direct I/O avoids caching each block twice. Where the file system refuses it, flushes still reach the disk.
+    // Direct I/O avoids caching each block twice. If the file system does not support it, flushes still reach the disk.
     await runScript('losetup --direct-io=on "$1" || true', [device]);
     const options = `${mountOptions},X-fstrim.notrim`;
     await setFstabEntry(this.mountPoint, { source: this.#image, type: 'btrfs', options });
@@ -214,7 +221,7 @@ async function sysfsOf(device: string): Promise<string | null> {
   return null;
 }
 
-/** Bytes that a pool may take from the file system of `path`. */
+/** Returns how many bytes a pool may take from the file system that contains `path`. */
 async function availableOn(path: string): Promise<number> {
   const { freeBytes, floorBytes } = await roomAt(path);
   return Math.max(0, freeBytes - floorBytes);

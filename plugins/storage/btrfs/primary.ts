@@ -14,15 +14,15 @@ import { createSnapshot, type Snapshot, type SnapshotKind } from './snapshots.ts
 import type { Subvolumes } from './subvolumes.ts';
 import { sendSnapshot } from './transfer.ts';
 
-/** A request for which there is nothing new is held this long, so that the next snapshot goes out at once. */
+/** How long a standby's request waits if there is nothing new, so that the next snapshot can be sent immediately. */
 const holdMs = 2_500;
-/** Without standbys, snapshots only serve the hourly and daily history. */
+/** The snapshot interval without standbys, when snapshots are only needed for the hourly and daily history. */
 const aloneIntervalMs = 60_000;
-/** Polls of all storage start together; within this time they share one scan. */
+/** Polls of all storage start together, and those within this time share one scan. */
 const pollJitterMs = 300;
-/** Checking for changes costs a commit, so data that keeps changing is checked only every so many snapshots. */
+/** Checking for changes costs a commit, so constantly changing data is only checked after this many snapshots. */
 const busyCheckEvery = 5;
-/** Measuring the size reads every directory, and takes at most this share of the time. */
+/** The maximum share of time spent measuring the storage's size, which reads every directory. */
 const measureShare = 0.005;
 const measureIntervalMsMin = 5_000;
 
@@ -34,9 +34,9 @@ export class SnapshotPrimary {
   readonly #events = new EventEmitter().setMaxListeners(0);
   #startedMs = Number.NEGATIVE_INFINITY;
   #finishedMs = Number.NEGATIVE_INFINITY;
-  /** The live data is known to differ from the current snapshot. */
+  /** True if the live data is known to differ from the current snapshot. */
   #isDirty = false;
-  /** Snapshots taken since a check last found no change. */
+  /** The number of snapshots taken since a check last found no change. */
   #busyRounds = 0;
   #isMeasured = false;
   #measureAtMs = 0;
@@ -48,7 +48,10 @@ export class SnapshotPrimary {
     this.recognition = new Recognition(parts, subvolumes.live);
   }
 
-  /** `isFinal`: covers every write up to now, whatever the interval. */
+  /**
+   * Takes a snapshot if the data has changed and one is due. With `isFinal`, it covers every write up to now,
+   * regardless of the interval.
+   */
   async poll(isFinal = false): Promise<void> {
     const { standing, changes } = this.#parts;
     const { directory, pool } = this.#subvolumes;
@@ -121,7 +124,8 @@ export class SnapshotPrimary {
     if (current === undefined || isUpToDate())
       return await stream.send(jsonPart({ isOk: true, wallMs: Date.now() }));
     standing.assertServable(request, current.version);
-    // A standby skips automatic snapshots when it is behind, but not those that people may ask for.
+    // A standby that is behind skips automatic snapshots, but receives all other kinds, because users may want to
+    // restore them.
     const isSkipped = ({ storage, epoch, version, kind }: Snapshot): boolean =>
       kind !== 'auto' &&
       storage === current.storage &&
@@ -150,7 +154,7 @@ export class SnapshotPrimary {
     await this.poll(true);
   }
 
-  /** Resolves when there is a new snapshot, after `holdMs`, or when the standby has gone. */
+  /** Resolves when there is a new snapshot, `holdMs` has passed, or the standby has disconnected. */
   async #nextSnapshot(ended: AbortSignal): Promise<void> {
     const signal = AbortSignal.any([ended, AbortSignal.timeout(holdMs)]);
     try {
@@ -160,7 +164,7 @@ export class SnapshotPrimary {
     }
   }
 
-  /** Undefined until the current version has a snapshot, as after a promotion. */
+  /** Returns the snapshot of the current version, or undefined if there is none yet, as after a promotion. */
   #current(): Snapshot | undefined {
     const { state, heardVersion } = this.#parts.standing;
     const { current } = this.#history;

@@ -1,4 +1,4 @@
-/** Replication with btrfs snapshots: role changes, and the snapshot commands of operators. */
+/** Implements replication with btrfs snapshots: promotion and demotion, and the operator's snapshot commands. */
 import { lstat, realpath } from 'node:fs/promises';
 import type { Recognition } from '../recognition.ts';
 import type { IncomingRequest, Replicator, StorageParts } from '../replicator.ts';
@@ -40,7 +40,7 @@ export class SnapshotReplicator implements Replicator {
     const opened = new SnapshotReplicator(parts, subvolumes, await subvolumes.list());
     if (role === 'copy' && opened.#history.current === undefined)
       await opened.#save({ role: 'none' });
-    // With epoch 0, live data is what a removed storage left at this path.
+    // With epoch 0, any live data was left at this path by a removed storage.
     if (role !== 'active' && epoch > 0) await opened.#retireLive(`${epoch}`);
     else if (await subvolumes.hasLive()) await subvolumes.mount('in-the-way');
     return opened;
@@ -95,7 +95,7 @@ export class SnapshotReplicator implements Replicator {
       standing.isTakenOver(epoch) &&
       (await subvolumes.hasLive()) &&
       (await subvolumes.isLiveSameAs(standing.state.snapshot));
-    // The data is set aside before the state changes, and deleted after: a crash in between loses nothing.
+    // Quarantine the data before changing the state, and delete it afterward, so that a crash in between loses nothing.
     if (!isTakenOver && (await subvolumes.hasLive()))
       await subvolumes.setAside(subvolumes.live, `${standing.state.epoch}`);
     await this.#save({ role: isTakenOver ? 'copy' : 'none' });
@@ -132,7 +132,7 @@ export class SnapshotReplicator implements Replicator {
     return Promise.resolve();
   }
 
-  /** Oldest first. */
+  /** Lists this host's snapshots, oldest first. */
   list(): readonly ListedSnapshot[] {
     const reasons = this.#history.reasons();
     return this.#history.all.map((one) => ({
@@ -141,7 +141,7 @@ export class SnapshotReplicator implements Replicator {
     }));
   }
 
-  /** On the primary. */
+  /** Takes a manual or pre-update snapshot. Only valid on the primary. */
   async take(kind: 'manual' | 'before-update', label = ''): Promise<Snapshot> {
     const manual = this.#history.all.filter((one) => one.kind === 'manual');
     if (label !== '' && manual.some((one) => one.label === label))
@@ -152,7 +152,7 @@ export class SnapshotReplicator implements Replicator {
     return await this.#primary.take(kind, label);
   }
 
-  /** False if this host does not have the snapshot. */
+  /** Deletes a snapshot. Returns false if this host does not have it. */
   async remove(name: string): Promise<boolean> {
     const found = this.#history.all.find((one) => one.name === name);
     if (found === undefined) return false;
@@ -164,11 +164,14 @@ export class SnapshotReplicator implements Replicator {
     return true;
   }
 
-  /** On the primary, with its services stopped. Resolves to the snapshot of the data that was replaced. */
+  /**
+   * Rolls the data back to a snapshot, on the primary with its services stopped. Resolves to a snapshot of the replaced
+   * data.
+   */
   async rollBack(name: string): Promise<Snapshot> {
     const target = this.#history.all.find((one) => one.name === name);
     if (target === undefined) throw new Error(`this host has no snapshot ${name}`);
-    // Taking a snapshot deletes expired ones.
+    // Protect the target, because taking a snapshot deletes expired ones.
     return await this.#history.lend(this.#parts.context.self.hostId, [name], async () => {
       const before = await this.#primary.take('before-rollback');
       await this.#replaceLive(this.subvolumes.filesOf(name));
@@ -177,13 +180,16 @@ export class SnapshotReplicator implements Replicator {
   }
 
   async #replaceLive(source: string): Promise<void> {
-    // Without known roots, the replacement is not mistaken for a directory that somebody has recreated.
+    // Clear the known roots, so that the replacement is not mistaken for a manually recreated directory.
     await this.#save({ roots: {} });
     await this.subvolumes.replaceLive(source);
     await this.#primary.take('auto');
   }
 
-  /** Removes live data from a host that is not the primary. It is set aside unless the replica has the same content. */
+  /**
+   * Removes live data from a host that is not the primary. The data is quarantined unless the replica has the same
+   * content.
+   */
   async #retireLive(asideName: string): Promise<void> {
     if (!(await this.subvolumes.hasLive())) return;
     const { role, snapshot } = this.#parts.standing.state;

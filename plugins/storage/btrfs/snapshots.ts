@@ -1,18 +1,18 @@
-/** Names of snapshots, and which snapshots a host keeps. A snapshot has the same name on every host. */
+/** Defines snapshot names and decides which snapshots a host keeps. A snapshot has the same name on every host. */
 import type { StorageVersion } from '../../../crdt/facts/storage-fact.ts';
 
 /** `auto` snapshots are taken for replication; some of them are kept as hourly and daily ones. */
 export type SnapshotKind = 'auto' | 'manual' | 'before-update' | 'before-rollback';
 
 export interface Snapshot extends StorageVersion {
-  /** Of its directory: `20261226T165820.123Z_STORAGE_EPOCH_VERSION_KIND[_LABEL]`. */
+  /** The snapshot's directory name: `20261226T165820.123Z_STORAGE_EPOCH_VERSION_KIND[_LABEL]`. */
   readonly name: string;
-  /** By the clock of the host that took it. */
+  /** When the snapshot was taken, by the clock of the host that took it. */
   readonly atMs: number;
-  /** The first characters of the storage's ID. A path keeps its snapshots when its storage is removed and created again. */
+  /** The first characters of the storage's ID. A path keeps its snapshots when its storage is removed and recreated. */
   readonly storage: string;
   readonly kind: SnapshotKind;
-  /** Of a manual snapshot; '' if it has none. */
+  /** The label of a manual snapshot, or '' if it has none. */
   readonly label: string;
 }
 
@@ -21,7 +21,7 @@ export interface Retention {
   readonly daily?: number | undefined;
 }
 
-/** Why a snapshot is kept. `latest` and `replication` are the bases of incremental transfers. */
+/** Why a snapshot is kept. `latest` and `replication` snapshots are the bases of incremental transfers. */
 export type KeepReason =
   | Exclude<SnapshotKind, 'auto'>
   | 'hourly'
@@ -32,9 +32,12 @@ export type KeepReason =
 export const labelPattern = /^[A-Za-z0-9][A-Za-z0-9.-]{0,39}$/;
 export const manualSnapshotsMax = 50;
 
-/** After a failover, the new primary may be a few snapshots behind the others. */
+/**
+ * How many recent snapshots are kept, because after a failover the new primary may be a few snapshots behind the
+ * others.
+ */
 const recentCount = 3;
-/** Kept of each of `before-update` and `before-rollback`. */
+/** How many `before-update` and how many `before-rollback` snapshots are kept. */
 const beforeCount = 5;
 const hourMs = 3_600_000;
 const namePattern =
@@ -48,7 +51,10 @@ export function createSnapshot(fields: Omit<Snapshot, 'name'>): Snapshot {
   return { ...fields, storage, name: parts.join('_') };
 }
 
-/** Null if the text is not a snapshot's name. Names come from other hosts, and become paths. */
+/**
+ * Parses a snapshot name, or returns null if it is invalid. Names must be validated because they come from other hosts
+ * and become paths.
+ */
 export function parseSnapshot(name: string): Snapshot | null {
   const match = namePattern.exec(name);
   if (match === null) return null;
@@ -64,7 +70,10 @@ export function parseSnapshot(name: string): Snapshot | null {
   };
 }
 
-/** Oldest first. Snapshots of the current storage are ordered by version, so a wrong clock cannot reorder them. */
+/**
+ * Sorts snapshots oldest first. Those of the current storage are ordered by version, so a wrong clock cannot reorder
+ * them.
+ */
 export function sortSnapshots(all: readonly Snapshot[], storageId: string): Snapshot[] {
   const key = (one: Snapshot): StorageVersion =>
     storageId.startsWith(one.storage) ? one : { epoch: 0, version: 0 };
@@ -76,8 +85,8 @@ export function compareVersions(a: StorageVersion, b: StorageVersion): number {
 }
 
 /**
- * The snapshots to keep, by name. `all` is sorted. `peers` are the versions that other hosts have: the closest snapshot at or
- * before each is the parent of that host's next transfer, however long the host is away.
+ * Returns the snapshots to keep, by name. `all` must be sorted. `peers` lists the versions that other hosts have; the
+ * closest snapshot at or before each is kept as the base of that host's next transfer, however long it is offline.
  */
 export function retain(
   all: readonly Snapshot[],
@@ -105,7 +114,7 @@ export function retain(
   return kept;
 }
 
-/** The last snapshot of a period holds the data as it was at the end of that period. The newest period is still open. */
+/** Returns the last snapshot of each finished period, which has the data as of the end of that period. */
 function lastOfEach(all: readonly Snapshot[], periodMs: number): Snapshot[] {
   const period = (one: Snapshot): number => Math.floor(one.atMs / periodMs);
   return all.filter((one, index) => period(all[index + 1] ?? one) > period(one));

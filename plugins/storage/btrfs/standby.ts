@@ -1,4 +1,7 @@
-/** Snapshot replication on a standby: receives the primary's next snapshot, which counts as the replica once it is on disk. */
+/**
+ * Snapshot replication on a standby: receives the primary's next snapshot, which becomes the replica once it is on
+ * disk.
+ */
 import { sizeOf } from '../../shared/sizes.ts';
 import { CopyError } from '../copy-error.ts';
 import { limited } from '../limited.ts';
@@ -13,11 +16,13 @@ import { parseSnapshot, type Snapshot } from './snapshots.ts';
 import type { Subvolumes } from './subvolumes.ts';
 import { ReceiveError, receiveSnapshot } from './transfer.ts';
 
-/** Names in one request; all of them must fit into one message. */
+/** The maximum number of snapshot names in a request, which must fit in one message. */
 const offeredMax = 100;
-/** After this many parents have failed in a row, the next transfer is a full one. */
+/**
+ * After incremental transfers from this many parent snapshots have failed in a row, the next transfer is a full one.
+ */
 const failedParentsMax = 3;
-/** Shorter transfers show no progress. */
+/** Progress is only reported for transfers that take longer than this. */
 const progressAfterMs = 3_000;
 
 export class SnapshotStandby {
@@ -25,7 +30,7 @@ export class SnapshotStandby {
   readonly #parts: StorageParts;
   readonly #subvolumes: Subvolumes;
   readonly #history: History;
-  /** Parents to which `btrfs receive` could not apply a difference. */
+  /** Parent snapshots to which `btrfs receive` failed to apply an incremental stream. */
   readonly #failedParents = new Set<string>();
 
   constructor(parts: StorageParts, subvolumes: Subvolumes, history: History) {
@@ -57,7 +62,7 @@ export class SnapshotStandby {
       const isNew = !this.#history.all.some(({ name }) => name === offer.name);
       if (isNew) await this.#receive(offer, this.#chunks(messages, offer), signal);
       await this.#adopt(snapshot, isNew);
-      // Nothing is written during the final transfer, however long that takes.
+      // Nothing is written during the final transfer, so the replica is current however long it took.
       if (isLast) standing.copied(snapshot, this.#nowMs());
       else if (offer.ageMs !== null) standing.copied(snapshot, offeredMs - offer.ageMs);
     } finally {
@@ -65,7 +70,7 @@ export class SnapshotStandby {
       standing.progress = null;
       stream.abort('the transfer has ended');
     }
-    // A move does not wait for old snapshots to be deleted.
+    // Skip pruning after the final transfer, so that a move does not wait for it.
     if (!isLast) await this.#history.prune();
   }
 
@@ -97,7 +102,10 @@ export class SnapshotStandby {
     }
   }
 
-  /** The state is saved before the snapshot gets its final name: after a crash in between, `recover` renames it. */
+  /**
+   * Makes a snapshot the replica. The state is saved before the snapshot gets its final name; after a crash in between,
+   * `recover` renames it.
+   */
   async #adopt(snapshot: Snapshot, isNew: boolean): Promise<void> {
     const { standing, layout } = this.#parts;
     const { epoch, version, name } = snapshot;
@@ -117,7 +125,7 @@ export class SnapshotStandby {
     standing.bytes = standing.newestBytes;
   }
 
-  /** The bytes of the send stream, up to the primary's confirmation that it is complete. */
+  /** Yields the bytes of the send stream until the primary confirms that it is complete. */
   async *#chunks(
     messages: AsyncIterator<Uint8Array>,
     { parent }: SnapshotOffer,
@@ -132,7 +140,7 @@ export class SnapshotStandby {
       }
       bytes += part.bytes.length;
       if (this.#nowMs() - startedMs > progressAfterMs) {
-        // A long transfer that makes progress has overcome the previous failure.
+        // Clear the previous failure, since this long transfer is making progress.
         standing.fault = null;
         standing.progress =
           parent === null
@@ -148,7 +156,7 @@ export class SnapshotStandby {
   }
 }
 
-/** Undefined if the primary has nothing newer. */
+/** Reads the primary's snapshot offer, or returns undefined if it has nothing newer. */
 async function readOffer(messages: AsyncIterator<Uint8Array>): Promise<SnapshotOffer | undefined> {
   const part = await nextPart(messages);
   const value = part.kind === 'json' ? part.value : null;
@@ -157,7 +165,7 @@ async function readOffer(messages: AsyncIterator<Uint8Array>): Promise<SnapshotO
   return answer.snapshot;
 }
 
-/** Skips the empty messages that keep the stream alive. */
+/** Reads the next message, skipping empty keep-alive messages. */
 async function nextPart(
   messages: AsyncIterator<Uint8Array>,
 ): Promise<NonNullable<ReturnType<typeof readPart>>> {

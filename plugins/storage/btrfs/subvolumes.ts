@@ -1,12 +1,13 @@
 /**
- * The subvolumes of one storage path. `.NAME.trellis/btrfs` beside the path links to their directory, which is in a pool or, on a
- * btrfs partition, `.NAME.trellis/subvolumes`. A path uses snapshots on this host exactly while that link exists.
+ * Manages the btrfs subvolumes of one storage path. `.NAME.trellis/btrfs` next to the path links to their directory,
+ * which is in a pool or, on a btrfs partition, in `.NAME.trellis/subvolumes`. The path uses snapshots on this host
+ * exactly while that link exists.
  *
- *   live                   the writable data, bind-mounted at the path; only on the primary
- *   next                   data that is about to replace `live`
- *   import                 files being copied in from a plain directory; the next attempt continues with them
- *   snapshots/NAME/files   a complete read-only snapshot; `NAME+partial` while it is taken or received
- *   aside-…                quarantined data, linked from `.NAME.trellis`
+ * - `live`: the writable data, bind-mounted at the path on the primary only.
+ * - `next`: data that is about to replace `live`.
+ * - `import`: files being copied from a plain directory, which the next attempt resumes.
+ * - `snapshots/NAME/files`: a read-only snapshot, named `NAME+partial` until it is complete.
+ * - `aside-…`: quarantined data, linked from `.NAME.trellis`.
  */
 import { createHash } from 'node:crypto';
 import { mkdir, readdir, readlink, rename, rm, stat, symlink } from 'node:fs/promises';
@@ -22,7 +23,7 @@ import { Pool } from './pool.ts';
 import { parseSnapshot, type Snapshot } from './snapshots.ts';
 import { locate } from './support.ts';
 
-/** No label can contain this. */
+/** Marks an incomplete snapshot. Labels cannot contain this suffix. */
 const partialSuffix = '+partial';
 
 export class Subvolumes {
@@ -31,7 +32,7 @@ export class Subvolumes {
   readonly live: string;
   readonly next: string;
   readonly imported: string;
-  /** Null on a btrfs partition. */
+  /** The pool that contains the subvolumes, or null on a btrfs partition. */
   readonly pool: Pool | null;
   readonly #asides: Asides;
 
@@ -45,7 +46,7 @@ export class Subvolumes {
     this.#asides = new Asides(workDirectory(path));
   }
 
-  /** Null if the path does not use snapshots on this host. */
+  /** Returns a path's subvolumes, or null if it does not use snapshots on this host. */
   static async find(path: string): Promise<Subvolumes | null> {
     try {
       return new Subvolumes(path, await readlink(linkOf(path)));
@@ -55,7 +56,10 @@ export class Subvolumes {
     }
   }
 
-  /** Creates the directory for a path, and a pool if it needs one. The path does not use it before `link`. */
+  /**
+   * Creates the subvolume directory for a path, and a pool if it needs one. The path only uses it after `link` is
+   * called.
+   */
   static async create(path: string): Promise<Subvolumes> {
     const { pool } = await locate(path);
     const hash = createHash('sha256').update(path).digest('hex').slice(0, 8);
@@ -83,7 +87,7 @@ export class Subvolumes {
     await this.pool?.open();
     await mkdir(this.#snapshots, { recursive: true, mode: 0o700 });
     if (!(await this.hasLive())) {
-      // systemd creates a missing source of a bind mount as a plain directory.
+      // Remove the plain directory that systemd creates when the source of a bind mount is missing.
       await this.unmount();
       await removeIfEmpty(this.live);
       if (await isSubvolume(this.next)) await rename(this.next, this.live);
@@ -100,7 +104,7 @@ export class Subvolumes {
     return isSubvolume(this.live);
   }
 
-  /** Mounts `live` at the path. Files that are under the mount point are set aside as `name` first. */
+  /** Mounts `live` at the path. Any files under the mount point are first quarantined as `name`. */
   async mount(name: string): Promise<void> {
     await mkdir(this.path, { recursive: true, mode: 0o700 });
     if (await this.#isMounted()) return;
@@ -112,27 +116,29 @@ export class Subvolumes {
     await run(['mount', '--bind', this.live, this.path]);
   }
 
-  /** Makes the mount return at boot. Separate from `mount`, because a failover should not wait for systemd to reload. */
+  /**
+   * Adds the mount to fstab. This is separate from `mount`, because a failover should not wait for systemd to reload.
+   */
   async mountAtBoot(): Promise<void> {
     await setFstabEntry(this.path, { source: this.live, type: 'none', options: 'bind' });
   }
 
-  /** Lazily, because a shell may have its working directory there. */
+  /** Unmounts the path lazily, because a shell may have its working directory there. */
   async unmount(): Promise<void> {
     while ((await mountAt(this.path))?.type === 'btrfs') await run(['umount', '-l', this.path]);
   }
 
-  /** Deletes live data that is empty and not in use. True if it did. */
+  /** Deletes the live data if it is empty and not in use, and returns whether it did. */
   async unmountIfEmpty(): Promise<boolean> {
     if (!(await this.hasLive()) || (await hasEntries(this.live))) return false;
-    // Not lazily: somebody may be about to unpack a backup there.
+    // Do not unmount lazily here, because a user may be about to unpack a backup there.
     const isMounted = (await mountAt(this.path)) !== null;
     if (isMounted && (await runTool('umount', [this.path])).code !== 0) return false;
     await this.removeLive('in-the-way');
     return true;
   }
 
-  /** Makes a writable snapshot of `source` the live data. The caller has saved the previous data. */
+  /** Makes a writable snapshot of `source` the live data. The caller must have saved the previous data. */
   async replaceLive(source: string): Promise<void> {
     await deleteSubvolumes([this.next, this.#old]);
     await snapshot(source, this.next, 'writable');
@@ -143,7 +149,7 @@ export class Subvolumes {
     await deleteSubvolumes([this.#old]);
   }
 
-  /** Whether the live data equals that of a snapshot. */
+  /** Whether the live data is identical to a snapshot. */
   async isLiveSameAs(name: string | undefined): Promise<boolean> {
     if (name === undefined || !(await isSubvolume(this.filesOf(name)))) return false;
     await deleteSubvolumes([this.#probe]);
@@ -153,7 +159,7 @@ export class Subvolumes {
     return !differs;
   }
 
-  /** Removes the live data, after setting it aside as `asideName` unless that is null. */
+  /** Removes the live data, after quarantining it as `asideName` unless that is null. */
   async removeLive(asideName: string | null): Promise<void> {
     if (asideName !== null && (await hasEntries(this.live)))
       await this.setAside(this.live, asideName);
@@ -162,7 +168,7 @@ export class Subvolumes {
     await deleteSubvolumes([this.live]);
   }
 
-  /** Keeps a writable snapshot of `source` until an operator discards it. */
+  /** Quarantines a writable snapshot of `source` until an operator discards it. */
   async setAside(source: string, name: string): Promise<void> {
     await snapshot(source, await this.#asides.addLink(this.directory, name), 'writable');
   }
@@ -172,7 +178,7 @@ export class Subvolumes {
     await (this.pool === null ? assertRoom(this.directory, bytes) : this.pool.reserve(bytes));
   }
 
-  /** Complete snapshots, in no order. */
+  /** Lists the complete snapshots, in no particular order. */
   async list(): Promise<Snapshot[]> {
     return (await readdir(this.#snapshots)).flatMap((name) => parseSnapshot(name) ?? []);
   }
@@ -181,7 +187,7 @@ export class Subvolumes {
     return join(this.#snapshots, name, 'files');
   }
 
-  /** Resolves to an empty directory for a new snapshot, which is not listed before `commit`. */
+  /** Creates an empty directory for a new snapshot, which is not listed until `commit` is called. */
   async begin(name: string): Promise<string> {
     await this.discard(name);
     await mkdir(this.#partial(name), { mode: 0o700 });
@@ -203,8 +209,8 @@ export class Subvolumes {
   }
 
   /**
-   * Deletes automatic snapshots and sets manual ones aside. Live data stays mounted. Without live data the path becomes a plain
-   * directory again, and a pool that is left empty is deleted.
+   * Deletes automatic snapshots and quarantines manual ones. Live data stays mounted. If there is none, the path
+   * becomes a plain directory again, and the pool is deleted if it is empty.
    */
   async release(): Promise<void> {
     if ((await this.pool?.isMissing()) === false) await this.pool?.open();
@@ -224,7 +230,7 @@ export class Subvolumes {
   }
 
   async #isMounted(): Promise<boolean> {
-    // Each subvolume has a device number of its own.
+    // Compare device numbers, since each subvolume has its own.
     const [atPath, live] = await Promise.all([stat(this.path), stat(this.live)]);
     return atPath.dev === live.dev;
   }

@@ -8,16 +8,16 @@ import { runTool } from '../../shared/tools.ts';
 import { Disks } from '../disks.ts';
 import { Pool } from './pool.ts';
 
-/** File systems in memory or on the network, which cannot hold a pool safely. */
+/** In-memory and network file systems, which cannot safely contain a pool. */
 const unsuitableTypes = /^(tmpfs|ramfs|nfs|cifs|smb|fuse|9p|virtiofs|vfat|ceph)/;
 
-/** A fast disk takes some hundred megabytes in this time. */
+/** How often pools are checked for growth. A fast disk writes a few hundred megabytes in this time. */
 const growIntervalMs = 250;
-/** A missing program may have been installed since. */
+/** How often missing snapshot support is rechecked, because the tools may have been installed since. */
 const recheckIntervalMs = 15_000;
 
 export class SnapshotSupport {
-  /** Why no storage of this host can use snapshots; null if it can. */
+  /** Why this host cannot use snapshots for any storage, or null if it can. */
   problem: string | null = null;
   readonly #context: PluginContext;
   readonly #mountProblem: string | null;
@@ -81,14 +81,14 @@ async function hostProblem(): Promise<string | null> {
   return hasDriver ? null : 'the kernel does not support btrfs';
 }
 
-/** Why the file system of `path` cannot hold subvolumes or a pool; null if it can. */
+/** Returns why the file system that contains `path` cannot have subvolumes or a pool, or null if it can. */
 export async function pathProblem(path: string): Promise<string | null> {
   const { type, pool } = await locate(path);
   if (unsuitableTypes.test(type)) return `${path} is on a file system of type ${type}`;
   return pool === null ? null : await pool.problem();
 }
 
-/** `pool` is null if the path is on btrfs already. */
+/** Returns a path's file system type and its pool, which is null if the path is already on btrfs. */
 export async function locate(path: string): Promise<{ type: string; pool: Pool | null }> {
   const { disk } = await (await Disks.look()).find(dirname(path));
   const [type = ''] = disk.id.split(' ');

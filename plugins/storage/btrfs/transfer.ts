@@ -1,6 +1,6 @@
 /**
- * Connects `btrfs send` and `btrfs receive` to a stream between two hosts. Both use a named pipe, so that they can start from a
- * small shell: forking the daemon once a second would cost more than the transfer.
+ * Connects `btrfs send` and `btrfs receive` to a stream between two hosts. Both use a named pipe, so that they can be
+ * started from a small shell: forking the daemon once a second would cost more than the transfer.
  */
 import { randomBytes } from 'node:crypto';
 import { constants, openSync } from 'node:fs';
@@ -11,7 +11,10 @@ import type { StorageStream } from '../ports.ts';
 import { bytesPart } from '../wire.ts';
 import { noTimeoutMs, run } from './commands.ts';
 
-/** `btrfs send` writes a fragmented file in pieces of a few kilobytes, and each message has a fixed cost on both hosts. */
+/**
+ * Output is batched to this size, because `btrfs send` writes fragmented files in tiny pieces and each message has a
+ * fixed cost on both hosts.
+ */
 const messageBytes = 192 << 10;
 
 /** A failure of the local `btrfs receive`, as opposed to the network or the sender. */
@@ -73,7 +76,7 @@ async function openPipe(directory: string, direction: 'read' | 'write'): Promise
   const path = join(directory, randomBytes(8).toString('hex'));
   await run(['mkfifo', '-m', '600', path]);
   const readable = direction === 'read';
-  // Opened for both directions, the writing end does not have to wait for its reader.
+  // Open the writing end in read-write mode, so that it does not have to wait for a reader.
   const fd = openSync(
     path,
     (readable ? constants.O_RDONLY : constants.O_RDWR) | constants.O_NONBLOCK,
