@@ -43,7 +43,7 @@ export async function mustRunTool(
     throw new PluginError(
       'TOOL_MISSING',
       { tool, how },
-      `${tool} is missing on this host; install it: ${how}`,
+      `${tool} is not installed on this host; install it with: ${how}`,
     );
   }
   const reason = result.stderr.trim().slice(0, 1000) || `exit code ${result.code}`;

@@ -63,8 +63,7 @@ export class Asides {
   /** Returns the quarantined data with this name, or rejects if there is none. */
   async get(name: string): Promise<Aside> {
     const aside = (await this.list()).find((one) => one.name === name);
-    if (aside === undefined)
-      throw new Error(`there is no ${name} beside the storage, in ${this.#work}`);
+    if (aside === undefined) throw new Error(`quarantined data ${name} not found in ${this.#work}`);
     return aside;
   }
 

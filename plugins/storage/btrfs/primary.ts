@@ -70,7 +70,7 @@ export class SnapshotPrimary {
       );
       if (nested !== undefined)
         throw new Error(
-          `${join(this.#subvolumes.path, nested)} is a nested subvolume, which snapshots leave out; replace it with a directory, or run \`trellis storage convert ${standing.desired.name} --to rsync\``,
+          `${join(this.#subvolumes.path, nested)} is a nested subvolume, which snapshots do not include; replace it with a directory, or run \`trellis storage convert ${standing.desired.name} --to rsync\``,
         );
       if (!hasChanged) {
         standing.lookedMs = asOfMs;

@@ -68,7 +68,7 @@ export class SnapshotStandby {
     } finally {
       this.isWaiting = false;
       standing.progress = null;
-      stream.abort('the transfer has ended');
+      stream.abort('the transfer finished');
     }
     // Skip pruning after the final transfer, so that a move does not wait for it.
     if (!isLast) await this.#history.prune();
@@ -172,7 +172,8 @@ async function nextPart(
   for (;;) {
     const next = await messages.next();
     const part = next.done === true ? null : readPart(next.value);
-    if (part === null) throw new CopyError('STORAGE_COPY_FAILED', 'the primary ended the transfer');
+    if (part === null)
+      throw new CopyError('STORAGE_COPY_FAILED', 'the primary closed the transfer early');
     if (part.kind === 'json' || part.bytes.length > 0) return part;
   }
 }

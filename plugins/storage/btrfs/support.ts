@@ -45,7 +45,7 @@ export class SnapshotSupport {
     this.#checkedMs = this.#context.clock.monotonicMs();
     this.problem = this.#mountProblem ?? (await hostProblem());
     if (before !== null && this.problem === null)
-      this.#context.requestReconcile('this host supports snapshots now');
+      this.#context.requestReconcile('this host now supports snapshots');
   }
 
   stop(): void {
