@@ -1,4 +1,7 @@
-/** Answers other hosts that ask for a copy of storage that is active here: who may have one, and how many at a time. */
+/**
+ * Handles other hosts' requests to replicate storage whose primary is this host. Checks that they are allowed to, and
+ * limits concurrent transfers.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import type { DesiredStorage } from '../api.ts';
 import { reasonOf } from '../shared/reason.ts';
@@ -9,7 +12,9 @@ import type { StorageStream } from './ports.ts';
 import { NoRoomError } from './room.ts';
 import { bytesPart, firstRequest, jsonPart } from './wire.ts';
 
-/** Transfers of one storage at a time. Each storage has its own limit, so that a large one delays no other. */
+/**
+ * The maximum number of concurrent transfers. The limit is per storage, so that a large one does not delay the others.
+ */
 const servedMax = 16;
 
 interface Found {
@@ -21,7 +26,7 @@ export class CopyRequests {
   readonly #find: (id: string) => Found | null;
   readonly #serving = new Map<string, number>();
 
-  /** `find`: a storage of this host. */
+  /** `find` looks up a storage on this host by ID. */
   constructor(find: (id: string) => Found | null) {
     this.#find = find;
   }
@@ -44,7 +49,7 @@ export class CopyRequests {
     if (count(0) >= servedMax) return await refuse('STORAGE_COPY_FAILED', 'too many copies');
     count(1);
     const beat = setInterval(() => {
-      // A stream that is broken is noticed by the next send that is awaited.
+      // Ignore errors here. The next awaited send detects a broken stream.
       stream.send(bytesPart(new Uint8Array())).catch(() => undefined);
     }, beatEveryMs);
     try {

@@ -1,4 +1,7 @@
-/** Decides when this host copies storage that is active elsewhere: one copy of each at a time, and later after each failure. */
+/**
+ * Schedules the replication of storage whose primary is another host: one transfer per storage at a time, with backoff
+ * after failures.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import type { PluginContext } from '../api.ts';
 import type { CopyTool } from './rsync/copy-tool.ts';
@@ -7,7 +10,7 @@ import type { StoragePorts } from './ports.ts';
 
 const failureWaitMsMin = 1_000;
 const failureWaitMsMax = 30_000;
-/** A host that was heard of so lately is there. */
+/** A host that was heard from within this time counts as online. */
 const heardMsMax = 3_000;
 
 export class CopyTimes {
@@ -15,14 +18,14 @@ export class CopyTimes {
   readonly #ports: Pick<StoragePorts, 'facts'>;
   readonly #tool: CopyTool;
   readonly #onNews: () => void;
-  /** No copy is tried before; by storage. */
+  /** The earliest time of the next attempt, by storage ID. */
   readonly #retryAtMs = new Map<
     string,
     { atMs: number; waitMs: number; wasAway: boolean; source: HostId | undefined }
   >();
   readonly #following = new Set<string>();
 
-  /** `onNews`: a copy has come, or failed. */
+  /** `onNews` is called when a transfer has completed or failed. */
   constructor(parts: {
     clock: PluginContext['clock'];
     ports: Pick<StoragePorts, 'facts'>;
@@ -35,13 +38,13 @@ export class CopyTimes {
     this.#onNews = parts.onNews;
   }
 
-  /** Begins a copy unless one is under way, or the last failure was a moment ago. */
+  /** Starts a transfer, unless one is in progress or the backoff after a failure has not expired. */
   follow(id: string, managed: Managed, source: HostId | undefined, isEager = false): void {
     // Failures with the previous primary do not delay the first transfer from the next.
     if (this.#retryAtMs.get(id)?.source !== source) this.#retryAtMs.delete(id);
     const retry = this.#retryAtMs.get(id);
     const nowMs = this.#clock.monotonicMs();
-    // Once a host is back its copies are tried at once: what they lack grows meanwhile.
+    // Retry immediately when the primary comes back online, because the replica is falling further behind.
     const wasAway = !this.#isHeard(source);
     const isBack = retry?.wasAway === true && !wasAway;
     const mustWait = retry !== undefined && nowMs < retry.atMs && !isBack;

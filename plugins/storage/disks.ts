@@ -1,48 +1,48 @@
 /**
- * On which file system a path lies, and what is mounted below it. A disk that is late, or gone, leaves an empty directory where
- * its files were: a program that is started on that makes its data anew.
+ * Finds the file system that a path is on, and what is mounted below it. A disk that is mounted late or not at all
+ * leaves an empty directory, and a service started on that would reinitialize its data.
  */
 import { readFile, readdir, readlink, realpath } from 'node:fs/promises';
 import { basename, dirname, join, relative, resolve } from 'node:path';
 import { isThere } from './files.ts';
 
-/** The same after every boot, for as long as it is the same disk. */
+/** Identifies a mounted file system. It stays the same across reboots as long as the disk does. */
 export interface Disk {
-  /** Where it is mounted. */
+  /** The mount point. */
   readonly point: string;
-  /** Type, name or identifier, and which part of it; '' for what cannot be told apart. */
+  /** The file system's type, its UUID or source, and the mounted subtree. Parts that cannot be determined are empty. */
   readonly id: string;
 }
 
 export interface Place {
-  /** The path without links. */
+  /** The path with symbolic links resolved. */
   readonly path: string;
   readonly isThere: boolean;
   readonly disk: Disk;
-  /** A mount point further down; null: there is none. */
+  /** A mount point below the path, or null if there is none. */
   readonly below: string | null;
 }
 
 const identifiers = '/dev/disk/by-uuid';
 
 export class Disks {
-  /** Later ones hide earlier ones of the same point. */
+  /** The mounts in order. A later mount hides an earlier one at the same mount point. */
   readonly #mounts: readonly Disk[];
 
   private constructor(mounts: readonly Disk[]) {
     this.#mounts = mounts;
   }
 
-  /** As they are mounted now. */
+  /** Reads the current mounts. */
   static async look(): Promise<Disks> {
     const uuids = await uuidsByDevice();
     return new Disks((await mountsOf('self')).map((mount) => diskOf(mount, uuids)));
   }
 
-  /** Rejects with words that complete 'path …' when it leads to nowhere. */
+  /** Locates a path. If it cannot be resolved, rejects with a message that completes 'path …'. */
   async find(path: string, isOwnMount?: (real: string) => Promise<boolean>): Promise<Place> {
     const real = await withoutLinks(path);
-    // Where Trellis mounts a subvolume at the path, the disk that counts is the one under that mount.
+    // If Trellis mounts a subvolume at the path, use the disk underneath that mount.
     const isOwn = (await isOwnMount?.(real)) === true;
     const on = this.#mounts.filter(
       ({ point }) => isBelow(real, point) && !(isOwn && point === real),
@@ -58,7 +58,9 @@ export class Disks {
     };
   }
 
-  /** Why what lies under a path is not what lay there; null: it is the same disk. Completes 'path …'. */
+  /**
+   * Describes how a path's disk has changed, as a phrase that completes 'path …'. Returns null if it is the same disk.
+   */
   differenceFrom(before: Disk, now: Disk): string | null {
     if (now.point !== before.point) {
       const isMounted = this.#mounts.some(({ point }) => point === before.point);
@@ -66,16 +68,16 @@ export class Disks {
         ? `was on what is mounted at ${before.point}, and is on ${now.point} now`
         : `was on the disk of ${before.point}, which is not mounted`;
     }
-    // A root file system that was made anew came with everything else.
+    // Never compare the root file system. If it was recreated, the Trellis state was moved along with it.
     const isSame = before.point === '/' || before.id === now.id;
     return isSame ? null : `was on another disk than the one that is mounted at ${now.point} now`;
   }
 }
 
 interface Mount {
-  /** 'MAJOR:MINOR' of the file system. */
+  /** The file system's device number, as 'MAJOR:MINOR'. */
   readonly device: string;
-  /** The directory of the file system that is mounted. */
+  /** The directory within the file system that is mounted. */
   readonly root: string;
   readonly point: string;
   readonly type: string;
@@ -93,7 +95,7 @@ async function mountsOf(process: string): Promise<readonly Mount[]> {
   });
 }
 
-/** The topmost mount at exactly this path; null if it is no mount point. */
+/** Returns the topmost mount at exactly this path, or null if the path is not a mount point. */
 export async function mountAt(path: string): Promise<Mount | null> {
   return (await mountsOf('self')).findLast(({ point }) => point === path) ?? null;
 }
@@ -103,7 +105,7 @@ export async function processUsing(path: string): Promise<string | null> {
   const own = await mountsOf('self');
   const mount = own.findLast(({ point }) => isBelow(path, point));
   const root = join(mount?.root ?? '/', relative(mount?.point ?? '/', path));
-  // Services with a private mount namespace see a copy of this host's own mounts.
+  // Services with a private mount namespace see a copy of the host's own mounts, which does not count as use.
   const isCopy = (other: Mount): boolean =>
     own.some(({ root: from, point }) => from === other.root && other.point.endsWith(point));
   const isBind = (other: Mount): boolean =>
@@ -119,7 +121,7 @@ export async function processUsing(path: string): Promise<string | null> {
       if (hasBind || files.some((file) => file?.startsWith(slashed(path)) === true))
         return `${(await readFile(`/proc/${pid}/comm`, 'utf8')).trim()} (PID ${pid})`;
     } catch (error) {
-      // The process has exited, or is hidden from this one.
+      // The process has exited or is not accessible.
       const { code = '' } = error as NodeJS.ErrnoException;
       if (!['ENOENT', 'ESRCH', 'EINVAL', 'EACCES'].includes(code)) throw error;
     }
@@ -128,7 +130,7 @@ export async function processUsing(path: string): Promise<string | null> {
 }
 
 function diskOf({ root, point, type, source }: Mount, uuids: ReadonlyMap<string, string>): Disk {
-  // Names of disks change with the order in which they are found.
+  // Use the UUID, because device names depend on the order in which disks are detected.
   const name = source.startsWith('/dev/') ? (uuids.get(source) ?? '') : source;
   return { point, id: `${type} ${name} ${root}` };
 }
@@ -158,12 +160,12 @@ async function withoutLinks(path: string): Promise<string> {
   }
 }
 
-/** Null: it is none. */
+/** Returns the target of a symbolic link, or null if the path is not one. */
 async function linkOf(path: string): Promise<string | null> {
   try {
     return await readlink(path);
   } catch {
-    // Not there, or no link: the caller goes on with its directory.
+    // The path is missing or not a link, so the caller continues with its parent directory.
     return null;
   }
 }
@@ -172,7 +174,7 @@ function slashed(path: string): string {
   return path.endsWith('/') ? path : `${path}/`;
 }
 
-/** The kernel writes blanks and their like as octal numbers. */
+/** Decodes the octal escapes that the kernel uses for spaces and similar characters. */
 function unescaped(text: string): string {
   return text.replace(/\\(\d{3})/g, (_, digits: string) =>
     String.fromCharCode(Number.parseInt(digits, 8)),

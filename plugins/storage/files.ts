@@ -1,35 +1,35 @@
-/** Small files of this plugin, replaced as a whole. */
+/** File and directory helpers for the storage plugin. */
 import { randomBytes } from 'node:crypto';
 import { chown, mkdir, open, opendir, readFile, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { bootIdPath } from '../../crdt/facts/boot-id.ts';
 import { launch } from '../shared/launcher.ts';
 
-/** Looked at one by one. */
+/** The maximum number of directory entries to examine individually. */
 const entriesMax = 1_000;
 
-/** Another one after every start of the kernel, with which is gone what was not on disk yet. */
+/** Returns the kernel's boot ID. A changed ID means that data not yet flushed to disk may have been lost. */
 export async function bootId(): Promise<string> {
   return (await readFile(bootIdPath(process.env), 'utf8')).trim();
 }
 
-/** The directory beside a storage path in which Trellis keeps that path's state. */
+/** Returns the directory next to a storage path in which Trellis keeps that path's state. */
 export function workDirectory(path: string): string {
   return join(dirname(path), `.${basename(path)}.trellis`);
 }
 
-/** Returns a function that runs each piece of work after the previous one has ended. */
+/** Returns a function that runs tasks one after another. */
 export function oneAtATime(): <T>(work: () => Promise<T>) => Promise<T> {
   let last: Promise<unknown> = Promise.resolve();
   return (work) => {
     const done = last.then(work);
-    // The caller handles the failure; the queue only needs to go on.
+    // The caller handles the failure. The queue only needs to continue.
     last = done.catch(() => undefined);
     return done;
   };
 }
 
-/** Disk space that a directory uses. Files that vanish meanwhile are left out. */
+/** Returns the disk space that a directory uses. Files that vanish during the scan are ignored. */
 export async function bytesIn(path: string): Promise<number> {
   const limits = { timeoutMs: 3_600_000, charsMax: 1 << 20 };
   const { stdout, stderr } = await launch('du', ['-sk', '--', `${path}/`], limits);
@@ -38,7 +38,7 @@ export async function bytesIn(path: string): Promise<number> {
   return kibibytes * 1024;
 }
 
-/** Does nothing if the directory is missing or has entries. */
+/** Removes a directory, unless it is missing or not empty. */
 export async function removeIfEmpty(path: string): Promise<void> {
   try {
     await rmdir(path);
@@ -47,7 +47,7 @@ export async function removeIfEmpty(path: string): Promise<void> {
   }
 }
 
-/** Temp file, fsync, rename, fsync of the directory. */
+/** Replaces a file atomically and durably: writes a temporary file, syncs it, renames it and syncs the directory. */
 export async function writeFileAtomic(path: string, text: string, mode = 0o600): Promise<void> {
   const temp = `${path}.${randomBytes(4).toString('hex')}.tmp`;
   try {
@@ -72,7 +72,7 @@ export async function writeFileAtomic(path: string, text: string, mode = 0o600):
   }
 }
 
-/** Rejects when that cannot be found out. */
+/** Whether a path exists. Rejects if that cannot be determined. */
 export async function isThere(path: string): Promise<boolean> {
   try {
     await stat(path);
@@ -83,7 +83,7 @@ export async function isThere(path: string): Promise<boolean> {
   }
 }
 
-/** Is there anything in a directory? What every file system makes for itself is nobody's file. */
+/** Whether a directory contains anything other than `lost+found`. */
 export async function hasEntries(path: string): Promise<boolean> {
   try {
     for await (const { name } of await opendir(path)) if (name !== 'lost+found') return true;
@@ -94,7 +94,7 @@ export async function hasEntries(path: string): Promise<boolean> {
   }
 }
 
-/** Names of directories with something in them, among the first entries of `path`. */
+/** Returns the names of the non-empty directories among the first entries of `path`. */
 export async function fullDirectories(path: string): Promise<string[]> {
   const found: string[] = [];
   let looked = 0;
@@ -110,8 +110,8 @@ export async function fullDirectories(path: string): Promise<string[]> {
 }
 
 /**
- * Where the root is an overlay (live systems, containers), directories that came with its image cannot be renamed. An empty one is
- * made anew, which can be. `probe`: a free name beside it.
+ * Recreates an empty directory if it cannot be renamed, as happens with directories from the lower layer of an overlay
+ * root (live systems, containers). `probe` is an unused path next to it.
  */
 export async function makeMovable(path: string, probe: string): Promise<void> {
   try {

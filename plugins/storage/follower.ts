@@ -1,4 +1,7 @@
-/** Decides how a standby follows the primary before each transfer: by which method, and what it must set aside first. */
+/**
+ * Prepares a standby for each transfer from the primary: picks the replication method and quarantines any data that
+ * would be lost.
+ */
 import { reasonOf } from '../shared/reason.ts';
 import { CopyError } from './copy-error.ts';
 import type { Methods } from './methods.ts';
@@ -8,16 +11,16 @@ import type { Active } from './standing.ts';
 
 export interface FollowerOptions extends StorageParts {
   readonly methods: Methods;
-  /** Gives up the primary role for the primary of a later epoch. */
+  /** Gives up the primary role in favor of the primary of a later epoch. */
   readonly demote: (epoch: number) => Promise<void>;
 }
 
 export class Follower {
   readonly #options: FollowerOptions;
   #copying: AbortController | null = null;
-  /** A replica of the previous method may still be set aside. */
+  /** True while a replica from the previous replication method may still be quarantined. */
   #mayHaveConverted = true;
-  /** The primary answered the last request by saying that its directory is gone. */
+  /** True if the primary's last response said that its directory is missing. */
   isSourceLost = false;
 
   constructor(options: FollowerOptions) {
@@ -29,7 +32,7 @@ export class Follower {
     this.#copying?.abort(new Error(reason));
   }
 
-  /** False: it failed, and `standing.fault` says why, or it was canceled. */
+  /** Runs one transfer. Returns false if it was canceled or failed, in which case `standing.fault` has the reason. */
   async pass(active: Active, isLast: boolean): Promise<boolean> {
     const { standing, layout, context, methods, demote } = this.#options;
     const stop = new AbortController();
@@ -69,7 +72,7 @@ export class Follower {
     context.log.warn('storage.copy-set-aside', { storage: standing.desired.name, epoch, version });
   }
 
-  /** Deletes the replica of the previous method once the new replica contains all of it. */
+  /** Deletes the replica from the previous replication method once the new replica contains all of it. */
   async #dropConverted(): Promise<void> {
     const { standing, layout, context } = this.#options;
     this.#mayHaveConverted = false;

@@ -1,6 +1,6 @@
 /**
- * Checks the ground under the paths of this host's storage before anything is made, copied or started there: whose directory it
- * is, and whether the disk is there that it was on.
+ * Checks the backing disk of each storage path before anything is created, replicated or started there: whether the
+ * directory may be used, and whether the disk that it was on is still mounted.
  */
 import { escapesThroughLink } from '../../crdt/privileges/host-paths.ts';
 import { resolveLinks } from '../shared/resolve-links.ts';
@@ -18,37 +18,39 @@ import { Disks, type Disk } from './disks.ts';
 import { reasonOf } from '../shared/reason.ts';
 
 export interface Spot {
-  /** Without links, where that could be found out. */
+  /** The path, with symbolic links resolved if possible. */
   readonly path: string;
-  /** Null: it could not be found out. */
+  /** The backing disk, or null if it could not be determined. */
   readonly disk: Disk | null;
-  /** Why nothing may be done there; completes 'path …'. Null: all is well. */
+  /** Why the path cannot be used, as a phrase that completes 'path …', or null if it can. */
   readonly problem: string | null;
-  /** The path is the mount point of a subvolume, or will be on the primary. */
+  /** True if the path is the mount point of a subvolume, or will be when this host is the primary. */
   readonly usesSnapshots?: boolean;
 }
 
-/** Memory of a path between two starts. */
+/** What is remembered about a path across daemon restarts. */
 export interface KnownGround {
-  /** On which it was when it was used last. */
+  /** The disk that the path was on when it was last used. */
   readonly disk?: Disk;
-  /** A workload has used it on this host as this very storage. */
+  /** True if a service has used this storage at this path on this host. */
   readonly isUsed: boolean;
 }
 
 export interface SurveyOptions {
   readonly wanted: readonly DesiredStorage[];
-  /** No storage may be in these, or hold them. */
+  /** Directories that no storage may be inside or contain. */
   readonly reserved: readonly string[];
-  /** By path without links. `id`: of the storage that is to lie there. */
+  /** Returns what is remembered about a resolved path for the storage with this ID. */
   readonly known: (path: string, id: string) => KnownGround;
-  /** Whether files are missed when there is nothing at the path; null: they are if a workload has used it. */
+  /**
+   * Whether a missing path means lost data. If it returns null, that is assumed whenever a service has used the path.
+   */
   readonly isMissed: (storage: DesiredStorage, path: string) => Promise<boolean | null>;
-  /** Whether the storage was at the path first, and so keeps it. */
+  /** Whether the storage had the path first, and therefore keeps it in a conflict. */
   readonly isHere: (storage: DesiredStorage, path: string) => Promise<boolean>;
 }
 
-/** By identifier of the storage. */
+/** Checks the paths of all desired storage, and returns the results by storage ID. */
 export async function survey(options: SurveyOptions): Promise<ReadonlyMap<string, Spot>> {
   const disks = await Disks.look();
   const spots = new Map<string, Spot>();
@@ -89,7 +91,10 @@ async function look(
   }
 }
 
-/** Copies take its place by a rename, which the kernel refuses there. */
+/**
+ * Rejects paths that are or contain a mount point. A replica replaces the path by a rename, which the kernel refuses
+ * there.
+ */
 function mountProblem(place: Awaited<ReturnType<Disks['find']>>): string | null {
   if (place.disk.point === place.path)
     return 'is a mount point: use a directory of its own below it';
@@ -98,8 +103,8 @@ function mountProblem(place: Awaited<ReturnType<Disks['find']>>): string | null 
 }
 
 /**
- * Storage of two roles may have one path, but not on a host that has both: each would set aside what the other has. Who was
- * here first keeps it.
+ * Finds overlapping storage paths. Two roles may use the same path, but not on a host that has both, where each would
+ * quarantine the other's data. The storage that was there first keeps the path.
  */
 async function clashes(
   spots: ReadonlyMap<string, Spot>,

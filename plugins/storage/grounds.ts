@@ -1,6 +1,6 @@
 /**
- * The places of this host's storage: where each lies, who ran on it last, what was set aside beside it. What is found here
- * decides whether anything is made, copied or started at a path at all.
+ * Tracks this host's storage paths: which disk each is on, which host used it last, and what is quarantined next to it.
+ * These checks decide whether anything may be created, replicated or started at a path.
  */
 import { mkdir } from 'node:fs/promises';
 import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
@@ -13,17 +13,18 @@ import type { StoragePorts } from './ports.ts';
 import { epochElsewhere } from './standing.ts';
 import { isExclusiveUse, isUsed, nextUse } from './uses.ts';
 
-/** Part of the fact's row that speaks of files under the path. */
+/** The fields of a storage's status row that describe the files at its path. */
 export type FilesRow = Pick<StorageFact['storage'][number], 'use' | 'hasFiles'>;
 
-/** Listed in the fact; of more, the newest. */
+/** The maximum number of quarantined items in the status fact. The newest are listed. */
 const asidesMax = 256;
-/** Likewise, the first. */
+/** The maximum number of leftover paths in the status fact. The first are listed. */
 const leftMax = 256;
 
 /**
- * `same`: what was there before, or nothing ever was. `own-disk`: likewise, and it may be late after a boot. `wrong`: what lies there
- * is not what was there. `unknown`: not looked at yet, or changed since this process was started.
+ * The state of a storage's backing disk. `same`: unchanged, or never used. `own-disk`: unchanged, but a separate mount
+ * that may be late after a boot. `wrong`: the path does not have its previous content. `unknown`: not checked yet, or
+ * changed since this process started.
  */
 export type Ground = 'same' | 'own-disk' | 'wrong' | 'unknown';
 
@@ -37,13 +38,13 @@ export class Grounds {
   readonly #options: GroundsOptions;
   readonly #places: Places;
   #spots: ReadonlyMap<string, Spot> = new Map();
-  /** Nothing was wrong with these at some look of this process. */
+  /** The storage whose path passed a check at some point since this process started. */
   readonly #wasRight = new Set<string>();
   #used: ReadonlySet<string> = new Set();
   readonly #rows = new Map<string, FilesRow>();
   #asides: NonNullable<StorageFact['asides']> = [];
   #left: NonNullable<StorageFact['left']> = [];
-  /** Of what was set aside, which does not change any more; null while it is counted. */
+  /** Cached sizes of quarantined data, which never changes. Null while a size is being measured. */
   readonly #bytes = new Map<string, number | null>();
 
   private constructor(options: GroundsOptions, places: Places) {
@@ -56,8 +57,8 @@ export class Grounds {
   }
 
   /**
-   * Looks where everything lies now, before anything is done there. `isElsewhere`: has another host all that is at a place
-   * which this one has no more use for?
+   * Checks all storage paths before anything is done with them. `isElsewhere` says whether another host has all the
+   * data at a path that this host no longer needs.
    */
   async look(
     wanted: readonly DesiredStorage[],
@@ -75,12 +76,12 @@ export class Grounds {
     try {
       await this.#places.use(found, lost, context.clock.wallMs(), isElsewhere);
     } catch (error) {
-      // A disk that is full keeps nobody from going on: it is tried again, and at worst a copy is left over.
+      // A full disk must not block anything. The write is retried, and at worst a replica is left over.
       context.log.warn('storage.places-unwritten', { reason: String(error) });
     }
   }
 
-  /** Has something changed about what nothing can be done with? A disk that was late is there. */
+  /** Whether a path that was unusable has become usable, for example because its disk was mounted late. */
   async isMended(wanted: readonly DesiredStorage[]): Promise<boolean> {
     const isBroken = ({ id }: DesiredStorage): boolean => this.#spots.get(id)?.problem != null;
     if (!wanted.some(isBroken)) return false;
@@ -105,30 +106,30 @@ export class Grounds {
     });
   }
 
-  /** Undefined: this host has no such storage. */
+  /** Returns a storage's resolved path, or undefined if this host does not have the storage. */
   pathOf(id: string): string | undefined {
     return this.#spots.get(id)?.path;
   }
 
-  /** Why nothing may be done with it, for people; null: all is well. */
+  /** Returns why a storage's path cannot be used, or null if it can. */
   problemOf({ id, path }: Pick<DesiredStorage, 'id' | 'path'>): string | null {
     const problem = this.#spots.get(id)?.problem ?? null;
     return problem === null ? null : `path ${path} ${problem}`;
   }
 
-  /** By identifier; storage that is not listed was not looked at yet. */
+  /** Returns the backing disk state by storage ID. Storage that is not listed has not been checked yet. */
   all(): Readonly<Record<string, Ground>> {
     return Object.fromEntries(
       [...this.#spots].map(([id, { problem, disk, usesSnapshots }]) => {
         const isOnRoot = disk?.point === '/' && usesSnapshots !== true;
         if (problem === null) return [id, isOnRoot ? 'same' : 'own-disk'];
-        // Work that began on the right files goes on, whatever lies under the path by now.
+        // Services that started on the right files keep running, whatever is at the path now.
         return [id, this.#wasRight.has(id) ? 'unknown' : 'wrong'];
       }),
     );
   }
 
-  /** Notes on what something runs here now, and under which path there are files. */
+  /** Records which storage is currently in use by services on this host. */
   async note(wanted: readonly DesiredStorage[], view: Pick<DesiredView, 'instances'>) {
     const used = new Set<string>();
     for (const one of wanted) {
@@ -159,7 +160,7 @@ export class Grounds {
     if (use !== own) await this.#places.setUse(path, use);
   }
 
-  /** Looks again whether there are files. `hasCopy`: of the active host's, beside the path. */
+  /** Rechecks whether a storage has files. `hasCopy` is true if there is a replica next to the path. */
   async lookAt(id: string, hasCopy: boolean): Promise<void> {
     const spot = this.#spots.get(id);
     if (spot?.problem !== null) return;
@@ -171,13 +172,16 @@ export class Grounds {
     return this.#rows.get(id) ?? {};
   }
 
-  /** Notes when the last program that used a storage ended, by the wall clock. The storage is one that this host has no more. */
+  /** Records the wall-clock time at which the last service stopped using a storage that this host no longer has. */
   async rest(id: string, endedMs: number): Promise<void> {
     const place = this.#places.former.find((one) => one.id === id);
     if (place !== undefined) await new Layout(place.path, id).rest(endedMs);
   }
 
-  /** Nothing is at its path, or nothing can be done there: whatever is made there later is not the original. Never rejects. */
+  /**
+   * Records that a storage's path is missing or unusable, so that a directory created there later is not mistaken for
+   * the primary's data. Never rejects.
+   */
   async miss(id: string): Promise<void> {
     const path = this.pathOf(id);
     if (path === undefined) return;
@@ -188,7 +192,7 @@ export class Grounds {
     }
   }
 
-  /** Accepts the files that are there now, also when there are none. False: this host has no such storage. */
+  /** Accepts whatever is at the path now, even if it is empty. Returns false if this host does not have the storage. */
   async accept(id: string): Promise<boolean> {
     const spot = this.#spots.get(id);
     if (spot?.disk == null) return false;
@@ -197,7 +201,7 @@ export class Grounds {
     return true;
   }
 
-  // ---- What is left over ------------------------------------------------------------------------------------------
+  // ---- Leftover data ----
 
   async clear(): Promise<void> {
     const { context } = this.#options;
@@ -217,16 +221,16 @@ export class Grounds {
     await this.#places.purge(isElsewhere);
   }
 
-  /** Originals that stay under their paths. */
+  /** Returns the paths of removed storage that still contain a primary's data. */
   left(): NonNullable<StorageFact['left']> {
     return this.#left;
   }
 
-  /** People delete them by hand, or go on with them. */
+  /** Rescans the leftover paths, because users may delete or reuse them. */
   async lookForLeft(): Promise<void> {
     const former = this.#places.former.slice(0, leftMax);
     const isFull = await Promise.all(
-      // A directory that cannot be read counts as full.
+      // An unreadable directory counts as not empty.
       former.map(({ path }) => hasEntries(path).catch(() => true)),
     );
     for (const [i, { path, id }] of former.entries())
@@ -246,14 +250,14 @@ export class Grounds {
     });
   }
 
-  /** False: there is none of that name. */
+  /** Deletes quarantined data. Returns false if there is none with this name. */
   async removeAside(path: string, name: string): Promise<boolean> {
     const isRemoved = await this.#places.removeAside(path, name);
     await this.lookForAsides();
     return isRemoved;
   }
 
-  /** Null until it is counted, which may take a while. */
+  /** Returns the size of quarantined data, or null until the background measurement has finished. */
   #sizeOf({ path, atMs }: AsideOf): number | null {
     const key = `${path} ${atMs}`;
     const known = this.#bytes.get(key);

@@ -1,6 +1,6 @@
 /**
- * The newest content of a storage, as far as this host has heard: from the active host's facts and from what it
- * kept itself. Versions are numbers of one epoch; hearing times are this host's own clock.
+ * Tracks the newest version of a storage that this host knows of, from the primary's status facts and its own saved
+ * state. Versions are numbered within an epoch, and times are by this host's clock.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type {
@@ -11,29 +11,29 @@ import type {
 } from '../../crdt/facts/storage-fact.ts';
 import { isIn, type StorageState } from './state.ts';
 
-/** A copy may be taken up while it lags no more than this behind what the active host last said. */
+/** A replica may be promoted if it lags no more than this behind the primary's last report. */
 export const lagMsMax = 10_000;
 const heardMax = 600;
-/** A copy of the newest version lags by nothing while the active host has been silent for no longer than this. */
+/** A replica of the newest version counts as having no lag while the primary has been quiet for less than this. */
 const quietMsMax = 2_000;
 
 export class Known {
   #epoch: number;
   #version: number;
   #bytes = 0;
-  /** Versions of the newest epoch, oldest first, and until when the active host is known to have had nothing newer. */
+  /** The versions of the newest epoch, oldest first, each with the last time at which the primary had nothing newer. */
   #heard: { readonly version: number; lastMs: number }[] = [];
-  /** Until when the original of the newest epoch may have been written to, as far as anything was heard of its host. */
+  /** The latest time at which the newest epoch's primary was known to be up and could have been written to. */
   #activeMs = Number.NEGATIVE_INFINITY;
-  /** The directory of the original is gone. */
+  /** True if the primary's directory is missing. */
   #isLost = false;
-  /** The primary that was heard last, with its replication method. */
+  /** The most recently seen primary, with its replication method. */
   primary: {
     readonly host: HostId;
     readonly epoch: number;
     readonly method: ReplicationMethod;
   } | null = null;
-  /** With which content the active host of an epoch began, and what that came from, newest first. */
+  /** The content that an epoch's primary started with, and the versions that it descends from, newest first. */
   #origin: {
     readonly epoch: number;
     readonly since: number;
@@ -46,7 +46,7 @@ export class Known {
     this.#version = state.knownEpoch >= state.epoch ? state.knownVersion : state.version;
   }
 
-  /** Of the newest original, as its host said last. */
+  /** The size of the newest primary's data, as last reported. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -56,8 +56,8 @@ export class Known {
   }
 
   /**
-   * `ageMs`: since the fact or anything else was heard of its host. `heldAgoMs`: another host is known to have held the lease
-   * so long ago, whatever its daemon says; null: none is.
+   * Updates from other hosts' status facts. `ageMs` is the time since anything was heard from a host. `heldAgoMs` is
+   * how long ago another host was known to hold the lease, regardless of its daemon's reports, or null if none was.
    */
   learn(
     id: string,
@@ -98,7 +98,7 @@ export class Known {
     } else if (epoch === this.#epoch) this.#version = Math.max(this.#version, version);
   }
 
-  /** All of `version` was copied, and at that time there was nothing newer. */
+  /** Records that a version was replicated completely and was the newest at this time. */
   confirm({ epoch, version }: StorageVersion, atMs: number): void {
     const last = this.#heard.at(-1);
     if (epoch !== this.#epoch || version < (last?.version ?? 0)) return;
@@ -113,9 +113,12 @@ export class Known {
     if (this.#heard.length > heardMax) this.#heard.shift();
   }
 
-  /** The active host was there at that time. Had it anything newer, its row would say so, unless it has not looked. */
+  /**
+   * Records that the primary was up at this time. Its status row shows its newest version, unless its scan failed or is
+   * late.
+   */
   #hear({ version, reason, isLate }: StorageFact['storage'][number], atMs: number): void {
-    // Copies fall no further behind what nobody writes to.
+    // Replicas do not fall further behind a primary whose directory is missing, because nothing writes to it.
     if (!this.#isLost) this.#activeMs = Math.max(this.#activeMs, atMs);
     const last = this.#heard.at(-1);
     if (reason !== null || isLate === true || version < (last?.version ?? 0)) return;
@@ -123,9 +126,9 @@ export class Known {
   }
 
   /**
-   * How old the oldest write may be that the copy does not have, in milliseconds by this host's hearing: the time since there
-   * was certainly nothing newer. It grows while the active host may be written to, and stays what it was when that is gone.
-   * Null: not a copy of the newest epoch, or one that was away when what it lacks was written.
+   * Returns a replica's lag in milliseconds: the time since the primary definitely had nothing newer. It grows while
+   * the primary may be written to, and stops growing when the primary is gone. Null if the replica is not from the
+   * newest epoch, or was offline when the missing data was written.
    */
   lagMs(state: StorageState): number | null {
     if (state.role === 'active' && state.epoch >= this.#epoch) return 0;
@@ -138,42 +141,48 @@ export class Known {
     return isNewest && lagMs < quietMsMax ? 0 : lagMs;
   }
 
-  /** The last moment at which the primary had nothing newer than `state`, and the last at which it could write. Null: not known. */
+  /**
+   * Returns the last time at which the primary had nothing newer than `state`, and the last time at which it could
+   * write. Null if unknown.
+   */
   gap(state: StorageState): { readonly fromMs: number; readonly untilMs: number } | null {
     const had = this.#heard.findLast(({ version }) => version <= state.version);
     if (state.epoch !== this.#epoch || had === undefined) return null;
     return { fromMs: had.lastMs, untilMs: Math.max(had.lastMs, this.#activeMs) };
   }
 
-  /** Was another host there a moment ago that has the original, with all that is in the copy here? */
+  /** Whether another host was recently seen as the primary, with all the data that this replica has. */
   isElsewhere(state: StorageState, nowMs: number): boolean {
     const isThere = this.#activeMs >= nowMs - lagMsMax;
     return state.role !== 'active' && isThere && this.isTakenOver(state, this.#epoch);
   }
 
-  /** Of `epoch`, the first version of what lies under the path of its active host now; 0: that is all of them. */
+  /** Returns the first version in `epoch` that belongs to the primary's current directory, or 0 if all of them do. */
   sinceOf(epoch: number): number {
     return this.#origin?.epoch === epoch ? this.#origin.since : 0;
   }
 
-  /** Has the active host of `epoch` said what it began with? */
+  /** Whether the primary of `epoch` has reported which content it started with. */
   hasHeardOf(epoch: number): boolean {
     return this.#origin?.epoch === epoch;
   }
 
-  /** Likewise, of storage that had the path before. */
+  /** Returns the versions of a previous storage at the same path that the primary of `epoch` started with. */
   inheritedBy(epoch: number): readonly InheritedVersion[] {
     return this.#origin?.epoch === epoch ? this.#origin.inherited : [];
   }
 
-  /** Versions that the content of `epoch` came from, newest first, as far as its active host has said. */
+  /**
+   * Returns the versions that the content of `epoch` descends from, newest first, as far as its primary has reported
+   * them.
+   */
   pastOf(epoch: number): readonly StorageVersion[] {
     return this.#origin?.epoch === epoch ? this.#origin.past : [];
   }
 
   /**
-   * Is what `state` has in the content of `epoch`? Not when the host that is active began with less: an older copy, or one
-   * that never heard of it, and not when its directory was made anew since. What is further back than hosts remember is not known to be in it.
+   * Whether the content of `epoch` includes everything in `state`. It does not if its primary started from an older
+   * replica or its directory was recreated. Versions older than the hosts' history are assumed not to be included.
    */
   isTakenOver(state: StorageVersion, epoch: number): boolean {
     if (state.epoch === epoch) return state.version >= this.sinceOf(epoch);

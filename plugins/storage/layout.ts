@@ -1,16 +1,16 @@
 /**
- * Where one storage keeps what, and the moves between those places. Everything lies in one directory beside the storage's
- * own path, so that a move is a rename on one file system:
+ * Defines the files of one storage and the moves between them. Everything is in one directory next to the storage's
+ * path, so each move is a rename within one file system. For /srv/db, which is what services see and is empty on a
+ * standby, /srv/.db.trellis contains:
  *
- *   /srv/db                      what the workload sees; an empty stand-in on a host that only keeps a copy
- *   /srv/.db.trellis/state.json  what this host has, see `StorageState`
- *   /srv/.db.trellis/known.json  the newest that this host has heard of, when that is not what it has
- *   /srv/.db.trellis/copy        the last complete copy of the active host's
- *   /srv/.db.trellis/next        a copy in the making
- *   /srv/.db.trellis/whole       one that is finished, on its way to be the copy; `old` is the one before it
- *   /srv/.db.trellis/snapshot    on the active host: one moment of what never rests, see `rsync/staging.ts`
- *   /srv/.db.trellis/btrfs       with snapshots, in place of the four above: see `btrfs/subvolumes.ts`
- *   /srv/.db.trellis/aside-…     what this host had when another became active without taking it over, and what was in the way
+ * - `state.json`: what this host has (see `StorageState`).
+ * - `known.json`: the newest version that this host knows of, if it does not have it.
+ * - `copy`: the last complete replica.
+ * - `next`: a replica being transferred.
+ * - `whole`: a finished transfer that is about to become the replica. `old` is the previous one.
+ * - `snapshot`: on the primary, a consistent copy of constantly changing data (see `rsync/staging.ts`).
+ * - `btrfs`: with snapshots, replaces the directories above (see `btrfs/subvolumes.ts`).
+ * - `aside-…`: quarantined data that a new primary does not include, or that was in the way.
  */
 import { lstat, mkdir, readFile, readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -26,10 +26,10 @@ import { scanTree } from './rsync/scan.ts';
 import { copied, freshState, inheritedFrom, parseState, promoted, withHeard } from './state.ts';
 import type { StorageState } from './state.ts';
 
-/** Whether an original that is gone is missed, and how that is said. */
+/** Decides whether a missing primary directory is an error, and how it is reported. */
 export interface Lost {
   readonly elsewhere: number;
-  /** As of `copiedName`. */
+  /** The name of the replicated storage, from `copiedName`. */
   readonly copied?: string | undefined;
 }
 
@@ -38,11 +38,14 @@ export class Layout {
   readonly asides: Asides;
   readonly #work: string;
   readonly #id: string;
-  /** Began and did not end: a disk was full, say. It is finished before anything else is done with the copy. */
+  /**
+   * A switch to a new replica that was interrupted, for example by a full disk. It is completed before the replica is
+   * used again.
+   */
   #adopting: StorageState | null = null;
-  /** `next` had all of the other side at the end of a pass: equal stamps mean equal contents there. */
+  /** True once a pass has copied everything to `next`, so that equal timestamps there mean equal content. */
   #isNextProven = false;
-  /** A newer state is never overwritten by an older one. */
+  /** Serializes state writes, so that an older state never overwrites a newer one. */
   readonly #inTurn = oneAtATime();
 
   constructor(path: string, id: string) {
@@ -52,20 +55,23 @@ export class Layout {
     this.#id = id;
   }
 
-  /** State of this storage at the path; null when another storage has it, or it cannot be read. */
+  /** Reads this storage's state at a path. Returns null if another storage has the path or the state is unreadable. */
   static async find(path: string, id: string): Promise<StorageState | null> {
     const state = await new Layout(path, id).#peek();
     return state?.id === id ? state : null;
   }
 
-  /** Does what lies there say that it is the original of this epoch or a later one? Also in a form of a later release. */
+  /**
+   * Whether the state at a path says that this host is the primary of this epoch or a later one. Also accepts a later
+   * release's format.
+   */
   static async isActive(path: string, id: string, epoch: number): Promise<boolean> {
     try {
       const text = await readFile(new Layout(path, id).#stateFile, 'utf8');
       const said = JSON.parse(text) as Partial<StorageState> | null;
       return said?.id === id && said.role === 'active' && Number(said.epoch) >= epoch;
     } catch {
-      // Nothing says so.
+      // A missing or unreadable state does not show that this host is the primary.
       return false;
     }
   }
@@ -95,8 +101,9 @@ export class Layout {
   }
 
   /**
-   * Makes what is missing and finishes what a crash left half done, but makes no original anew: `lost.elsewhere` is the epoch under which
-   * another host is active, whose files count when that is later; 0: none is.
+   * Creates missing directories and completes moves that a crash interrupted, but never recreates a primary's
+   * directory. `lost.elsewhere` is the epoch of another host that is the primary, or 0. If it is later than the local
+   * one, that host's data counts.
    */
   async open(lost: Lost = { elsewhere: 0 }): Promise<StorageState> {
     const found = withHeard(await this.#read(), await this.#remembered());
@@ -107,7 +114,7 @@ export class Layout {
     await mkdir(this.path, { recursive: true, mode: 0o700 });
     if (state.role !== 'active' && (await readdir(this.path)).length === 0)
       await makeMovable(this.path, join(this.#work, 'probe'));
-    // A pass that was broken off may have read files half written, and nothing tells which.
+    // Discard interrupted transfers, which may contain half-written files that cannot be identified.
     for (const half of [this.next, this.snapshot, this.#whole, this.#old])
       await rm(half, { recursive: true, force: true });
     return await this.#finishDemotion(state);
@@ -124,41 +131,43 @@ export class Layout {
     if (roots !== state.roots) await this.write({ ...state, roots });
   }
 
-  /** Would anything be lost if the path were made anew? `elsewhere`: as of `open`. Null: nothing says so. */
+  /** Whether recreating the path would lose data, or null if there is no state. See `open` for `elsewhere`. */
   async hasOriginal(elsewhere: number): Promise<boolean | null> {
     const state = await this.#peek();
     if (state === null) return null;
-    // On its way to the path it is finished by `open`.
+    // A promotion in progress does not count, because `open` completes it.
     return state.id === this.#id && state.role === 'active' && state.epoch >= elsewhere;
   }
 
-  /** Somebody has seen that the path is not there: what is made there later is not the original. */
+  /**
+   * Records that the path is missing, so that a directory created there later is not mistaken for the primary's data.
+   */
   async miss(): Promise<void> {
     const state = await this.#peek();
     if (state?.id !== this.#id || state.role !== 'active' || (await isThere(this.path))) return;
     await this.#miss(state);
   }
 
-  /** The path is gone, and its disk is not: what lies beside it is there. */
+  /** Whether the path is missing although its disk is mounted, as shown by the state file next to it. */
   async hasLostPath(): Promise<boolean> {
     return !(await isThere(this.path)) && (await isThere(this.#stateFile));
   }
 
   /**
-   * Clears away what another storage had under the path. This one begins with its original; its copy, which may be the last that
-   * there is, is set aside.
+   * Cleans up after a previous storage at this path. A primary's data becomes the new storage's initial content. A
+   * replica is quarantined, because it may be the last one.
    */
   async clearOther(): Promise<void> {
     const found = await this.#peek();
     if (found === null || found.id === this.#id || !isSpare(found)) return;
-    // A crash may have left the finished copy under another name.
+    // A crash may have left the finished replica under another name.
     const state = found.role === 'adopting' ? await this.#finishAdoption(found) : found;
     const name =
       state.role === 'copy' ? formerCopyName(state.id, state) : `copy-${state.id.slice(0, 8)}`;
     if (await isThere(this.copy)) await this.asides.add(this.copy, name);
     const subvolumes = await Subvolumes.find(this.path);
     if (subvolumes === null) return await this.purge({ isSpare: true });
-    // The snapshots stay: as history, and as parents for the new storage's first transfer.
+    // Keep the snapshots, as history and as bases for the new storage's first transfer.
     await this.#setReplicaAside(subvolumes, state, name);
     await rm(this.#stateFile);
   }
@@ -171,14 +180,16 @@ export class Layout {
     if (await isThere(files)) await subvolumes.setAside(files, name);
   }
 
-  /** Frees the subvolumes of a removed storage after somebody has deleted its files. */
+  /** Frees the subvolumes of a removed storage after its files have been deleted. */
   async releaseIfEmptied(): Promise<void> {
     const subvolumes = await Subvolumes.find(this.path);
     if (subvolumes !== null && (await subvolumes.unmountIfEmpty()))
       await this.purge({ isSpare: true });
   }
 
-  /** Apart from the state: what is heard is no part of what is done, which goes on meanwhile. */
+  /**
+   * Saves the newest known version. It has its own file, so that it can be written while a state change is in progress.
+   */
   async remember(newest: StorageVersion): Promise<void> {
     const text = `${JSON.stringify({ v: 1, id: this.#id, ...newest })}\n`;
     await writeFileAtomic(join(this.#work, 'known.json'), text);
@@ -191,19 +202,19 @@ export class Layout {
       const isOurs = id === this.#id && [epoch, version].every(Number.isSafeInteger);
       return isOurs ? { epoch: Number(epoch), version: Number(version) } : null;
     } catch {
-      // Nothing was written, or it cannot be read: others say it again.
+      // The file is missing or unreadable. Other hosts will report the version again.
       return null;
     }
   }
 
   /**
-   * The path is used as it is under `epoch`, by a driver that copies nothing. Should copies be made again later, that is the
-   * original, and no copy of an earlier time takes its place.
+   * Records that the local driver, which does not replicate, uses the path under `epoch`. If replication is enabled
+   * later, this host is the primary, and no older replica replaces its data.
    */
   async claim(epoch: number): Promise<void> {
     const state = await this.#peek();
     if (state?.id !== this.#id || (state.role === 'active' && state.epoch >= epoch)) return;
-    // Local storage begins with nothing of another host's: the original there is set aside.
+    // Local storage does not include another host's data, so the previous primary quarantines its own.
     const from = { epoch: 0, version: 0 };
     const boot = await bootOfActive(state);
     const claimed = { ...promoted(state, epoch), from, past: [from], boot };
@@ -214,7 +225,7 @@ export class Layout {
     await this.#inTurn(() => writeFileAtomic(this.#stateFile, `${JSON.stringify(state)}\n`));
   }
 
-  /** The path becomes the original of `epoch`; what was in the way is set aside unless it is an empty stand-in. */
+  /** Makes this host the primary of `epoch`. Anything in the way at the path is quarantined, unless it is empty. */
   async promote(before: StorageState, epoch: number): Promise<StorageState> {
     await this.#assertThere(before);
     const adopted = await this.#adopt();
@@ -244,8 +255,8 @@ export class Layout {
   }
 
   /**
-   * Of the storage that was active under the path before: [] unless all is there as it was left. Whoever has deleted or replaced
-   * some of it since may want it back from a copy.
+   * Returns the versions inherited from the storage whose primary previously had this path. Empty if any of its data
+   * was deleted or replaced since, because a user may want it back from a replica.
    */
   async #inherited(): Promise<readonly InheritedVersion[]> {
     const before = await this.#peek();
@@ -262,8 +273,8 @@ export class Layout {
   }
 
   /**
-   * The original is wanted no more, and what used it ended at `endedMs` of the wall clock: what it wrote last is a version too.
-   * Files that changed later were changed by people, and count as none.
+   * Counts the final writes of a removed storage as a version. `endedMs` is the wall-clock time at which its services
+   * stopped. Later changes were made by users and do not count.
    */
   async rest(endedMs: number): Promise<void> {
     const state = await this.#peek();
@@ -287,13 +298,13 @@ export class Layout {
   }
 
   /**
-   * Another host is active now. Before `demote` moves anything: while there is nothing under the path, no state may call that
-   * the original.
+   * Gives up the primary role because another host has it. This must run before `demote` moves anything, so that the
+   * state never claims an empty path as the primary's data.
    */
   async leave(active: StorageState): Promise<StorageState> {
-    // Of a copy in the making when it became active; its files may be the very same ones.
+    // Drop any transfer from before the promotion, which may share files with the live data.
     await this.dropNext();
-    // So that a copy beside `none` can only be what was given up.
+    // Retire the old replica, so that a replica next to the role `none` can only be the demoted data.
     await this.#retireCopy();
     await rm(this.#old, { recursive: true, force: true });
     const left: StorageState = { ...active, role: 'none' };
@@ -302,8 +313,8 @@ export class Layout {
   }
 
   /**
-   * `isTakenOver`: the active host has every byte of ours, which makes ours the first copy; otherwise ours may hold what
-   * nobody else has, and is set aside.
+   * Moves the previous primary's data away from the path. If the new primary includes all of it (`isTakenOver`), it
+   * becomes the first replica. Otherwise it may be unique and is quarantined.
    */
   async demote(left: StorageState, isTakenOver: boolean): Promise<StorageState> {
     if (!isTakenOver) {
@@ -314,7 +325,7 @@ export class Layout {
     return await this.#finishDemotion(left);
   }
 
-  /** An original that was given up is a copy from the moment that it has the copy's name. */
+  /** Completes a demotion. The demoted data counts as a replica as soon as it has been renamed to `copy`. */
   async #finishDemotion(state: StorageState): Promise<StorageState> {
     await mkdir(this.path, { recursive: true, mode: 0o700 });
     const isGivenUp = state.role === 'none' && state.epoch > 0 && (await isThere(this.copy));
@@ -324,34 +335,34 @@ export class Layout {
     return after;
   }
 
-  /** A copy in the making is given up. */
+  /** Discards a partial transfer. */
   async dropNext(): Promise<void> {
     await rm(this.next, { recursive: true, force: true });
     this.#isNextProven = false;
   }
 
-  /** The copy has what the active host began without: it stays for people, and is none any more. */
+  /** Quarantines a replica that contains data that the new primary does not have. */
   async giveUpCopy(
     state: StorageState,
     name = `copy-${state.epoch}-${state.version}`,
   ): Promise<StorageState> {
-    // The next copy may share files with the one that is given up.
+    // The partial transfer may share files with the replica that is being quarantined.
     await this.dropNext();
     const left: StorageState = { ...state, role: 'none' };
-    // First: a crash before the move leaves what is a copy again at the next start.
+    // Write the state first. After a crash before the move, the data becomes a replica again on the next start.
     await this.write(left);
     await this.asides.add(this.copy, name);
     return left;
   }
 
-  /** A finished copy that a full disk kept from its place gets there now, if there is any. */
+  /** Completes the switch to a finished replica that a full disk interrupted, if there is one. */
   async settle(state: StorageState): Promise<StorageState> {
     return (await this.#adopt()) ?? state;
   }
 
   /**
-   * The finished `next`, which is on disk, becomes the copy. Whatever the crash, there is a complete one, and `state` says of
-   * what. It gets a name first that no copy in the making has: after a failure in the middle `next` may be begun anew.
+   * Makes the finished and flushed `next` the replica. After any crash there is still one complete replica, and the
+   * state says which. `next` is first renamed to `whole`, because a new transfer may reuse its name after a failure.
    */
   async adoptNext(
     state: StorageState,
@@ -373,7 +384,7 @@ export class Layout {
   }
 
   async #finishAdoption(state: StorageState): Promise<StorageState> {
-    // Otherwise it is the copy already.
+    // If `whole` is gone, it has already been renamed to the replica.
     if (await isThere(this.#whole)) {
       await this.#retireCopy();
       await rename(this.#whole, this.copy);
@@ -384,13 +395,16 @@ export class Layout {
     return after;
   }
 
-  /** In one step: what has the name of the copy is whole, however long it takes to delete one. */
+  /** Renames the replica before it is deleted, so that the `copy` directory is never partially deleted. */
   async #retireCopy(): Promise<void> {
     await rm(this.#old, { recursive: true, force: true });
     if (await isThere(this.copy)) await rename(this.copy, this.#old);
   }
 
-  /** The directory from which the next pass takes unchanged files. One that is not proven is read in full, which once is enough. */
+  /**
+   * Returns the directory from which the next pass reuses unchanged files. An unverified one is read in full, but only
+   * once.
+   */
   async basis(state: StorageState): Promise<Basis | null> {
     const hasCopy = await isThere(this.copy);
     if (hasCopy && (await isProven(state)))
@@ -401,12 +415,12 @@ export class Layout {
       : { path, isOurs: hasCopy, isProven: false };
   }
 
-  /** A pass has ended, whether or not what it brought is of one moment. */
+  /** Records that a pass has finished, whether or not its result is consistent. */
   passed(): void {
     this.#isNextProven = true;
   }
 
-  /** All of the copy has been written back. */
+  /** Records that the replica has been flushed to disk. */
   async writtenBack(state: StorageState): Promise<StorageState> {
     if (!(await isProven(state))) return state;
     const after: StorageState = { ...state, boot: null };
@@ -414,7 +428,7 @@ export class Layout {
     return after;
   }
 
-  /** Moves the path away when there is anything in it; an empty one takes its place. */
+  /** Quarantines the path's content, if it has any, and leaves an empty directory. */
   async setAside(name: string): Promise<void> {
     await mkdir(this.path, { recursive: true, mode: 0o700 });
     if ((await readdir(this.path)).length === 0) return;
@@ -422,7 +436,7 @@ export class Layout {
     await mkdir(this.path, { recursive: true, mode: 0o700 });
   }
 
-  /** Swaps the path's content with content that was set aside. Rejects when there is none of that name. */
+  /** Swaps the path's content with quarantined data. Rejects if there is none with this name. */
   async restore(name: string): Promise<Roots> {
     const aside = await this.asides.get(name);
     if ((await lstat(aside.path)).isSymbolicLink())
@@ -433,20 +447,20 @@ export class Layout {
     return await rootsOf(this.path, []);
   }
 
-  /** Is there nothing but what another host has, or had? Rejects when that is not known. */
+  /** Whether the path has only a replica of another host's data. Rejects if that cannot be determined. */
   async isSpare(): Promise<boolean> {
     const state = await this.#load();
     return state !== null && isSpare(state);
   }
 
   /**
-   * State and snapshots go; the storage's own content stays where it is, and so does what was set aside. A copy goes when it
-   * `isSpare`: another host has what it is of. Else it is set aside, for people.
+   * Removes the state and snapshots, and leaves the storage's own content and quarantined data in place. A replica is
+   * deleted if another host has its data (`isSpare`), and quarantined otherwise.
    */
   async purge({ isSpare: isCopySpare }: { readonly isSpare: boolean }): Promise<void> {
     const state = await this.#peek();
     const names = (await isThere(this.#work)) ? await readdir(this.#work) : [];
-    // On its way to the path it is the original.
+    // A replica that is being promoted is the primary's data, and is never deleted.
     if (!isCopySpare || state === null || state.role === 'promoting')
       for (const whole of [this.copy, this.#whole])
         if (names.includes(basename(whole)))
@@ -454,7 +468,7 @@ export class Layout {
     const subvolumes = await Subvolumes.find(this.path);
     if (subvolumes !== null && state !== null && !isCopySpare)
       await this.#setReplicaAside(subvolumes, state, `copy-${state.epoch}-${state.version}`);
-    // First, so that it never speaks of a copy of which half is left.
+    // Remove the state first, so that it never refers to a half-deleted replica.
     await rm(this.#stateFile, { force: true });
     await subvolumes?.release();
     const left = (await isThere(this.#work)) ? await readdir(this.#work) : [];
@@ -465,17 +479,17 @@ export class Layout {
       await rm(path, { recursive: true, force: true });
   }
 
-  /** Null: there is none that can be read; it is opened with care later. */
+  /** Reads the state, or returns null if it is unreadable. `open` handles that case more carefully. */
   async #peek(): Promise<StorageState | null> {
     try {
       return parseState(await readFile(this.#stateFile, 'utf8'));
     } catch {
-      // Not there, or not for us.
+      // The state file is missing or unreadable.
       return null;
     }
   }
 
-  /** Null: it is there, but nobody understands it. */
+  /** Reads the state, or returns null if the file exists but cannot be parsed. */
   async #load(): Promise<StorageState | null> {
     try {
       return parseState(await readFile(this.#stateFile, 'utf8'));
@@ -487,14 +501,16 @@ export class Layout {
 
   async #read(): Promise<StorageState> {
     const found = await this.#load();
-    // A later release may have written it, and a database may be running on what lies there.
+    // Leave everything untouched: a later release may have written the state, and a database may be running on the
+    // data.
     if (found === null)
       throw new Error(
         `${this.#stateFile} cannot be read: its files are left as they are; a newer release may know it`,
       );
     const state = found.role === 'promoting' ? await this.#finishPromotion(found) : found;
     if (state.id === this.#id) return state;
-    // A storage made anew under an old path begins with what is there: the old original, or what people have put there since.
+    // A new storage at an old path starts with whatever is there: the previous primary's data, or files that users
+    // added since.
     await this.clearOther();
     return freshState(this.#id);
   }
@@ -504,12 +520,15 @@ function isSpare({ role }: StorageState): boolean {
   return role !== 'active' && role !== 'promoting';
 }
 
-/** Do equal stamps mean equal contents? */
+/** Whether equal timestamps imply equal content, which is not the case if a reboot may have lost unflushed writes. */
 async function isProven({ boot }: StorageState): Promise<boolean> {
   return boot === null || boot === (await bootId());
 }
 
-/** The boot that the content depends on: new writes are in memory first. Content that an earlier boot may have lost stays so. */
+/**
+ * Returns the boot that a primary's content depends on, because new writes are only in memory at first. Content that an
+ * earlier boot may have lost stays marked that way.
+ */
 async function bootOfActive(before: StorageState): Promise<string | null> {
   return (await isProven(before)) ? await bootId() : before.boot;
 }

@@ -1,12 +1,12 @@
-/** A stream whose other side may vanish without a word: whoever waits for it too long gives it up. */
+/** Adds timeouts to a stream whose peer may disappear without closing it. */
 import type { StorageStream } from './ports.ts';
 
-/** The active host says something at least so often, also while it only prepares. */
+/** The primary sends a keep-alive message at least this often, even while it is only preparing. */
 export const beatEveryMs = 5_000;
-/** Longer than that, with room for a host that is very busy. */
+/** The timeout for a silent peer. It is well above the keep-alive interval, to allow for a very busy host. */
 const silenceMsMax = 20_000;
 
-/** `send` and the next message reject after `silenceMs`, and the stream is aborted. `signal` aborts it sooner. */
+/** Wraps a stream so that sending or receiving rejects and aborts it after `silenceMs`. `signal` aborts it earlier. */
 export function limited(
   stream: StorageStream,
   silenceMs = silenceMsMax,

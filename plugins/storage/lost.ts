@@ -1,10 +1,13 @@
-/** Originals whose directory was gone before this process could open them: other hosts are told of them all the same. */
+/**
+ * Reports primaries whose directory was already missing when this process started, so that other hosts still learn
+ * about them.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import type { DesiredStorage } from '../api.ts';
 import { Layout } from './layout.ts';
 import { Standing, type StorageRow } from './standing.ts';
 
-/** Null: what this host had there was no original, or its disk is missing too. */
+/** Builds the status row of such a storage. Null if this host was not its primary, or if its disk is missing too. */
 export async function lostRow(
   desired: DesiredStorage,
   path: string,
@@ -15,7 +18,7 @@ export async function lostRow(
   if (state?.role !== 'active' || !(await new Layout(path, desired.id).hasLostPath())) return null;
   const standing = new Standing({ self, desired, state });
   standing.isLost = true;
-  // Nothing is written there any more: a look at any time would find the same.
+  // Nothing is written there anymore, so the scan is never out of date.
   standing.lookedMs = 0;
   return standing.row(0);
 }

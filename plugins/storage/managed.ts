@@ -1,6 +1,6 @@
 /**
- * One storage on this host, as primary or standby, and the changes between those roles and between replication methods. One piece
- * of work runs at a time. Decisions are based on `state`, which is on disk before the files change.
+ * Manages one storage on this host, as primary or standby, including changes of role and replication method. One
+ * operation runs at a time. Decisions are based on `state`, which is written to disk before any files change.
  */
 import { mkdir } from 'node:fs/promises';
 import type { HostId } from '../../crdt/ids.ts';
@@ -22,9 +22,9 @@ import { freshState, withHeard, type StorageState } from './state.ts';
 
 export interface ManagedOptions extends HostParts {
   readonly desired: DesiredStorage;
-  /** Without links. */
+  /** The storage's path, with symbolic links resolved. */
   readonly path: string;
-  /** The same storage under another path or driver, until now; it has stopped. */
+  /** The stopped manager of the same storage under its previous path or driver, if any. */
   readonly former: Managed | null;
 }
 
@@ -38,7 +38,7 @@ export class Managed {
   readonly #images: ImageRecord;
   readonly #alone = oneAtATime();
   readonly #stop = new AbortController();
-  /** Places in the storage that containers mount. */
+  /** The paths within the storage that containers mount. */
   #mounted: readonly string[] = [];
   /** The epoch of the last primary that this host was told to follow. */
   #followedEpoch = 0;
@@ -99,17 +99,17 @@ export class Managed {
     return { epoch: knownEpoch, version: knownVersion };
   }
 
-  /** Is what was opened still what is wanted? Under another path (without links) or driver it is opened anew. */
+  /** Whether this manager still matches the desired storage. A different resolved path or driver needs a new one. */
   isOf({ driver }: DesiredStorage, path: string | undefined): boolean {
     return path === this.#layout.path && driver === this.#desired.driver;
   }
 
-  /** Of the active host's, beside the path. */
+  /** Whether there is a replica next to the path. */
   get hasCopy(): boolean {
     return this.#state.role === 'copy';
   }
 
-  /** Resolves once what is in hand has ended; copies are broken off. */
+  /** Aborts transfers, and resolves once the current operation has finished. */
   async stop(): Promise<void> {
     this.#stop.abort(new Error('the storage is no longer managed here'));
     this.#follower.abort('stopping');
@@ -117,13 +117,16 @@ export class Managed {
     await this.#alone(() => Promise.resolve());
   }
 
-  /** As of `Known`. */
+  /** See `Known.isElsewhere`. */
   isElsewhere(): boolean {
     this.#learn();
     return this.#standing.isElsewhere(this.#nowMs());
   }
 
-  /** Takes the wish, once the disk was looked at; true when something here changed. `parts`: see `roots.ts`. */
+  /**
+   * Applies the desired state after the disk has been checked, and returns whether anything changed. See `roots.ts` for
+   * `parts`.
+   */
   async reconcile(desired: DesiredStorage, parts: readonly string[] = []): Promise<boolean> {
     if ((desired.active?.epoch ?? 0) > this.#followedEpoch) {
       this.#followedEpoch = desired.active?.epoch ?? 0;
@@ -134,7 +137,7 @@ export class Managed {
     this.#standing.desired = desired;
     this.#mounted = parts;
     this.#replicator.recognition.surveyed(parts);
-    // Nothing is copied, so nothing is ever in the way.
+    // Local storage is not replicated, so there is never anything to move.
     if (desired.driver === 'local') {
       if (desired.epoch !== null) await this.#layout.claim(desired.epoch);
       return false;
@@ -147,7 +150,10 @@ export class Managed {
     return successor === null ? false : await this.#demote(successor);
   }
 
-  /** The path holds the newest content afterwards: called before anything that uses it is started. Idempotent. */
+  /**
+   * Makes this host the primary, with the newest local content at the path. Called before any service that uses the
+   * storage starts. Idempotent.
+   */
   async activate(epoch: number): Promise<boolean> {
     if (this.#desired.driver === 'local' || this.#standing.activeEpoch >= epoch) return false;
     this.#follower.abort('it becomes active');
@@ -163,7 +169,7 @@ export class Managed {
       });
       if (role === 'none') await this.#methods.chooseForNewStorage();
       await this.#replicator.promote(epoch);
-      // Saved with the first version of this epoch.
+      // The failover record is saved with the first version of this epoch.
       if (isFailover) this.#standing.state = { ...this.#state, failover };
       this.#replicator.recognition.surveyed(this.#mounted);
       this.#standing.fault = null;
@@ -184,7 +190,7 @@ export class Managed {
     return this.#desired.driver === 'local' ? row : { ...row, ...this.#methods.row() };
   }
 
-  /** Sends data to a standby. Rejects with the reason for the standby. */
+  /** Sends data to a standby. Rejects with a reason that is passed on to the standby. */
   async serve(incoming: IncomingRequest): Promise<void> {
     const refuse = (why: string): never => {
       throw new CopyError('STORAGE_NOT_ACTIVE', why);
@@ -198,7 +204,7 @@ export class Managed {
     await this.#replicator.serve(incoming);
   }
 
-  /** Undefined if the storage does not use snapshots on this host. */
+  /** The snapshot replicator, or undefined if the storage does not use snapshots on this host. */
   get snapshots(): SnapshotReplicator | undefined {
     return this.#replicator instanceof SnapshotReplicator ? this.#replicator : undefined;
   }
@@ -215,7 +221,7 @@ export class Managed {
     });
   }
 
-  /** Takes a snapshot on the primary if one of its services is about to get another image. */
+  /** Takes a snapshot on the primary if one of its services is about to get a different image. */
   async beforeUpdate(instances: readonly DesiredInstance[]): Promise<void> {
     if (this.snapshots === undefined) return;
     const isUpdate = await this.#images.update(this.#desired.path, instances);
@@ -223,19 +229,24 @@ export class Managed {
       await this.withSnapshots('primary', (snapshots) => snapshots.take('before-update'));
   }
 
-  /** Changes the primary's replication method. Standbys follow. */
+  /** Changes the primary's replication method. Standbys switch automatically. */
   async convert(to: ReplicationMethod): Promise<void> {
     this.#assertPrimary();
     await this.#methods.convert(to, () => this.#assertPrimary());
     this.#replicator.recognition.surveyed(this.#mounted);
   }
 
-  /** Goes by the state, because the desired epoch is null while the services are stopped for a rollback or a conversion. */
+  /**
+   * Checks the saved state instead of the desired epoch, which is null while services are stopped for a rollback or
+   * conversion.
+   */
   #assertPrimary(): void {
     if (this.#state.role !== 'active') throw new Error('it is not active here');
   }
 
-  /** On the active host: has anything been written since the last look? Elsewhere: is what is here stale by now? */
+  /**
+   * Polls the storage. The primary checks for new writes, and a standby checks whether its replica has become stale.
+   */
   async look(): Promise<void> {
     if (this.#desired.driver === 'local') return;
     if (this.#desired.epoch === null) return await this.#remember();
@@ -245,7 +256,7 @@ export class Managed {
         await this.#replicator.poll();
         this.#standing.fault = null;
       } catch (error) {
-        // Until it can be looked at again no copy counts as being in sync.
+        // Until a scan succeeds again, no replica counts as in sync.
         this.#standing.fault = `${this.method === 'rsync' ? 'it cannot be looked at' : 'cannot take a snapshot'}: ${reasonOf(error)}`;
         throw error;
       }
@@ -253,8 +264,8 @@ export class Managed {
   }
 
   /**
-   * In place of `look` while the path cannot be used. Where nothing but its directory is gone, nothing newer can be in it: copies that
-   * had all of it stay in sync, and another host may go on with them.
+   * Replaces `look` while the path is unusable. If only the directory is missing, it has no newer data, so complete
+   * replicas stay in sync and another host may take over.
    */
   async lookForLoss(): Promise<void> {
     await this.#alone(async () => {
@@ -266,7 +277,7 @@ export class Managed {
     });
   }
 
-  /** Writes down that others have newer content: after a restart nobody else may be there to say so. */
+  /** Saves the fact that other hosts have newer content, because they may not be reachable after a restart. */
   async #remember(): Promise<void> {
     this.#learn();
     const newest = this.#standing.toRemember();
@@ -275,7 +286,10 @@ export class Managed {
     this.#standing.remembered = newest;
   }
 
-  /** Makes content that was set aside the original; nothing may run on it. Rejects with why it cannot be. */
+  /**
+   * Replaces the primary's data with quarantined data. No service may be using it. Rejects with the reason if that is
+   * not possible.
+   */
   async restore(aside: string): Promise<void> {
     await this.#alone(async () => {
       if (this.#state.role !== 'active') throw new Error('it is not active here');
@@ -288,8 +302,8 @@ export class Managed {
   }
 
   /**
-   * On a standby: fetches what the replica lacks. True if a new version has arrived. `isEager`: asks even if nothing newer is
-   * known. Never rejects; a failure shows in `row()`.
+   * Updates the replica on a standby, and returns whether a new version arrived. With `isEager`, asks even if nothing
+   * newer is known. Never rejects; failures appear in `row()`.
    */
   async follow(isEager = false): Promise<boolean> {
     const { epoch, version } = this.#state;
@@ -302,17 +316,20 @@ export class Managed {
     this.#learn();
     if (this.#standing.source(isEager) === null) return false;
     return await this.#alone(async () => {
-      // The work before this one may have made this host active.
+      // Check again, because the previous operation may have made this host the primary.
       const active = this.#standing.source(isEager);
       if (active === null || this.#stop.signal.aborted) return false;
-      // Where the primary may use either method, its first report says which.
+      // If the primary may use either replication method, wait for its first report to say which.
       const isKnown = this.#standing.methodOf(active.epoch) !== undefined;
       if (!isKnown && this.#desired.replication !== undefined) return false;
       return await this.#follower.pass(active, isLast);
     });
   }
 
-  /** Copies of storage that had the path before, when the original began with all of them and there is a copy of that. */
+  /**
+   * Deletes quarantined replicas of a previous storage at this path, once the primary includes their data and has been
+   * replicated here.
+   */
   async #dropInherited(): Promise<void> {
     const inherited = this.#standing.inherited();
     if (inherited.length === 0) return;
@@ -330,7 +347,10 @@ export class Managed {
     }
   }
 
-  /** Last copy before this host takes over from `holder`, which has stopped its workload: it has to be of just now. */
+  /**
+   * Runs the final transfer before this host takes over from `holder`, which has stopped its services. The replica must
+   * be fully current.
+   */
   async settle(holder: HostId): Promise<Fitness> {
     if (this.#desired.driver === 'local') return { isFit: true, why: '' };
     if (this.#desired.active?.host !== holder)
@@ -340,7 +360,7 @@ export class Managed {
       this.#settled = { epoch: this.#state.epoch, version: this.#state.version };
       return this.fitness();
     }
-    // Nobody can copy more of it than is here.
+    // The primary's directory is missing, so no host can get more data than this replica has.
     if (this.#follower.isSourceLost && this.fitness().isFit) {
       this.#standing.fault = null;
       return this.fitness();
