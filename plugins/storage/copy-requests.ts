@@ -36,17 +36,19 @@ export class CopyRequests {
     const request = await firstRequest(messages);
     const refuse = (code: string, why: string): Promise<void> =>
       stream.send(jsonPart({ isOk: false, code, why }));
-    if (request === null) return await refuse('STORAGE_COPY_FAILED', 'not a request');
+    if (request === null) return await refuse('STORAGE_COPY_FAILED', 'invalid replication request');
     const found = this.#find(request.id);
-    if (found === null) return await refuse('STORAGE_NOT_ACTIVE', 'this host has no such storage');
+    if (found === null)
+      return await refuse('STORAGE_NOT_ACTIVE', 'the storage does not exist on the primary host');
     if (found.desired.hosts?.includes(from) !== true)
-      return await refuse('FORBIDDEN', 'this host may have no copy of it');
+      return await refuse('FORBIDDEN', 'this host is not allowed to replicate the storage');
     const count = (change: number): number => {
       const serving = (this.#serving.get(request.id) ?? 0) + change;
       this.#serving.set(request.id, serving);
       return serving;
     };
-    if (count(0) >= servedMax) return await refuse('STORAGE_COPY_FAILED', 'too many copies');
+    if (count(0) >= servedMax)
+      return await refuse('STORAGE_COPY_FAILED', 'too many concurrent transfers');
     count(1);
     const beat = setInterval(() => {
       // Ignore errors here. The next awaited send detects a broken stream.
@@ -57,7 +59,7 @@ export class CopyRequests {
     } catch (error) {
       const code = error instanceof CopyError ? error.code : 'STORAGE_COPY_FAILED';
       const isLocal = error instanceof NoRoomError || !(error instanceof CopyError);
-      await refuse(code, `${isLocal ? 'on the host where it is active ' : ''}${reasonOf(error)}`);
+      await refuse(code, `${isLocal ? 'on the primary: ' : ''}${reasonOf(error)}`);
     } finally {
       clearInterval(beat);
       count(-1);

@@ -65,12 +65,12 @@ export class Disks {
     if (now.point !== before.point) {
       const isMounted = this.#mounts.some(({ point }) => point === before.point);
       return isMounted
-        ? `was on what is mounted at ${before.point}, and is on ${now.point} now`
-        : `was on the disk of ${before.point}, which is not mounted`;
+        ? `was on the file system at ${before.point}, but is now on ${now.point}`
+        : `was on the disk at ${before.point}, which is not mounted`;
     }
     // Never compare the root file system. If it was recreated, the Trellis state was moved along with it.
     const isSame = before.point === '/' || before.id === now.id;
-    return isSame ? null : `was on another disk than the one that is mounted at ${now.point} now`;
+    return isSame ? null : `was on a different disk than the one now mounted at ${now.point}`;
   }
 }
 
@@ -153,9 +153,9 @@ async function withoutLinks(path: string): Promise<string> {
     return await realpath(path);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    if (code !== 'ENOENT') throw new Error(`cannot be followed: ${code ?? String(error)}`);
+    if (code !== 'ENOENT') throw new Error(`cannot be resolved: ${code ?? String(error)}`);
     const target = await linkOf(path);
-    if (target !== null) throw new Error(`is a link to ${target}, which is not there`);
+    if (target !== null) throw new Error(`is a symbolic link to ${target}, which does not exist`);
     return join(await withoutLinks(dirname(path)), basename(path));
   }
 }

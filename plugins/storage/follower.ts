@@ -81,7 +81,7 @@ export class Follower {
       if (epoch === undefined) continue;
       if (!standing.contains({ epoch: Number(epoch), version: Number(version) })) continue;
       await layout.asides.remove(name);
-      context.requestReconcile('the replica of the previous method was deleted');
+      context.requestReconcile('deleted the replica from the previous replication method');
     }
   }
 }

@@ -81,7 +81,9 @@ async function look(
     const isEscape = place.path !== path && (await escapesThroughLink(path, resolveLinks));
     const problem =
       reservedPathProblem(place.path, reserved) ??
-      (isEscape ? `leads to ${place.path}, a system directory, through a link` : null) ??
+      (isEscape
+        ? `resolves to the system directory ${place.path} through a symbolic link`
+        : null) ??
       (before.disk === undefined ? null : disks.differenceFrom(before.disk, place.disk)) ??
       (isGone ? goneWords(place.path, copiedName(one)) : null) ??
       (driver === 'sync' ? mountProblem(place) : null);
@@ -96,10 +98,9 @@ async function look(
  * there.
  */
 function mountProblem(place: Awaited<ReturnType<Disks['find']>>): string | null {
-  if (place.disk.point === place.path)
-    return 'is a mount point: use a directory of its own below it';
+  if (place.disk.point === place.path) return 'is a mount point: use a subdirectory of it instead';
   if (place.below === null) return null;
-  return `has ${place.below} mounted below it: copies cannot take its place`;
+  return `contains the mount point ${place.below}, so a replica cannot replace it`;
 }
 
 /**
@@ -125,7 +126,7 @@ async function clashes(
     else
       found.set(
         candidate.one.id,
-        `overlaps ${other.one.path} of storage ${other.one.name}, also on this host`,
+        `overlaps ${other.one.path} of storage ${other.one.name}, which is also on this host`,
       );
   }
   return found;

@@ -505,7 +505,7 @@ export class Layout {
     // data.
     if (found === null)
       throw new Error(
-        `${this.#stateFile} cannot be read: its files are left as they are; a newer release may know it`,
+        `cannot parse ${this.#stateFile}: the storage's files are left unchanged; it may have been written by a newer release`,
       );
     const state = found.role === 'promoting' ? await this.#finishPromotion(found) : found;
     if (state.id === this.#id) return state;

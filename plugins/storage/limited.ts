@@ -17,7 +17,7 @@ export function limited(
   const within = async <T>(work: Promise<T>): Promise<T> => {
     const { promise: late, reject } = Promise.withResolvers<never>();
     const timer = setTimeout(() => {
-      const why = `the other side was silent for ${silenceMs} ms`;
+      const why = `the other host did not respond for ${silenceMs} ms`;
       reject(new Error(why));
       stream.abort(why);
     }, silenceMs);

@@ -111,7 +111,7 @@ export class Managed {
 
   /** Aborts transfers, and resolves once the current operation has finished. */
   async stop(): Promise<void> {
-    this.#stop.abort(new Error('the storage is no longer managed here'));
+    this.#stop.abort(new Error('the storage is no longer managed on this host'));
     this.#follower.abort('stopping');
     await this.#replicator.stop();
     await this.#alone(() => Promise.resolve());
@@ -156,7 +156,7 @@ export class Managed {
    */
   async activate(epoch: number): Promise<boolean> {
     if (this.#desired.driver === 'local' || this.#standing.activeEpoch >= epoch) return false;
-    this.#follower.abort('it becomes active');
+    this.#follower.abort('this host is becoming the primary');
     return await this.#alone(async () => {
       if (this.#standing.activeEpoch >= epoch) return false;
       const { clock } = this.#context;
@@ -196,9 +196,9 @@ export class Managed {
       throw new CopyError('STORAGE_NOT_ACTIVE', why);
     };
     const { epoch, snapshots } = incoming.request;
-    if (this.#state.role !== 'active') refuse('it is not active here');
+    if (this.#state.role !== 'active') refuse('the source host is not the primary');
     if (epoch !== this.#state.epoch)
-      refuse(`epoch ${this.#state.epoch} is active here, not ${epoch}`);
+      refuse(`the primary is at epoch ${this.#state.epoch}, not ${epoch}`);
     if ((snapshots === undefined ? 'rsync' : 'snapshots') !== this.method)
       refuse(`the primary replicates with ${this.method}`);
     await this.#replicator.serve(incoming);
@@ -216,7 +216,8 @@ export class Managed {
   ): Promise<T> {
     return await this.#alone(() => {
       if (where === 'primary') this.#assertPrimary();
-      if (this.snapshots === undefined) throw new Error('it does not use snapshots on this host');
+      if (this.snapshots === undefined)
+        throw new Error('the storage does not use snapshots on this host');
       return work(this.snapshots);
     });
   }
@@ -241,7 +242,7 @@ export class Managed {
    * conversion.
    */
   #assertPrimary(): void {
-    if (this.#state.role !== 'active') throw new Error('it is not active here');
+    if (this.#state.role !== 'active') throw new Error("this host is not the storage's primary");
   }
 
   /**
@@ -257,7 +258,7 @@ export class Managed {
         this.#standing.fault = null;
       } catch (error) {
         // Until a scan succeeds again, no replica counts as in sync.
-        this.#standing.fault = `${this.method === 'rsync' ? 'it cannot be looked at' : 'cannot take a snapshot'}: ${reasonOf(error)}`;
+        this.#standing.fault = `${this.method === 'rsync' ? 'cannot scan the storage' : 'cannot take a snapshot'}: ${reasonOf(error)}`;
         throw error;
       }
     });
@@ -292,7 +293,7 @@ export class Managed {
    */
   async restore(aside: string): Promise<void> {
     await this.#alone(async () => {
-      if (this.#state.role !== 'active') throw new Error('it is not active here');
+      if (this.#state.role !== 'active') throw new Error("this host is not the storage's primary");
       try {
         await this.#replicator.restore(aside);
       } finally {
@@ -338,7 +339,7 @@ export class Managed {
       const asides = await this.#layout.asides.dropInherited(inherited);
       if (asides.length === 0) return;
       log.info('storage.copies-inherited', { storage: this.#desired.name, asides });
-      this.#context.requestReconcile('copies of former storage are gone');
+      this.#context.requestReconcile('deleted the replicas of a previous storage');
     } catch (error) {
       log.warn('storage.copies-not-dropped', {
         storage: this.#desired.name,
@@ -354,8 +355,8 @@ export class Managed {
   async settle(holder: HostId): Promise<Fitness> {
     if (this.#desired.driver === 'local') return { isFit: true, why: '' };
     if (this.#desired.active?.host !== holder)
-      return { isFit: false, why: 'it has not heard yet where the original is' };
-    if (this.#replicator.isWaiting) this.#follower.abort('the final transfer begins');
+      return { isFit: false, why: "this host does not know the storage's primary yet" };
+    if (this.#replicator.isWaiting) this.#follower.abort('the final transfer is starting');
     if (await this.#pull(true, true)) {
       this.#settled = { epoch: this.#state.epoch, version: this.#state.version };
       return this.fitness();
@@ -365,7 +366,10 @@ export class Managed {
       this.#standing.fault = null;
       return this.fitness();
     }
-    return { isFit: false, why: this.#standing.fault ?? 'it has no copy of what was written last' };
+    return {
+      isFit: false,
+      why: this.#standing.fault ?? 'its replica does not have the latest writes',
+    };
   }
 
   async #demote(epoch: number): Promise<boolean> {
@@ -379,7 +383,7 @@ export class Managed {
     if (this.#state.role !== 'active' || this.#state.epoch >= epoch) return;
     const isTakenOver = await this.#replicator.demote(epoch);
     this.#standing.fault = null;
-    this.#context.requestReconcile('a former primary has become a standby');
+    this.#context.requestReconcile('a previous primary became a standby');
     this.#context.log.info('storage.passive', {
       storage: this.#desired.name,
       epoch,
