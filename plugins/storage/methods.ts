@@ -1,6 +1,6 @@
 /**
- * Chooses the replication method of one storage on this host. The first primary decides for new storage, `storage convert`
- * changes it later, and standbys use the method of their primary.
+ * Chooses the replication method of one storage on this host. The first primary decides for new storage, `trellis
+ * storage convert` changes it later, and standbys use their primary's method.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ReplicationMethod, StorageFact } from '../../crdt/facts/storage-fact.ts';
@@ -19,15 +19,15 @@ import { RsyncReplicator } from './rsync/replicator.ts';
 /** New storage waits this long for the other hosts to report whether they support snapshots. */
 const reportsWaitMs = 3_000;
 const reportsPollMs = 50;
-/** A host that has been silent for longer is not waited for. */
+/** A host that has not been heard from for longer than this is not waited for. */
 const silentMs = 5_000;
 
 export class Methods {
   current: Replicator;
   readonly #parts: StorageParts;
-  /** Why this host cannot use snapshots for this storage; null if it can. */
+  /** Why this host cannot use snapshots for this storage, or null if it can. */
   #problem: string | null = null;
-  /** Why new storage was started with rsync although snapshots were wanted. */
+  /** Why new storage fell back to rsync although snapshots were requested. */
   #fallback: string | null = null;
   #isConverting = false;
 
@@ -36,7 +36,7 @@ export class Methods {
     this.current = new RsyncReplicator(parts);
   }
 
-  /** Continues with snapshots in these subvolumes, or with rsync if there are none. */
+  /** Switches to snapshots in these subvolumes, or to rsync if there are none. */
   async use(subvolumes: Subvolumes | null): Promise<void> {
     await this.current.stop();
     this.current =
@@ -59,7 +59,10 @@ export class Methods {
     return { method, ...(snapshotProblem === null ? {} : { snapshotProblem }) };
   }
 
-  /** Before the first activation of a host without a replica: moves the files at the path into a subvolume, if all hosts can use one. */
+  /**
+   * Moves the files at the path into a subvolume if all hosts support snapshots. Called before a host without a replica
+   * first becomes the primary.
+   */
   async chooseForNewStorage(): Promise<void> {
     const { standing, context, layout, stopped } = this.#parts;
     const linked = await Subvolumes.find(layout.path);
@@ -83,7 +86,10 @@ export class Methods {
     await this.use(null);
   }
 
-  /** On the primary. Services keep running during the first pass, and are stopped for the last pass and the verification. */
+  /**
+   * Converts the primary to another replication method. Services keep running during the first pass, and are stopped
+   * for the last pass and the verification.
+   */
   async convert(to: ReplicationMethod, assertPrimary: () => void): Promise<void> {
     const { ports, standing, alone } = this.#parts;
     if (to === this.current.method) return;
@@ -111,7 +117,10 @@ export class Methods {
     }
   }
 
-  /** On a standby: changes to the primary's method. `setReplicaAside` is called once that is known to be possible. */
+  /**
+   * Switches a standby to the primary's replication method. `setReplicaAside` is only called once the switch is known
+   * to be possible.
+   */
   async follow(to: ReplicationMethod, setReplicaAside: () => Promise<void>): Promise<void> {
     const { layout, standing } = this.#parts;
     if (this.current instanceof SnapshotReplicator) {
@@ -141,7 +150,7 @@ export class Methods {
     try {
       await work(conversion);
     } catch (error) {
-      // After a restart of the daemon, the next attempt continues with the partial copy.
+      // Keep the partial copy if the daemon is stopping, so that the next attempt can resume it.
       if (this.current === before && !this.#parts.stopped.aborted) await conversion.cancel();
       throw error;
     } finally {
@@ -153,7 +162,8 @@ export class Methods {
     const { standing, layout } = this.#parts;
     await this.current.stop();
     if (standing.state.role === 'active') {
-      // The copy has other directories and time stamps. It must count as the next version, not as a recreated directory.
+      // The converted data has different directories and timestamps. It must count as the next version, not as a
+      // recreated directory.
       const { snapshot: _snapshot, ...rest } = standing.state;
       standing.state = { ...rest, roots: {}, fingerprint: '', boot: await bootId() };
       await layout.write(standing.state);
@@ -163,7 +173,10 @@ export class Methods {
     this.#parts.context.requestReconcile('a storage has changed its replication method');
   }
 
-  /** Hosts that are offline are assumed to support snapshots, unless they have said otherwise. */
+  /**
+   * Whether all of the storage's hosts support snapshots. Offline hosts are assumed to, unless they have reported
+   * otherwise.
+   */
   async #doAllSupport(): Promise<boolean> {
     const { standing, ports, context, stopped } = this.#parts;
     const { id, hosts = [] } = standing.desired;

@@ -1,7 +1,8 @@
 /**
- * Where this host has had storage, also what it has no more and what was taken away while its daemon was down. A copy that is
- * left over goes when another host has what it is of. Originals, what was set aside, and a copy that may be all that there is
- * stay until somebody asks for their end: a role may be taken away, or a cluster given up, while the host of the original is gone.
+ * Records every path at which this host has had storage, including storage that was removed, even while the daemon was
+ * down. A leftover replica is deleted if another host has its data. A primary's data, quarantined data, and a replica
+ * that may be the last one are kept until an operator deletes them, because a role or cluster may be removed while the
+ * primary's host is gone.
  */
 import { readFile } from 'node:fs/promises';
 import type { Aside } from './asides.ts';
@@ -10,39 +11,45 @@ import { writeFileAtomic } from './files.ts';
 import type { KnownGround } from './ground.ts';
 import { Layout } from './layout.ts';
 
-/** One path, and who has it on this host. */
+/** A path and the storage that owns it on this host. */
 interface Owned {
-  /** Without links. */
+  /** The path, with symbolic links resolved. */
   readonly path: string;
-  /** The storage that was there last. Remains of others under the path go when it is opened. */
+  /** The ID of the last storage at the path. Leftovers of other storage are cleaned up when it is opened. */
   readonly id: string;
 }
 
 interface Place extends Owned {
-  /** When a copy there is given up, on the wall clock; null: it is in use. */
+  /** The wall-clock time at which a leftover replica is cleaned up, or null while the path is in use. */
   readonly dueMs: number | null;
-  /** The host of the original was there when this one had no more use for its copy. */
+  /** True if the primary was online when this host stopped needing its replica. */
   readonly isSpare?: boolean;
-  /** On which the path was when it was looked at first, or when somebody said that this is right. */
+  /** The disk that the path was on when it was first checked, or when an operator accepted it. */
   readonly disk?: Disk;
-  /** See `uses.ts`. Of the path, whatever the storage there is called. Absent: no workload has run on it here. */
+  /**
+   * The path's use number (see `uses.ts`), regardless of the storage's name. Omitted if no service has used it on this
+   * host.
+   */
   readonly use?: number;
 }
 
-/** Files set aside beside the path of a storage, in use or not. */
+/** Quarantined data next to the path of a current or removed storage. */
 export interface AsideOf extends Aside {
   readonly of: Owned;
 }
 
 const dayMs = 86_400_000;
-/** The host of the original is there: a role that was taken away by mistake, or room that is missing, is back by then. */
+/**
+ * How long a leftover replica is kept if its primary is online. That is enough time to restore a role that was removed
+ * by mistake or for lack of capacity.
+ */
 const spareMs = dayMs;
 const lonelyMs = 7 * dayMs;
 
 export class Places {
   readonly #file: string;
   #all: readonly Place[];
-  /** Text of the file. */
+  /** The content that was last written to the file. */
   #written: string;
 
   private constructor(file: string, all: readonly Place[]) {
@@ -55,7 +62,7 @@ export class Places {
     try {
       return new Places(file, JSON.parse(await readFile(file, 'utf8')) as readonly Place[]);
     } catch {
-      // The first start, or it was damaged: what is in use is written again.
+      // The file is missing on first start, or damaged. The paths in use are recorded again.
       return new Places(file, []);
     }
   }
@@ -64,14 +71,14 @@ export class Places {
     return this.#all.filter(({ dueMs }) => dueMs === null);
   }
 
-  /** Places that this host has no more use for, and has not cleared away. */
+  /** Paths that this host no longer uses and has not cleaned up yet. */
   get former(): readonly Owned[] {
     return this.#all.filter(({ dueMs }) => dueMs !== null);
   }
 
   /**
-   * As it was when it was used last. Files of storage that was taken away may be deleted: another one that is made there later
-   * misses none.
+   * Returns what is known about a path from its last use. A removed storage's files may be deleted, so a new storage at
+   * the same path does not expect any.
    */
   ground(path: string, id: string): KnownGround {
     const { disk, use = 0, id: before } = this.#at(path) ?? {};
@@ -86,14 +93,15 @@ export class Places {
     await this.#change(path, { use });
   }
 
-  /** Somebody says that what is there now is right. */
+  /** Records that an operator has accepted the path's current disk. */
   async setDisk(path: string, disk: Disk): Promise<void> {
     await this.#change(path, { disk });
   }
 
   /**
-   * Before anything is made at a new place. `used`: all that this host has now and can find; `lost`: storage that it has and
-   * cannot find, whose places stay as they are. `isElsewhere`: the host of the original is there, and has all that is here.
+   * Records the paths in use, before anything is created at a new one. `used` lists the storage that was found, and
+   * `lost` the storage that was not, whose records are kept. `isElsewhere` says whether an online primary has all the
+   * data at a path.
    */
   async use(
     used: readonly (Owned & { readonly disk: Disk })[],
@@ -116,20 +124,23 @@ export class Places {
     await this.#write([...now, ...others]);
   }
 
-  /** Deletes copies that others have, and sets aside what may be the last one, when their time has come. */
+  /**
+   * Cleans up leftover replicas that are due: deletes those whose data other hosts have, and quarantines any that may
+   * be the last.
+   */
   async clear(nowMs: number): Promise<void> {
     for (const place of this.#all) {
       if (place.dueMs === null || place.dueMs > nowMs) continue;
       const layout = new Layout(place.path, place.id);
       if (!(await layout.isSpare())) continue;
       await layout.purge({ isSpare: place.isSpare === true });
-      // Listed for as long as there is something.
+      // Keep the record for as long as there is quarantined data.
       if ((await layout.asides.list()).length > 0) continue;
       await this.#write(this.#all.filter((one) => one !== place));
     }
   }
 
-  /** The host leaves. `isElsewhere`: as in `use`, of what is in use. */
+  /** Cleans up all paths when the host leaves the cluster. `isElsewhere` is as in `use`, for the paths still in use. */
   async purge(isElsewhere: (id: string) => boolean): Promise<void> {
     for (const { path, id, dueMs, isSpare } of this.#all)
       await new Layout(path, id).purge({
@@ -138,7 +149,7 @@ export class Places {
     await this.#write([]);
   }
 
-  /** Newest first. */
+  /** Lists the quarantined data of all paths, newest first. */
   async asides(): Promise<readonly AsideOf[]> {
     const all = await Promise.all(
       this.#all.map(async ({ path, id }) =>
@@ -148,7 +159,7 @@ export class Places {
     return all.flat().toSorted((a, b) => b.atMs - a.atMs);
   }
 
-  /** False: there is none of that name. */
+  /** Deletes quarantined data. Returns false if there is none with this name. */
   async removeAside(path: string, name: string): Promise<boolean> {
     const place = this.#at(path);
     return place !== undefined && (await new Layout(path, place.id).asides.remove(name));

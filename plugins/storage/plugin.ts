@@ -1,7 +1,7 @@
 /**
- * The storage plugin: directories that are active on one host at a time. `local` is that directory and no more; `sync`
- * also keeps a copy on the other hosts of the role. Read `managed.ts` first (one storage), then `replicator.ts` (the two
- * replication methods) and `layout.ts` (the files beside a path).
+ * The storage plugin, which manages directories that are active on one host at a time. The `local` driver provides just
+ * the directory, and `sync` also keeps replicas on the role's other hosts. Start reading at `managed.ts` (one storage),
+ * then `replicator.ts` (the two replication methods) and `layout.ts` (the files next to a path).
  */
 import { mkdir, rm } from 'node:fs/promises';
 import { join, relative } from 'node:path';
@@ -40,14 +40,17 @@ import { pollIntervalMs, type Fitness, type StorageRow } from './standing.ts';
 import { reasonOf } from '../shared/reason.ts';
 
 const tellEveryMs = 500;
-/** Reconciliation waits this long for one storage. A longer job, such as copying files into a pool, continues in the background. */
+/**
+ * A reconcile waits this long for one storage. A longer operation, such as copying files into a pool, continues in the
+ * background.
+ */
 const reconcileWaitMs = 3_000;
-/** An activation waits this long for the plugin to learn of its storage. */
+/** How long an activation waits for its storage to appear in the desired state. */
 const expectedWaitMs = 30_000;
 const expectedPollMs = 50;
-/** Containers of all projects wait at most this long for a snapshot before an update. */
+/** The longest time that container updates wait for a pre-update snapshot. */
 const updateWaitMs = 15_000;
-/** Changes of several storages within this time are published together. */
+/** Changes within this time are published together. */
 const publishDelayMs = 30;
 
 export interface StoragePlugin extends Plugin {
@@ -89,24 +92,24 @@ class Storage implements RunningStorage {
   readonly #copyTimes: CopyTimes;
   readonly #managed = new Map<string, Managed>();
   readonly #desired = new Map<string, DesiredStorage>();
-  /** Storage that the last reconcile could not even open, and why. */
+  /** The storage that the last reconcile failed to open, with the reason. */
   #unopened: ReadonlyMap<string, string> = new Map();
-  /** Originals among what could not be opened, whose directories are gone; by storage. */
+  /** Status rows for primaries that could not be opened because their directory is missing, by storage ID. */
   #lost: ReadonlyMap<string, StorageRow> = new Map();
-  /** The reconcile in hand, or the first one to come: until then it is not known what is here. */
+  /** Resolves when the current or first reconcile finishes. Until then, this host's storage is unknown. */
   #reconciled = Promise.withResolvers<void>();
   #isReconciling = true;
-  /** When what used a storage here ended, on the wall clock; until it is used again. */
+  /** The wall-clock time at which each storage's services stopped, until it is used again. */
   readonly #endedMs = new Map<string, number>();
   /** Storage whose poll is in progress. Each polls independently, so that a slow one delays no other. */
   readonly #polling = new Set<string>();
-  /** Paths are not released while they are being opened. */
+  /** Serializes operations, so that paths are not released while they are being opened. */
   readonly #inTurn = oneAtATime();
   #isPublishDue = false;
   #timer: NodeJS.Timeout | null = null;
   #teller: NodeJS.Timeout | null = null;
   #published = '';
-  /** Storage of which another host had what the copy here is of, when this host was about to leave. */
+  /** The storage whose data another host had when this host was about to leave the cluster. */
   #spare: ReadonlySet<string> | null = null;
 
   constructor(options: HostParts, grounds: Grounds, support: SnapshotSupport) {
@@ -132,7 +135,7 @@ class Storage implements RunningStorage {
     });
     this.#ports.serve((from, stream) => requests.serve(from, stream));
     this.#timer = setTimeout(() => void this.#round(), pollIntervalMs);
-    // Also while a look takes its time: others must hear that it does.
+    // Publish on a separate timer, so that other hosts learn about a slow scan while it runs.
     this.#teller = setInterval(() => {
       this.#publish();
       for (const [id, managed] of this.#managed) this.#follow(id, managed);
@@ -146,7 +149,7 @@ class Storage implements RunningStorage {
       this.#isReconciling = false;
       this.#reconciled.resolve();
     });
-    // However much there is to delete, what is started meanwhile does not wait for it.
+    // Clean up after the reconcile has resolved, so that starting services do not wait for a large deletion.
     await this.#grounds.clear();
     return outcome;
   }
@@ -209,7 +212,7 @@ class Storage implements RunningStorage {
     return false;
   }
 
-  /** Never rejects: what cannot be read is said by the failure of its path. */
+  /** Builds the status row of a lost primary. Never rejects, because the path's own failure reports any read error. */
   async #lostRow(desired: DesiredStorage): Promise<StorageRow | null> {
     const path = this.#grounds.pathOf(desired.id) ?? desired.path;
     try {
@@ -223,7 +226,7 @@ class Storage implements RunningStorage {
     }
   }
 
-  /** Ends what is wanted no more, or elsewhere, once it is known where everything lies. */
+  /** Checks all paths, then stops managing storage that is no longer desired or has moved. */
   async #stopOthers(
     wanted: ReadonlyMap<string, DesiredStorage>,
   ): Promise<ReadonlyMap<string, Managed>> {
@@ -239,7 +242,10 @@ class Storage implements RunningStorage {
     return former;
   }
 
-  /** Counts storage that was taken away from here once more when its last program has ended: storage that is made there again begins with it. */
+  /**
+   * Counts a final version of removed storage once its last service has stopped. A new storage at the same path starts
+   * from that version.
+   */
   async #restOthers(): Promise<void> {
     for (const [id, endedMs] of this.#endedMs) {
       if (this.#managed.has(id)) continue;
@@ -247,7 +253,7 @@ class Storage implements RunningStorage {
       try {
         await this.#grounds.rest(id, endedMs);
       } catch (error) {
-        // Copies of it are kept then, should it be made again.
+        // Without the final version, replicas are kept in quarantine if the storage is recreated.
         this.#context.log.warn('storage.last-uncounted', { storage: id, reason: reasonOf(error) });
       }
     }
@@ -263,7 +269,7 @@ class Storage implements RunningStorage {
     try {
       await (await this.#expected(id)).activate(epoch);
     } catch (error) {
-      // Programs that run on the storage already are not ended because the daemon was started anew, whatever is wrong by now.
+      // A daemon restart must not stop services that are already running on the storage, whatever is wrong now.
       if (!(await this.#isActive(id, epoch))) throw error;
       this.#context.log.warn('storage.active-unready', { storage: id, reason: reasonOf(error) });
     }
@@ -284,8 +290,8 @@ class Storage implements RunningStorage {
   }
 
   /**
-   * Waits until the storage was opened: a program that is started before that would run on an empty stand-in. Undefined: not of
-   * this host. Rejects with why it cannot be opened.
+   * Waits until the storage is open, because a service started earlier would run on an empty directory. Returns
+   * undefined if this host does not have the storage, and rejects if it cannot be opened.
    */
   async #ready(id: string): Promise<Managed | undefined> {
     if (!this.#managed.has(id) && this.#isReconciling) await this.#reconciled.promise;
@@ -294,7 +300,7 @@ class Storage implements RunningStorage {
     return this.#managed.get(id);
   }
 
-  /** A lease can arrive before the view that has its storage. Rejects if the storage does not turn up. */
+  /** Waits for a storage to appear, because its lease can arrive before the desired state. Rejects on a timeout. */
   async #expected(id: string): Promise<Managed> {
     const untilMs = this.#context.clock.monotonicMs() + expectedWaitMs;
     for (;;) {
@@ -427,7 +433,7 @@ class Storage implements RunningStorage {
     this.#spare = spare;
   }
 
-  /** Copies that others have go; what was active here stays under its path. */
+  /** Deletes the replicas whose data other hosts have. A primary's data stays at its path. */
   async purge(): Promise<void> {
     if (this.#spare === null) await this.prepareToLeave();
     await this.stop();
@@ -435,7 +441,7 @@ class Storage implements RunningStorage {
     this.#managed.clear();
   }
 
-  /** Has a host that was there a moment ago all that the copy here is of? */
+  /** Whether a recently seen host has all the data of this host's replica. */
   async #isElsewhere({ path, id }: { path: string; id: string }): Promise<boolean> {
     const managed = this.#managed.get(id);
     if (managed !== undefined) return managed.isElsewhere();
@@ -485,7 +491,7 @@ class Storage implements RunningStorage {
     if (this.#polling.has(id)) return;
     this.#polling.add(id);
     try {
-      // Files that are there now are not those that lay there.
+      // The files at an unusable path are not the storage's data, so do not scan them.
       if (this.#pathProblem(id) !== null) await managed.lookForLoss();
       else {
         await managed.look();
@@ -521,7 +527,7 @@ class Storage implements RunningStorage {
   }
 }
 
-/** Places in a storage that containers mount. */
+/** Returns the paths within a storage that containers mount. */
 function partsOf(
   { path }: Pick<DesiredStorage, 'path'>,
   instances: DesiredView['instances'],

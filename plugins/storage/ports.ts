@@ -1,41 +1,56 @@
-/** The storage plugin's needs of the daemon: other hosts' facts, streams to them, and a pause of the workload. */
+/**
+ * What the storage plugin needs from the daemon: other hosts' status facts, streams to them, and a way to pause
+ * services.
+ */
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
 
-/** Messages in both directions between two members, in order; encrypted and proven by whoever provides it. */
+/** An ordered, bidirectional message stream between two cluster members. Its provider encrypts and authenticates it. */
 export interface StorageStream {
-  /** Resolves when there is room for more. Rejects when the other side is gone. */
+  /** Sends a message and resolves when the stream can accept more. Rejects if the peer has disconnected. */
   send(message: Uint8Array): Promise<void>;
   readonly messages: AsyncIterable<Uint8Array>;
-  /** No more messages from us; what was sent arrives. */
+  /** Closes the sending side. Messages that were already sent are still delivered. */
   close(): Promise<void>;
   abort(reason: string): void;
   readonly ended: AbortSignal;
 }
 
 export interface StoragePorts {
-  /** Directories of this installation that no storage may be in, or hold. */
+  /** Trellis's own directories, which no storage may be inside or contain. */
   readonly reserved: readonly string[];
-  /** Why the container engine would not see file systems that this process mounts; null: it would. */
+  /** Why the container engine would not see file systems that this process mounts, or null if it would. */
   readonly mountProblem: string | null;
-  /** Rejects when the host cannot be reached. */
+  /** Opens a stream to a host. Rejects if the host is unreachable. */
   open(host: HostId, signal: AbortSignal): Promise<StorageStream>;
-  /** One handler; `from` is proven. */
+  /** Sets the single handler for incoming streams. `from` is authenticated. */
   serve(handle: (from: HostId, stream: StorageStream) => Promise<void>): void;
-  /** Topic 'storage' of every host of the environment. `ageMs`: since anything was heard of the host. */
+  /**
+   * Returns the storage status fact of every host in the environment. `ageMs` is the time since the host was last heard
+   * from.
+   */
   facts(): readonly { readonly host: HostId; readonly ageMs: number; readonly fact: StorageFact }[];
-  /** Number of the newest use by other hosts that any member knows of; 0: none. See `uses.ts`. */
+  /** Returns the highest use number of a storage on other hosts that any member knows of, or 0. See `uses.ts`. */
   usedElsewhere(storage: ObjectId): number;
-  /** Another host is known to have held its lease so many milliseconds ago, whatever its daemon says; null: none is. */
+  /**
+   * Returns how many milliseconds ago another host was known to hold the storage's lease, regardless of its daemon's
+   * reports. Null if none was.
+   */
   heldAgoMs(storage: ObjectId): number | null;
-  /** A directory was made anew: what runs under the lease has the one that is gone, and is started again. */
+  /**
+   * Restarts the services under a storage's lease after its directory was recreated, because they still have the old
+   * one mounted.
+   */
   restart(storage: ObjectId): void;
-  /** Stops the services under the lease, runs `work`, and starts them again, also if it fails. Rejects if the lease is not held here. */
+  /**
+   * Stops the services under the lease, runs `work`, and starts them again even if it fails. Rejects if this host does
+   * not hold the lease.
+   */
   whileStopped<T>(storage: ObjectId, work: () => Promise<T>): Promise<T>;
   /**
-   * Stops everything under the lease for at most `maxMs`, by freezing it; it goes on by itself then, whatever becomes of
-   * this process. Resolves to the function that ends it sooner, which says whether it lasted until then; null when it
-   * cannot be done.
+   * Freezes everything under the lease for at most `maxMs`. It resumes automatically, even if this process dies.
+   * Resolves to a function that resumes it early and reports whether the freeze lasted until then, or to null if
+   * freezing is not possible.
    */
   pause(storage: ObjectId, maxMs: number): Promise<(() => Promise<boolean>) | null>;
 }

@@ -1,6 +1,6 @@
 /**
- * Keeps what is under the path of an original now from being taken for what was copied from there. Where its directory, or one that a
- * container mounts, was made anew, other hosts are told that their copies are of something else, and set them aside before they copy again.
+ * Detects when a primary's directory, or one that a container mounts, has been recreated. Other hosts are then told
+ * that their replicas are of different data, and quarantine them before replicating again.
  */
 import type { PluginContext } from '../api.ts';
 import { CopyError } from './copy-error.ts';
@@ -9,9 +9,9 @@ import type { StoragePorts } from './ports.ts';
 import { isAnother, rootsOf, withoutRoot, type Roots } from './roots.ts';
 import type { Standing } from './standing.ts';
 
-/** The directory of the original is gone. */
+/** The error code for a primary whose directory is missing. */
 export const lostCode = 'STORAGE_LOST';
-/** Each time all other hosts keep one more copy. */
+/** Limits how often a directory may be recreated, because each time every other host quarantines another replica. */
 const anewPerHourMax = 5;
 const hourMs = 3_600_000;
 
@@ -25,14 +25,14 @@ interface Parts {
 export class Recognition {
   readonly #options: Parts;
   readonly #path: string;
-  /** Places in the storage that containers of this host mount. */
+  /** The paths within the storage that this host's containers mount. */
   #parts: readonly string[] = [];
-  /** The disk of the path is right, and was looked at after the directory was known last. */
+  /** True if the path's disk has passed a check since the directory was last recognized. */
   #isSurveyed = true;
-  /** When its files were other ones, on the monotonic clock. */
+  /** The times at which the directory was found to be recreated, on the monotonic clock. */
   #anewMs: readonly number[] = [];
 
-  /** `path`: the directory with the primary's data. */
+  /** `path` is the directory with the primary's data. */
   constructor(options: Parts, path: string) {
     this.#path = path;
     this.#options = options;
@@ -48,11 +48,14 @@ export class Recognition {
     return isAnother(roots, await rootsOf(this.#path, Object.keys(roots)));
   }
 
-  /** Before anything under the path is counted or copied. Rejects CopyError while nobody knows whether it may be. */
+  /**
+   * Verifies the directory's identity before anything in it is scanned or replicated. Rejects with a CopyError while
+   * that is uncertain.
+   */
   async look(): Promise<void> {
     const path = this.#path;
     const { roots: before = {} } = this.#options.standing.state;
-    // Parts that no container mounts any more may be deleted.
+    // Ignore directories that no container mounts anymore, because they may be deleted.
     const known = Object.fromEntries(
       Object.entries(before).filter(([place]) => place === '' || this.#parts.includes(place)),
     );
@@ -67,7 +70,7 @@ export class Recognition {
     if (JSON.stringify(roots) !== JSON.stringify(before)) await this.#keep(roots);
   }
 
-  /** The path is not there. */
+  /** Records that the path is missing. */
   async miss(): Promise<void> {
     const before = this.#options.standing.state.roots;
     const roots = withoutRoot(before);

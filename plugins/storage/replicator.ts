@@ -9,16 +9,16 @@ import type { Recognition } from './recognition.ts';
 import type { Active, Standing } from './standing.ts';
 import type { CopyRequest } from './wire.ts';
 
-/** Shared by all storage of this host. */
+/** Dependencies shared by all storage on this host. */
 export interface HostParts {
   readonly context: PluginContext;
   readonly ports: StoragePorts;
-  /** The program through which rsync reaches the other host. */
+  /** The path of the script that rsync uses as its remote shell to reach the other host. */
   readonly relay: string;
   /** A directory for named pipes. */
   readonly pipes: string;
   readonly changes: Changes;
-  /** Why no storage of this host can use snapshots; null if it can. */
+  /** Returns why this host cannot use snapshots for any storage, or null if it can. */
   readonly hostProblem: () => string | null;
 }
 
@@ -39,25 +39,34 @@ export interface IncomingRequest {
   readonly messages: AsyncIterator<Uint8Array>;
 }
 
-/** The caller holds the storage's lock, except for `serve` and `stop`. Methods update `standing.state` and save it. */
+/**
+ * A replication method. The caller must hold the storage's lock, except for `serve` and `stop`. Methods update
+ * `standing.state` and save it.
+ */
 export interface Replicator {
   readonly method: ReplicationMethod;
   readonly recognition: Recognition;
   /** Puts the newest local data at the path, as the primary of `epoch`. */
   promote(epoch: number): Promise<void>;
-  /** On the primary: gives new writes a version. */
+  /** On the primary: assigns a new version if there have been writes. */
   poll(): Promise<void>;
   /** On the primary: sends data to a standby. */
   serve(incoming: IncomingRequest): Promise<void>;
-  /** On the primary: replaces the data with data that was set aside. */
+  /** On the primary: replaces the data with quarantined data. */
   restore(aside: string): Promise<void>;
-  /** Makes way for the primary of `epoch`. False: that host lacks some of the local data, which was set aside. */
+  /**
+   * Steps down for the primary of `epoch`. Returns false if that host is missing some of the local data, which is then
+   * quarantined.
+   */
   demote(epoch: number): Promise<boolean>;
-  /** On a standby: updates the replica. `isLast`: the primary has stopped its services for a move. */
+  /**
+   * On a standby: updates the replica. `isLast` is true for the final transfer of a move, when the primary has stopped
+   * its services.
+   */
   pull(active: Active, isLast: boolean, signal: AbortSignal): Promise<void>;
-  /** On a standby: sets the replica aside under `name`, which leaves this host without one. */
+  /** On a standby: quarantines the replica under `name`, which leaves this host without one. */
   setReplicaAside(name: string): Promise<void>;
-  /** True while `pull` only waits for the primary to have new data. */
+  /** True while `pull` is only waiting for the primary to have new data. */
   readonly isWaiting: boolean;
   stop(): Promise<void>;
 }

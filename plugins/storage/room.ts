@@ -1,20 +1,22 @@
 /**
- * Room on the disk beside a storage. Copies lie on the same file system as the original, or as whatever else is on a host that
- * only keeps a copy: they end before the disk is full, and nothing half made is left.
+ * Checks the free disk space next to a storage. Replicas share a file system with other data, so a transfer is aborted
+ * before the disk fills up, and its partial data is removed.
  */
 import { statfs } from 'node:fs/promises';
 import { CopyError } from './copy-error.ts';
 import { sizeOf } from '../shared/sizes.ts';
 
-/** Copies leave so much free: for a workload that writes on while it is copied, and for everybody else. */
+/**
+ * The share of the disk that transfers leave free, for services that keep writing and for everything else on the host.
+ */
 const floorShare = 0.05;
 const floorBytesMax = 1 << 30;
-/** A fast disk takes some hundred megabytes in that time. */
+/** How often free space is checked during a transfer. A fast disk writes a few hundred megabytes in this time. */
 const lookEveryMs = 200;
 
 export interface Room {
   readonly freeBytes: number;
-  /** Of which copies may not use. */
+  /** The reserved free space, which transfers must not use. */
   readonly floorBytes: number;
   readonly totalBytes: number;
 }
@@ -25,7 +27,7 @@ export async function roomAt(path: string): Promise<Room> {
   return { freeBytes: bavail * bsize, floorBytes, totalBytes: blocks * bsize };
 }
 
-/** Rejects CopyError when a copy of that size does not fit beside `path`. */
+/** Rejects with a CopyError if a replica of this size does not fit on the file system of `path`. */
 export async function assertRoom(path: string, neededBytes: number): Promise<void> {
   const { freeBytes, floorBytes } = await roomAt(path);
   if (neededBytes + floorBytes <= freeBytes) return;
@@ -41,7 +43,10 @@ export class NoRoomError extends CopyError {
   }
 }
 
-/** Runs `work` for as long as there is room beside `path`; its signal ends it before there is none. Rejects NoRoomError then. */
+/**
+ * Runs `work` while there is enough free space at `path`. Before the disk fills up, aborts it through its signal and
+ * rejects with NoRoomError.
+ */
 export async function withinRoom<T>(
   path: string,
   signal: AbortSignal,
@@ -53,7 +58,7 @@ export async function withinRoom<T>(
     if (freeBytes >= floorBytes) return;
     full.abort(new NoRoomError(`only ${sizeOf(freeBytes)} were left beside ${path}`));
   };
-  // Gone meanwhile: whoever copies there says so.
+  // Ignore errors. If the path has disappeared, the transfer itself reports that.
   const timer = setInterval(() => void look().catch(() => undefined), lookEveryMs);
   try {
     const done = await work(AbortSignal.any([signal, full.signal]));

@@ -1,24 +1,29 @@
 /**
- * Is what lies under the path of an original what was copied from there? Its directory, and those of its parts that containers mount, are
- * known by when they were made: no program can replace what it has mounted, so that another directory there was put there by people,
- * or belongs to another disk. Names and inode numbers do not tell: a new directory often gets the number of the one that was deleted.
+ * Identifies a primary's directory, and the subdirectories that containers mount, by their creation time. A container
+ * cannot replace a directory that it has mounted, so a different one was put there by a user or is on another disk.
+ * Names and inode numbers are not enough, because a new directory often reuses the inode of a deleted one.
  */
 import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
 
-/** When each was made, in units of `stepNs`, by its place in the storage; '' is the storage itself. */
+/**
+ * The creation time of each directory in units of `stepNs`, by its path within the storage. '' is the storage itself.
+ */
 export type Roots = Readonly<Record<string, string>>;
 
-/** Some file systems keep no more than that on disk, and say more until they have forgotten it. */
+/**
+ * Creation times are rounded to this, because some file systems store no more precision on disk than that, although
+ * they report more while it is cached.
+ */
 const stepNs = 10_000_000n;
-/** On file systems that do not say. */
+/** The value for file systems that do not report creation times. */
 const unknown = '0';
-/** Seen to be missing: whatever lies there next is another one. */
+/** The value for a directory that was found missing, so that any later directory counts as a different one. */
 const missing = 'gone';
-/** Of a storage; more parts are not looked at. */
+/** The maximum number of mounted subdirectories tracked per storage. */
 const partsMax = 256;
 
-/** Roots that are there. `parts`: places in the storage. */
+/** Returns the creation times of the storage's directory and of those `parts` (relative paths) that exist. */
 export async function rootsOf(path: string, parts: Iterable<string>): Promise<Roots> {
   const places = ['', ...new Set(parts)].slice(0, partsMax + 1);
   const made = await Promise.all(places.map((place) => madeAt(join(path, place))));
@@ -30,7 +35,7 @@ export async function rootsOf(path: string, parts: Iterable<string>): Promise<Ro
   );
 }
 
-/** Is one of `before` gone, or another one now? */
+/** Whether any directory in `before` is now missing or has been replaced. */
 export function isAnother(before: Roots, now: Roots): boolean {
   return Object.entries(before).some(([place, at]) => {
     const found = now[place];
@@ -39,13 +44,16 @@ export function isAnother(before: Roots, now: Roots): boolean {
   });
 }
 
-/** Where the file system cannot tell a new directory from the one that is gone, it is remembered that there was none. */
+/** Marks the storage's directory as missing if the file system has no creation times to tell a new one from the old. */
 export function withoutRoot(before: Roots = {}): Roots {
   const at = before[''] ?? unknown;
   return at === unknown ? { ...before, '': missing } : before;
 }
 
-/** Null: there is no directory. Files that are mounted alone, and links, are replaced all the time. */
+/**
+ * Returns a directory's creation time, or null if it is not a directory. Mounted single files and links are replaced
+ * routinely, so they are not tracked.
+ */
 async function madeAt(path: string): Promise<string | null> {
   try {
     const found = await lstat(path, { bigint: true });

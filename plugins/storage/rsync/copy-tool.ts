@@ -1,4 +1,4 @@
-/** Looks for rsync, which makes all copies: a host without it has storage, and no copies of others'. */
+/** Checks that rsync is installed. Without it, a host can still have storage but cannot replicate with rsync. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { ItemFailure, PluginContext } from '../../api.ts';
@@ -7,17 +7,17 @@ import { installCommand } from '../../shared/packages.ts';
 const run = promisify(execFile);
 
 export class CopyTool {
-  /** Null: nothing is known against it. */
+  /** Why rsync is unavailable, or null if no problem is known. */
   fault: string | null = null;
   readonly #log: PluginContext['log'];
-  /** Rsync was there when it was looked for last, and no copy has failed since. */
+  /** True if rsync was found at the last check and no transfer has failed since. */
   #isThere = false;
 
   constructor(log: PluginContext['log']) {
     this.#log = log;
   }
 
-  /** A copy has failed: the next `look` runs it again. */
+  /** Forces the next `look` to check again. Call this after a failed transfer. */
   doubt(): void {
     this.#isThere = false;
   }

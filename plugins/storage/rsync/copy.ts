@@ -1,6 +1,7 @@
 /**
- * One copy of a storage from the active host to this one, by rsync on both ends with our own stream between them. rsync
- * starts a "remote shell" to reach the other side; ours is a few lines that connect its pipes with this process.
+ * Replicates a storage from the primary to this host, with rsync on both ends and a Trellis stream between them. rsync
+ * starts a "remote shell" to reach the other side, which here is a short script that connects its pipes to this
+ * process.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Duplex } from 'node:stream';
@@ -21,7 +22,7 @@ import {
   type CopyRequest,
 } from '../wire.ts';
 
-/** File descriptors of the relay: what comes from the other side, and what goes there. */
+/** The relay script's file descriptors for data from and to the other host. */
 const relayIn = 3;
 const relayOut = 4;
 const relayText = `#!/bin/sh
@@ -32,8 +33,8 @@ cat <&5 >&${relayOut} ${relayIn}<&- &
 exec cat <&${relayIn} 5<&- ${relayOut}>&-
 `;
 /**
- * Of every rsync that makes a copy. Stamps are compared to the nanosecond: by default it takes two files of one size that
- * were changed within the same second for one.
+ * The options for every rsync copy. Timestamps are compared to the nanosecond, because by default rsync treats files of
+ * equal size that changed within the same second as identical.
  */
 export const localOptions: readonly string[] = [
   '-aHAXS',
@@ -46,28 +47,28 @@ const errorCharsMax = 2_000;
 
 export interface Basis {
   readonly path: string;
-  /** A copy of ours. Otherwise somebody may want it as it was. */
+  /** True for a replica that Trellis owns. Otherwise it is quarantined data that must stay unchanged. */
   readonly isOurs: boolean;
-  /** Do equal stamps mean equal contents? */
+  /** Whether equal timestamps imply equal content. */
   readonly isProven: boolean;
 }
 
 function basisOptions(basis: Basis | null): readonly string[] {
   if (basis === null) return [];
-  // Links would let who writes to one of them in place write to both.
+  // Never hard-link quarantined files, because an in-place write would change both copies.
   const from = basis.isOurs ? `--link-dest=${basis.path}` : `--copy-dest=${basis.path}`;
-  // Not `--checksum`: nothing is sent while it reads a large file, for longer than either side waits.
+  // Avoid `--checksum`: rsync sends nothing while it reads a large file, which would exceed both sides' timeouts.
   return basis.isProven ? [from] : [from, '--ignore-times'];
 }
 
-/** Something was deleted while it was copied. */
+/** rsync's exit code for files that were deleted during the transfer. */
 const vanishedExit = 24;
-/** Not all could be read, or written. */
+/** rsync's exit code for files that could not be read or written. */
 const partialExit = 23;
 
 /**
- * Can another pass mend that? A file that becomes shorter while it is read is an error to rsync; one that nobody writes to is
- * just as unreadable the next time.
+ * Whether another pass may fix this rsync error. A file that shrinks while it is read causes one, but an unreadable
+ * file that is not being written to would fail again.
  */
 export function isPassing(exit: number, isWrittenTo: boolean): boolean {
   return exit === vanishedExit || (exit === partialExit && isWrittenTo);
@@ -80,20 +81,23 @@ export async function writeRelay(dir: string): Promise<string> {
   return path;
 }
 
-/** Makes `to` what the other side has. Rejects CopyError; what has arrived is kept for the next try. */
+/**
+ * Makes `to` match the primary's data. Rejects with a CopyError, and keeps the data received so far for the next
+ * attempt.
+ */
 export async function pull(options: {
   readonly relay: string;
   readonly to: string;
-  /** Directory whose unchanged files are linked instead of fetched, or copied where it has to stay as it is. */
+  /** A directory whose unchanged files are hard-linked instead of fetched, or copied if it must stay unchanged. */
   readonly basis: Basis | null;
   readonly open: () => Promise<StorageStream>;
   readonly request: Omit<CopyRequest, 'v' | 'args'>;
-  /** The other side begins: what it had changed before that time of its own clock is at rest. */
+  /** Called when the primary starts sending, with its wall-clock time. Files that it changed before then are stable. */
   readonly onBegin: (wallMs: number) => void;
   readonly signal: AbortSignal;
 }): Promise<CopyEnd> {
   const { relay, to, basis, signal } = options;
-  // The relay is a shell, which does not know of pipes that are full for the moment.
+  // Use blocking I/O, because the relay is a shell script that cannot handle temporarily full pipes.
   const fixed = [...localOptions, ...senderOptions, '--blocking-io'];
   const child = spawn(
     'rsync',
@@ -116,7 +120,7 @@ export async function pull(options: {
       : new CopyError('STORAGE_COPY_FAILED', said);
   } finally {
     await ended;
-    // The relay's programs end with their pipes.
+    // Closing the pipes makes the relay's processes exit.
     for (const pipe of [child.stdio[relayIn], child.stdio[relayOut]]) (pipe as Duplex).destroy();
   }
 }
@@ -130,16 +134,16 @@ async function talk(
   const chunks = outgoing[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
   const { args, rest } = await readArgs(chunks);
   const stream = limited(await options.open());
-  // The other side is not waited for once the local rsync has ended, for whatever reason.
+  // Stop waiting for the other host if the local rsync fails.
   void ended.then((exit) => {
-    // Both are the end of a whole pass, of which the other side says more.
+    // These exit codes mean that the pass completed, and the primary's final message has the details.
     if (![0, vanishedExit, partialExit].includes(exit)) stream.abort(endOfRsync(exit));
   });
   try {
     await stream.send(jsonPart({ v: 1, ...options.request, args }));
     if (rest.length > 0) await stream.send(bytesPart(rest));
     const sent = sendAll(chunks, stream);
-    // A broken stream is reported by who reads it.
+    // Ignore errors here. The reader reports a broken stream.
     sent.catch(() => undefined);
     const end = await receive(stream, incoming, options.onBegin);
     incoming.end();
@@ -152,7 +156,7 @@ async function talk(
   }
 }
 
-/** The other side's end; until then everything goes to the local rsync. */
+/** Passes the primary's data to the local rsync, and resolves to the primary's final message. */
 async function receive(
   stream: StorageStream,
   incoming: Duplex,
@@ -164,7 +168,7 @@ async function receive(
     const part = readPart(message);
     if (part === null) throw new CopyError('STORAGE_COPY_FAILED', 'the other side sent nonsense');
     if (part.kind === 'bytes') {
-      // Only says that the other side is there.
+      // An empty message is only a keep-alive.
       if (part.bytes.length === 0) continue;
       if (!isAnswered) throw new CopyError('STORAGE_COPY_FAILED', 'bytes before an answer');
       await write(incoming, part.bytes);
@@ -186,7 +190,7 @@ async function receive(
   throw new CopyError('STORAGE_COPY_FAILED', 'the other side broke off');
 }
 
-/** Runs rsync as the sender of `path` until it ends; resolves to its exit code and what it said. */
+/** Runs rsync as the sender of `path`, and resolves to its exit code and error output. */
 export async function serve(
   request: CopyRequest,
   path: string,
@@ -205,7 +209,7 @@ export async function serve(
   const [input, output] = [child.stdin, child.stdout];
   input.on('error', () => undefined);
   const fed = feed(messages, input);
-  // Ends with the stream, which `ended` of the stream tells as well.
+  // Stop rsync if the stream fails. The stream's `ended` signal reports that too.
   fed.catch(() => child.kill('SIGKILL'));
   for await (const chunk of output) await stream.send(bytesPart(chunk as Buffer));
   const exit = await ended;
@@ -233,7 +237,10 @@ async function sendAll(chunks: AsyncIterator<Buffer>, stream: StorageStream): Pr
   }
 }
 
-/** Reads the arguments that the relay was called with: lines, then an empty one; the bytes after it are rsync's. */
+/**
+ * Reads the relay's arguments, which come one per line and end with an empty line. The bytes after that are rsync's
+ * data.
+ */
 async function readArgs(
   chunks: AsyncIterator<Buffer>,
 ): Promise<{ args: readonly string[]; rest: Uint8Array }> {
@@ -257,7 +264,7 @@ function write(out: NodeJS.WritableStream, bytes: Uint8Array): Promise<void> {
 
 function exitOf(child: ChildProcess): Promise<number> {
   return new Promise((resolve) => {
-    // A failed spawn and an abort come as an error; the code of a kill is null.
+    // A failed spawn or an abort is reported as an error, and a killed process has a null exit code.
     child.on('error', () => resolve(127));
     child.on('exit', (code) => resolve(code ?? 137));
   });
@@ -271,7 +278,7 @@ function textOf(stream: NodeJS.ReadableStream | null): () => string {
   return () => text.trim().slice(0, errorCharsMax);
 }
 
-/** 127 is what the shell that starts programs says of one that is not there. */
+/** Describes an rsync exit code. 127 is the shell's code for "command not found". */
 export function endOfRsync(exit: number | null): string {
   return exit === 127
     ? 'rsync is missing there; `trellis doctor` on that host says how to install it'

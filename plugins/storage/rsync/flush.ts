@@ -1,9 +1,10 @@
 /**
- * Writes back what programs have written through memory to their files, so that the next such write leaves a stamp: the
- * kernel stamps the first write to a page after each write-back, and none of those that follow until the next one. Without
- * this a copy would be taken for current although a mapped page was written to after it.
+ * Flushes memory-mapped writes, so that the next such write updates the file's timestamp. The kernel only updates it
+ * for the first write to a page after each flush. Without this, a replica could be considered current although a mapped
+ * page changed after it was made.
  *
- * A file system that never writes back (tmpfs) stamps once only: what is mapped there is copied as its stamps say.
+ * A file system that never flushes (tmpfs) updates the timestamp only once, so mapped files there are only copied when
+ * their timestamps change.
  */
 import { execFile } from 'node:child_process';
 import { constants } from 'node:fs';
@@ -11,10 +12,10 @@ import { open } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { stampStepMs } from './scan.ts';
 
-/** Changed files that are written back one by one. Of more the whole file system is: that takes the disk less time. */
+/** The maximum number of changed files to flush individually. With more, flushing the whole file system is faster. */
 const filesMax = 32;
 const namesBytesMax = filesMax * 4_096;
-/** Files at a time: a slow disk must not keep everything else of this process waiting. */
+/** Limits concurrent flushes, so that a slow disk does not block the daemon's other file operations. */
 const parallelMax = 2;
 
 const run = promisify(execFile);
@@ -22,7 +23,7 @@ const env = { PATH: process.env['PATH'] ?? '', LC_ALL: 'C' };
 
 export class Flush {
   readonly #root: string;
-  /** Time of the wall clock: changes before it are written back. */
+  /** The wall-clock time before which all changes have been flushed. */
   #sinceMs: number | null = null;
 
   constructor(root: string) {
@@ -30,8 +31,8 @@ export class Flush {
   }
 
   /**
-   * Resolves to a time of the wall clock, in milliseconds: what was changed before leaves a stamp when it changes again.
-   * Rejects when it cannot be written back.
+   * Flushes changed files. Resolves to a wall-clock time in milliseconds: any file changed before it gets a new
+   * timestamp when it changes again. Rejects if flushing fails.
    */
   async run(): Promise<number> {
     const beganMs = Date.now() - stampStepMs;
@@ -44,13 +45,13 @@ export class Flush {
     return beganMs;
   }
 
-  /** Null: nobody knows, or too many. */
+  /** Lists the files changed since the last flush, or returns null if they are unknown or too many. */
   async #changed(nowMs: number): Promise<readonly Buffer[] | null> {
     const sinceMs = this.#sinceMs;
-    // The clock may have been set back since.
+    // The clock may have been set back since the last flush.
     if (sinceMs === null || sinceMs > nowMs) return null;
     const newer = `@${((sinceMs - 1) / 1_000).toFixed(3)}`;
-    // The slash: should the root be a link, what is behind it.
+    // The trailing slash makes `find` follow the root if it is a symbolic link.
     const args = [
       `${this.#root}/`,
       '-ignore_readdir_race',
@@ -64,7 +65,7 @@ export class Flush {
       const options = { encoding: 'buffer', maxBuffer: namesBytesMax, env } as const;
       return pathsOf((await run('find', args, options)).stdout);
     } catch {
-      // Too many, or something in it cannot be looked at: `sync` says what is wrong, if it matters.
+      // There are too many files, or some are unreadable. Fall back to `sync`, which reports any real problem.
       return null;
     }
   }
@@ -79,13 +80,13 @@ async function writeBack(path: Buffer): Promise<void> {
       await file.close();
     }
   } catch (error) {
-    // Deleted meanwhile, or a link or socket of its name.
+    // The file was deleted or replaced by a link or socket in the meantime.
     if (!['ENOENT', 'ELOOP', 'ENXIO'].includes((error as NodeJS.ErrnoException).code ?? ''))
       throw error;
   }
 }
 
-/** Names have a 0 behind each. */
+/** Splits a list of NUL-terminated names. */
 function pathsOf(names: Buffer): Buffer[] {
   const paths: Buffer[] = [];
   for (let from = 0, end = 0; from < names.length; from = end + 1) {

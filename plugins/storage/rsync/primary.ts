@@ -1,4 +1,4 @@
-/** Replication by rsync on the primary: scans the files for changes, and lets standbys copy them. */
+/** Replication with rsync on the primary: scans the files for changes, and lets standbys copy them. */
 import { join } from 'node:path';
 import { reasonOf } from '../../shared/reason.ts';
 import { sizeOf } from '../../shared/sizes.ts';
@@ -14,7 +14,7 @@ import { Flush } from './flush.ts';
 import { scanAtRest, scanFlushed, scanTree, type Scan } from './scan.ts';
 import { StagingCopy } from './staging.ts';
 
-/** Each changed file is copied in full while the services are paused, so constantly changing files have a size limit. */
+/** The size limit for constantly changing files, because each is copied in full while the services are paused. */
 const busyBytesMax = 1_000_000_000;
 /** On a slow disk the limit is lowered, but not below this. */
 const busyBytesMin = 64_000_000;
@@ -51,11 +51,14 @@ export class RsyncPrimary {
     });
   }
 
-  /** Files that were changed just now may change again without a trace, so they count as another version at the next look. */
+  /**
+   * Scans for changes and assigns a new version if needed. Files that just changed may change again without a new
+   * timestamp, so the next scan counts another version.
+   */
   async look(
     scan: (root: string) => Promise<Scan> = scanTree,
   ): Promise<Pick<Scan, 'fingerprint' | 'isSettled'> & { version: number }> {
-    // Counting what is no original would make an old copy look like a new one.
+    // Only the primary may count versions. Otherwise an old replica would look like a new one.
     if (this.#standing.state.role !== 'active')
       throw new CopyError('STORAGE_NOT_ACTIVE', 'it is not active here any more');
     const beganMs = this.#parts.context.clock.monotonicMs();
@@ -73,7 +76,7 @@ export class RsyncPrimary {
     return { fingerprint, isSettled, version: this.#standing.state.version };
   }
 
-  /** There is another version now. */
+  /** Assigns and saves the next version. */
   async #count(fingerprint: string): Promise<number> {
     const { version } = this.#standing.counted(fingerprint);
     await this.#layout.write(this.#standing.state);
@@ -113,9 +116,10 @@ export class RsyncPrimary {
       wallMs = found.flushedMs;
       return found;
     };
-    // The last copy is not kept waiting by a flush: its workload has stopped, and a program that maps a file anew stamps it anew.
+    // The final transfer needs no flush: the services have stopped, and a process that maps a file again also updates
+    // its timestamp again.
     const before = await this.#parts.alone(() => {
-      // A standby that has given up waiting must not keep the others waiting for its scan.
+      // Skip the scan if the standby has given up, so that it does not delay the others.
       stream.ended.throwIfAborted();
       return this.look(request.isLast ? scanAtRest : scan);
     });

@@ -1,4 +1,7 @@
-/** Replication of a plain directory with rsync: the fallback for hosts without btrfs, and the method of storage that predates snapshots. */
+/**
+ * Replicates a plain directory with rsync. This is the fallback for hosts without btrfs, and the method for storage
+ * that predates snapshots.
+ */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { reasonOf } from '../../shared/reason.ts';
@@ -9,7 +12,10 @@ import { RsyncPrimary } from './primary.ts';
 import { scanAtRest } from './scan.ts';
 import { RsyncStandby } from './standby.ts';
 
-/** Large trees are scanned less often, but not so rarely that their replicas count as stale. */
+/**
+ * The longest delay between scans. Large trees are scanned less often, but not so rarely that their replicas count as
+ * stale.
+ */
 const scanPauseMsMax = 4_000;
 
 export class RsyncReplicator implements Replicator {
@@ -55,7 +61,7 @@ export class RsyncReplicator implements Replicator {
     const { standing, layout } = this.#parts;
     await this.#primary.staging.drop();
     const roots = await layout.restore(aside);
-    // Replicas hold the data that was just set aside: the next scan counts a new version.
+    // The replicas have the data that was just quarantined, so make the next scan count a new version.
     standing.state = { ...standing.state, roots, fingerprint: '' };
     await layout.write(standing.state);
   }
@@ -63,7 +69,7 @@ export class RsyncReplicator implements Replicator {
   async demote(epoch: number): Promise<boolean> {
     const { standing, layout } = this.#parts;
     await this.#primary.staging.drop();
-    // Writes since the last scan count too: nothing is lost only if the new primary started with them.
+    // Count the writes since the last scan too. No data is lost only if the new primary started with them.
     const isSame = !(await this.recognition.isAnother());
     if (isSame) await this.#primary.look(scanAtRest);
     const isTakenOver = isSame && standing.isTakenOver(epoch);
@@ -86,7 +92,7 @@ export class RsyncReplicator implements Replicator {
     return this.#primary.staging.drop();
   }
 
-  /** Writes the replica of a demoted primary to disk in the background, since there may be much to write. */
+  /** Flushes a demoted primary's replica to disk in the background, since there may be a lot to write. */
   async #writeBack(epoch: number): Promise<void> {
     const { standing, layout, context, alone, stopped } = this.#parts;
     try {

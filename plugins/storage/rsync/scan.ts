@@ -1,30 +1,30 @@
 /**
- * One number for the state of a directory tree: when it is the same before and after a copy, nothing was written
- * meanwhile. Made of what the file system says of each entry, never of contents.
+ * Computes a fingerprint of a directory tree from file metadata, never from content. If it is the same before and after
+ * a copy, nothing was written in between.
  *
- * The kernel stamps files by a clock that moves in steps of some milliseconds: a second write within a step changes no stamp.
- * What was changed that recently is therefore not settled, and its number proves nothing.
+ * The kernel's timestamp clock advances in steps of a few milliseconds, so a second write within one step changes no
+ * timestamp. A tree that changed that recently is not settled, and its fingerprint proves nothing.
  */
 import { createHash } from 'node:crypto';
 import { lstat, readdir, utimes } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** Entries of one storage. More are refused: a scan a second would cost too much. */
+/** The maximum number of entries per storage. With more, scanning once a second would be too expensive. */
 const entriesMax = 200_000;
-/** Entries that are looked at together: one by one each would wait its turn on a busy host. */
+/** The number of entries to stat in parallel. One at a time would be too slow on a busy host. */
 const parallelMax = 64;
-/** Longer than a step of the clock that stamps files: 10 ms on the slowest kernels. */
+/** Longer than one step of the kernel's timestamp clock, which is 10 ms on the slowest kernels. */
 export const stampStepMs = 20;
 /** A file that changed this recently counts as being written to. */
 const busyMs = 5_000;
 
 export interface Scan {
   readonly fingerprint: string;
-  /** Any later change gives another fingerprint. */
+  /** True if any later change is guaranteed to produce a different fingerprint. */
   readonly isSettled: boolean;
   readonly bytes: number;
   readonly entries: number;
-  /** The files that changed in the last seconds: their total size, and the largest one. */
+  /** The total size of the files that changed in the last few seconds, and the largest of them. */
   readonly busy: {
     readonly bytes: number;
     readonly largest: string;
@@ -35,8 +35,8 @@ export interface Scan {
 type Entry = NonNullable<Awaited<ReturnType<typeof lstatOrNull>>>;
 
 /**
- * Rejects with an Error when there are more than `entriesMax` entries or the tree cannot be read. `stampedUntilMs`: what was
- * changed after that time of the wall clock may change again without a stamp.
+ * Scans a tree. Rejects if it has more than `entriesMax` entries or cannot be read. Files changed after the wall-clock
+ * time `stampedUntilMs` may change again without a new timestamp.
  */
 export async function scanTree(root: string, stampedUntilMs = Infinity): Promise<Scan> {
   const hash = createHash('sha256');
@@ -55,7 +55,7 @@ export async function scanTree(root: string, stampedUntilMs = Infinity): Promise
       if (size > busy.largestBytes)
         Object.assign(busy, { largest: path.toString(), largestBytes: size });
     }
-    // The directory itself is another one on every host, and renamed with its storage.
+    // Ignore the root's inode and ctime, because it differs on every host and is renamed with its storage.
     const ino = isRoot ? 0n : found.ino;
     const stamp = isRoot ? 0n : found.ctimeNs;
     hash.update(path);
@@ -63,13 +63,13 @@ export async function scanTree(root: string, stampedUntilMs = Infinity): Promise
       `\0${ino} ${found.mode} ${found.uid} ${found.gid} ${found.size} ${found.mtimeNs} ${stamp}\n`,
     );
   });
-  // Stamps far in the future are of a clock that was set back; what is written now gets others.
+  // Timestamps far in the future come from a clock that was set back, and new writes will get different ones.
   const untilMs = Date.now() + stampStepMs;
   const isSettled = !stamps.some((stamp) => stamp <= untilMs);
   return { fingerprint: hash.digest('hex').slice(0, 32), isSettled, bytes, entries, busy };
 }
 
-/** The same; what is at rest is settled then, even when it came to rest just now. */
+/** Like `scanTree`, but retries briefly so that a tree whose writes have just stopped is settled. */
 export async function scanAtRest(root: string): Promise<Scan> {
   const scan = await scanTree(root);
   if (scan.isSettled) return scan;
@@ -77,7 +77,7 @@ export async function scanAtRest(root: string): Promise<Scan> {
   return await scanTree(root);
 }
 
-/** The same, of what programs write through memory too. */
+/** Like `scanAtRest`, but flushes first so that memory-mapped writes are covered too. */
 export async function scanFlushed(
   root: string,
   flush: () => Promise<number>,
@@ -91,8 +91,8 @@ export async function scanFlushed(
 }
 
 /**
- * After a copy that something was written beneath: what was changed about as late as it was copied may have been read half
- * written, with a stamp that never tells. It gets one that no file has, so that the next copy takes it again.
+ * Resets the timestamps of files that changed during a copy, so that the next pass copies them again. They may have
+ * been read half-written, with a timestamp that would not reveal it.
  */
 export async function distrust(root: string, changedSinceMs: number): Promise<void> {
   const late = new Map<bigint, { readonly path: Buffer; linksElsewhere: bigint }>();
@@ -102,12 +102,16 @@ export async function distrust(root: string, changedSinceMs: number): Promise<vo
     file.linksElsewhere--;
     late.set(found.ino, file);
   });
-  // With links outside it is shared with an earlier copy, which is whole; those inside are the workload's own.
+  // A file with hard links outside this tree is shared with an earlier, complete replica. Links inside the tree are the
+  // service's own.
   for (const { path, linksElsewhere } of late.values())
     if (linksElsewhere === 0n) await utimes(inside(root, path), 0, 0);
 }
 
-/** All entries but the directories that are gone meanwhile; returns how many. Names are bytes: not all are text. */
+/**
+ * Visits all entries, skipping directories that have disappeared, and returns their count. Names are bytes, because
+ * they may not be valid text.
+ */
 async function walk(root: string, look: (path: Buffer, found: Entry) => void): Promise<number> {
   const directories: Buffer[] = [Buffer.alloc(0)];
   let entries = 0;
@@ -124,7 +128,7 @@ async function walk(root: string, look: (path: Buffer, found: Entry) => void): P
       const paths = names.slice(from, from + parallelMax).map((name) => below(directory, name));
       const all = await Promise.all(paths.map((path) => lstatOrNull(inside(root, path))));
       for (const [index, found] of all.entries()) {
-        // Gone since the listing: the next scan differs.
+        // The entry was deleted after the listing, so the next scan will differ.
         if (found === null) continue;
         const path = paths[index] ?? Buffer.alloc(0);
         if (found.isDirectory()) directories.push(path);

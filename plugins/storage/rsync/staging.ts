@@ -1,7 +1,7 @@
 /**
- * A copy of one moment of storage that never rests: it lies beside the active one, brought up to date while the workload runs and then
- * once more while it is paused, which takes only what was written in between. All other hosts copy from it at their own
- * speed, so that the workload stands still for as long as a local copy takes, and once for all of them.
+ * Makes a consistent local copy of storage that is constantly being written to. The copy is updated while the services
+ * run, and once more while they are paused, which only covers the latest writes. All standbys replicate from it at
+ * their own speed, so the services pause only once and only for a local copy.
  */
 import { spawn } from 'node:child_process';
 import { mkdir, rm } from 'node:fs/promises';
@@ -12,30 +12,33 @@ import { assertRoom, NoRoomError, withinRoom } from '../room.ts';
 import { isPassing, localOptions } from './copy.ts';
 import { distrust } from './scan.ts';
 
-/** The workload is stopped for at most so long; twice as long after that was too short, as on a busy host. */
+/** The initial limit for pausing services. It doubles after a pause turns out to be too short, as on a busy host. */
 const pauseMsMin = 500;
 const pauseMsMax = 4_000;
-/** By so much stamps may be older than what they are on. */
+/** How far a file's timestamp may lag behind its content. */
 const stampMsMax = 1_000;
-/** Younger than this it is served again; the guard pauses no more often, and after a long pause later still. */
+/**
+ * A staging copy younger than this is reused. The guard process does not allow more frequent pauses, and waits longer
+ * after a long one.
+ */
 export const freshMs = 2_100;
-/** Of a pass that was killed. */
+/** The exit code of an rsync pass that was killed for taking too long. */
 const tooLateExit = 137;
-/** While the workload runs; a first copy may be large. */
+/** The timeout for the pass while services are running. It is long because the first copy may be large. */
 const openPassMsMax = 3_600_000;
 
 export interface StagingOptions {
-  /** Directories of the original and of its copy. */
+  /** The primary's directory and the directory of the staging copy. */
   readonly from: string;
   readonly to: string;
-  /** Of what is copied, as far as it was counted. */
+  /** Returns the last measured size of the data. */
   readonly bytes: () => number;
   readonly monotonicMs: () => number;
-  /** As of `StoragePorts`. */
+  /** See `StoragePorts.pause`. */
   readonly pause: (maxMs: number) => Promise<(() => Promise<boolean>) | null>;
-  /** As of `Flush`. */
+  /** See `Flush.run`. */
   readonly flush: () => Promise<number>;
-  /** Gives the state that is there now a version; called while the workload is paused. */
+  /** Assigns a version to the current data. Called while the services are paused. */
   readonly count: () => Promise<number>;
   /** Called when even the longest pause was too short. */
   readonly onTooSlow: () => void;
@@ -50,7 +53,7 @@ export class StagingCopy {
   #making: Promise<void> | null = null;
   #isTrusted = false;
   #pauseMs = pauseMsMin;
-  /** The guard refuses another pause before. */
+  /** The guard process refuses another pause before this time. */
   #pauseAgainMs = Number.NEGATIVE_INFINITY;
   #stop = new AbortController();
 
@@ -59,8 +62,8 @@ export class StagingCopy {
   }
 
   /**
-   * Lends a snapshot that is newer than `have`, for as long as `use` takes. Rejects CopyError when the workload could not be
-   * copied within one pause.
+   * Provides a staging copy that is newer than `have` for the duration of `use`. Rejects with a CopyError if the data
+   * could not be copied within one pause.
    */
   async lend<T>(have: number, use: (version: number) => Promise<T>): Promise<T> {
     const { signal } = this.#stop;
@@ -81,7 +84,7 @@ export class StagingCopy {
     }
   }
 
-  /** Call when the storage is not active here any more. */
+  /** Deletes the staging copy. Call this when the host is no longer the primary. */
   async drop(): Promise<void> {
     this.#stop.abort(new Error('it is not active here any more'));
     await this.#making?.catch(() => undefined);
@@ -94,7 +97,7 @@ export class StagingCopy {
     const { to } = this.#options;
     while (this.#readers > 0) await new Promise<void>((resolve) => this.#whenFree.push(resolve));
     this.#version = null;
-    // Left by a process before this one: perhaps in the middle of a pass.
+    // Discard a copy left by an earlier process, which may have stopped in the middle of a pass.
     if (!this.#isTrusted) {
       await rm(to, { recursive: true, force: true });
       await assertRoom(dirname(to), this.#options.bytes());
@@ -104,7 +107,7 @@ export class StagingCopy {
     try {
       await withinRoom(to, this.#stop.signal, (signal) => this.#copy(signal));
     } catch (error) {
-      // The workload needs the room more than half a snapshot does.
+      // Free the space, which the services need more than a partial copy does.
       if (error instanceof NoRoomError) await this.#remove();
       throw error;
     }
@@ -123,7 +126,7 @@ export class StagingCopy {
     if (exit !== 0 && !isPassing(exit, true))
       throw new CopyError('STORAGE_COPY_FAILED', `rsync ended with ${exit}`);
     await sleep(Math.max(0, this.#pauseAgainMs - monotonicMs()));
-    // So that little is left of it for the pause.
+    // Flush now, so that little is left to flush during the pause.
     await this.#options.flush();
     this.#version = await this.#copyPaused(signal);
   }
@@ -133,7 +136,7 @@ export class StagingCopy {
     const pauseMs = this.#pauseMs;
     const resume = await pause(pauseMs);
     if (resume === null) {
-      // The guard of an earlier release refuses a long one.
+      // Fall back to the shortest pause, because the guard process of an earlier release refuses long ones.
       this.#pauseMs = pauseMsMin;
       throw new CopyError('STORAGE_COPY_FAILED', 'it could not be paused');
     }
@@ -152,7 +155,7 @@ export class StagingCopy {
     } finally {
       isWhole = (await resume()) && isWhole;
     }
-    // The next pause may need to be longer than this one was.
+    // Allow twice as much time for the next pause, which may need longer than this one.
     const nextMs = 2 * (isWhole ? monotonicMs() - pausedMs : pauseMs);
     this.#pauseMs = Math.min(pauseMsMax, Math.max(pauseMsMin, Math.ceil(nextMs)));
     this.#takenMs = monotonicMs();
@@ -164,7 +167,7 @@ export class StagingCopy {
     throw new CopyError('STORAGE_COPY_FAILED', why);
   }
 
-  /** Exit code of rsync, or `tooLateExit`. */
+  /** Runs one rsync pass and returns its exit code, or `tooLateExit` on a timeout. */
   async #pass(maxMs: number, signal: AbortSignal): Promise<number> {
     const { from, to } = this.#options;
     const limit = AbortSignal.any([AbortSignal.timeout(maxMs), signal]);
@@ -174,11 +177,11 @@ export class StagingCopy {
   }
 }
 
-/** Nothing of it writes any more when it resolves. */
+/** Runs rsync. When this resolves, none of its processes are still writing. */
 function runRsync(args: readonly string[], signal: AbortSignal): Promise<number> {
   const child = spawn('rsync', [...args], {
     stdio: 'ignore',
-    // A group of its own: it is several processes, which end together.
+    // Use a separate process group, so that all of rsync's processes can be killed together.
     detached: true,
     env: { PATH: process.env['PATH'] ?? '', LC_ALL: 'C' },
   });
