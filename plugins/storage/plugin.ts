@@ -261,7 +261,7 @@ class Storage implements RunningStorage {
 
   ended(id: ObjectId): void {
     this.#endedMs.set(id, this.#context.clock.wallMs());
-    this.#context.requestReconcile('what used a storage has ended');
+    this.#context.requestReconcile("a storage's services have stopped");
   }
 
   async activate(id: ObjectId, epoch: number): Promise<void> {
@@ -364,7 +364,7 @@ class Storage implements RunningStorage {
 
   async accept(id: ObjectId): Promise<boolean> {
     const isAccepted = await this.#grounds.accept(id);
-    if (isAccepted) this.#context.requestReconcile('somebody says that a disk is right');
+    if (isAccepted) this.#context.requestReconcile("an operator accepted a storage's disk");
     return isAccepted;
   }
 
@@ -416,7 +416,7 @@ class Storage implements RunningStorage {
 
   async #mustHave(id: string): Promise<Managed> {
     const managed = await this.#ready(id);
-    if (managed === undefined) throw new Error('this host has no such storage');
+    if (managed === undefined) throw new Error('the storage does not exist on this host');
     return managed;
   }
 
@@ -478,7 +478,7 @@ class Storage implements RunningStorage {
     try {
       if (!this.#isReconciling) await this.#inTurn(() => this.#grounds.lookForLeft());
       if (await this.#grounds.isMended([...this.#desired.values()]))
-        this.#context.requestReconcile('a path can be used again');
+        this.#context.requestReconcile('a storage path is usable again');
     } catch (error) {
       this.#context.log.warn('storage.paths-not-checked', { reason: reasonOf(error) });
     }

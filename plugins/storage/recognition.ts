@@ -62,8 +62,8 @@ export class Recognition {
     const roots = await rootsOf(path, this.#parts);
     if (roots[''] === undefined) {
       await this.miss();
-      this.#options.context.requestReconcile('the directory of a storage is gone');
-      throw new CopyError(lostCode, `${path} is gone`);
+      this.#options.context.requestReconcile("a storage's directory is missing");
+      throw new CopyError(lostCode, `${path} no longer exists`);
     }
     if (isAnother(known, roots)) return await this.#beginAnew(roots);
     this.#isSurveyed = false;
@@ -87,13 +87,13 @@ export class Recognition {
     const { context, ports, standing, layout } = this.#options;
     const { path } = layout;
     if (!this.#isSurveyed) {
-      context.requestReconcile('a directory in a storage is another one');
-      throw new CopyError('STORAGE_COPY_FAILED', `a directory in ${path} is another one`);
+      context.requestReconcile('a directory in a storage was replaced');
+      throw new CopyError('STORAGE_COPY_FAILED', `a directory in ${path} was replaced`);
     }
     const nowMs = context.clock.monotonicMs();
     this.#anewMs = this.#anewMs.filter((atMs) => nowMs - atMs < hourMs);
     if (this.#anewMs.length >= anewPerHourMax) {
-      const why = `directories in ${path} were replaced ${anewPerHourMax} times within an hour: copies wait`;
+      const why = `directories in ${path} were replaced ${anewPerHourMax} times within an hour: replication is paused`;
       throw new CopyError('STORAGE_COPY_FAILED', why);
     }
     this.#anewMs = [...this.#anewMs, nowMs];

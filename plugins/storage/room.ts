@@ -32,7 +32,7 @@ export async function assertRoom(path: string, neededBytes: number): Promise<voi
   const { freeBytes, floorBytes } = await roomAt(path);
   if (neededBytes + floorBytes <= freeBytes) return;
   throw new NoRoomError(
-    `a copy needs ${sizeOf(neededBytes)} beside ${path}, and ${sizeOf(Math.max(0, freeBytes - floorBytes))} may be used`,
+    `not enough disk space at ${path}: ${sizeOf(neededBytes)} needed, ${sizeOf(Math.max(0, freeBytes - floorBytes))} available`,
   );
 }
 
@@ -56,7 +56,7 @@ export async function withinRoom<T>(
   const look = async (): Promise<void> => {
     const { freeBytes, floorBytes } = await roomAt(path);
     if (freeBytes >= floorBytes) return;
-    full.abort(new NoRoomError(`only ${sizeOf(freeBytes)} were left beside ${path}`));
+    full.abort(new NoRoomError(`not enough disk space at ${path}: only ${sizeOf(freeBytes)} left`));
   };
   // Ignore errors. If the path has disappeared, the transfer itself reports that.
   const timer = setInterval(() => void look().catch(() => undefined), lookEveryMs);

@@ -152,7 +152,7 @@ async function talk(
     if (exit !== 0) throw new CopyError('STORAGE_COPY_FAILED', endOfRsync(exit));
     return end;
   } finally {
-    stream.abort('the copy has ended');
+    stream.abort('the transfer finished');
   }
 }
 
@@ -163,31 +163,35 @@ async function receive(
   onBegin: (wallMs: number) => void,
 ): Promise<CopyEnd> {
   let isAnswered = false;
-  incoming.on('error', () => stream.abort('the local rsync has ended'));
+  incoming.on('error', () => stream.abort('the local rsync exited'));
   for await (const message of stream.messages) {
     const part = readPart(message);
-    if (part === null) throw new CopyError('STORAGE_COPY_FAILED', 'the other side sent nonsense');
+    if (part === null)
+      throw new CopyError('STORAGE_COPY_FAILED', 'the primary sent an invalid message');
     if (part.kind === 'bytes') {
       // An empty message is only a keep-alive.
       if (part.bytes.length === 0) continue;
-      if (!isAnswered) throw new CopyError('STORAGE_COPY_FAILED', 'bytes before an answer');
+      if (!isAnswered)
+        throw new CopyError('STORAGE_COPY_FAILED', 'the primary sent data before its response');
       await write(incoming, part.bytes);
       continue;
     }
     if (isAnswered) {
       const end = readEnd(part.value);
-      if (end === null) throw new CopyError('STORAGE_COPY_FAILED', 'an end that is none');
+      if (end === null)
+        throw new CopyError('STORAGE_COPY_FAILED', 'the primary sent an invalid final message');
       if (isPassing(end.exit, end.version === null)) return { ...end, version: null };
       if (end.exit !== 0) throw new CopyError('STORAGE_COPY_FAILED', end.why);
       return end;
     }
     const answer = readAnswer(part.value);
-    if (answer === null) throw new CopyError('STORAGE_COPY_FAILED', 'an answer that is none');
+    if (answer === null)
+      throw new CopyError('STORAGE_COPY_FAILED', 'the primary sent an invalid response');
     if (!answer.isOk) throw new CopyError(answer.code, answer.why);
     isAnswered = true;
     onBegin(answer.wallMs);
   }
-  throw new CopyError('STORAGE_COPY_FAILED', 'the other side broke off');
+  throw new CopyError('STORAGE_COPY_FAILED', 'the primary closed the transfer early');
 }
 
 /** Runs rsync as the sender of `path`, and resolves to its exit code and error output. */
@@ -198,7 +202,7 @@ export async function serve(
   messages: AsyncIterator<Uint8Array>,
 ): Promise<{ exit: number; why: string }> {
   const args = senderArgs(request.args, path);
-  if (args === null) return { exit: 1, why: 'its rsync asks for something else than a copy' };
+  if (args === null) return { exit: 1, why: "the standby's rsync sent unsupported arguments" };
   const child = spawn('rsync', [...args], {
     stdio: ['pipe', 'pipe', 'pipe'],
     signal: stream.ended,
@@ -224,7 +228,7 @@ async function feed(
     const next = await messages.next();
     if (next.done === true) return;
     const part = readPart(next.value);
-    if (part?.kind !== 'bytes') throw new Error('not bytes');
+    if (part?.kind !== 'bytes') throw new Error('expected a data message');
     await write(input, part.bytes);
   }
 }
@@ -252,7 +256,8 @@ async function readArgs(
     const end = all.indexOf('\n\n');
     if (end >= 0)
       return { args: all.subarray(0, end).toString().split('\n'), rest: all.subarray(end + 2) };
-    if (all.length > argsBytesMax) throw new CopyError('STORAGE_COPY_FAILED', 'arguments too long');
+    if (all.length > argsBytesMax)
+      throw new CopyError('STORAGE_COPY_FAILED', 'the rsync arguments are too long');
   }
 }
 
@@ -281,6 +286,6 @@ function textOf(stream: NodeJS.ReadableStream | null): () => string {
 /** Describes an rsync exit code. 127 is the shell's code for "command not found". */
 export function endOfRsync(exit: number | null): string {
   return exit === 127
-    ? 'rsync is missing there; `trellis doctor` on that host says how to install it'
-    : `rsync ended with ${exit}`;
+    ? 'rsync is not installed on one of the hosts; run `trellis doctor` there for install instructions'
+    : `rsync exited with code ${exit}`;
 }

@@ -60,7 +60,7 @@ export class RsyncPrimary {
   ): Promise<Pick<Scan, 'fingerprint' | 'isSettled'> & { version: number }> {
     // Only the primary may count versions. Otherwise an old replica would look like a new one.
     if (this.#standing.state.role !== 'active')
-      throw new CopyError('STORAGE_NOT_ACTIVE', 'it is not active here any more');
+      throw new CopyError('STORAGE_NOT_ACTIVE', 'the host is no longer the primary');
     const beganMs = this.#parts.context.clock.monotonicMs();
     await this.recognition.look();
     const { fingerprint, isSettled, bytes, busy } = await scan(this.#layout.path);
@@ -136,7 +136,10 @@ export class RsyncPrimary {
     try {
       return await this.#flush.run();
     } catch (error) {
-      throw new CopyError('STORAGE_COPY_FAILED', `it cannot be written back: ${reasonOf(error)}`);
+      throw new CopyError(
+        'STORAGE_COPY_FAILED',
+        `cannot flush the storage to disk: ${reasonOf(error)}`,
+      );
     }
   }
 }

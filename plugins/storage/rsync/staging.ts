@@ -69,7 +69,7 @@ export class StagingCopy {
     const { signal } = this.#stop;
     for (;;) {
       if (signal.aborted)
-        throw new CopyError('STORAGE_NOT_ACTIVE', 'it is not active here any more');
+        throw new CopyError('STORAGE_NOT_ACTIVE', 'the host is no longer the primary');
       while (this.#making !== null) await this.#making;
       const isFresh = this.#options.monotonicMs() - this.#takenMs < freshMs;
       if (this.#version !== null && this.#version > have && isFresh) break;
@@ -86,7 +86,7 @@ export class StagingCopy {
 
   /** Deletes the staging copy. Call this when the host is no longer the primary. */
   async drop(): Promise<void> {
-    this.#stop.abort(new Error('it is not active here any more'));
+    this.#stop.abort(new Error('the host is no longer the primary'));
     await this.#making?.catch(() => undefined);
     this.#stop = new AbortController();
     this.#version = null;
@@ -124,7 +124,7 @@ export class StagingCopy {
     const exit = await this.#pass(openPassMsMax, signal);
     await distrust(to, openedWallMs - stampMsMax);
     if (exit !== 0 && !isPassing(exit, true))
-      throw new CopyError('STORAGE_COPY_FAILED', `rsync ended with ${exit}`);
+      throw new CopyError('STORAGE_COPY_FAILED', `rsync exited with code ${exit}`);
     await sleep(Math.max(0, this.#pauseAgainMs - monotonicMs()));
     // Flush now, so that little is left to flush during the pause.
     await this.#options.flush();
@@ -138,7 +138,10 @@ export class StagingCopy {
     if (resume === null) {
       // Fall back to the shortest pause, because the guard process of an earlier release refuses long ones.
       this.#pauseMs = pauseMsMin;
-      throw new CopyError('STORAGE_COPY_FAILED', 'it could not be paused');
+      throw new CopyError(
+        'STORAGE_COPY_FAILED',
+        "cannot pause the storage's services for a consistent copy",
+      );
     }
     const pausedMs = monotonicMs();
     this.#pauseAgainMs = pausedMs + Math.max(freshMs, 2 * pauseMs);
@@ -163,7 +166,9 @@ export class StagingCopy {
     await distrust(to, pausedWallMs - stampMsMax);
     const isLate = exit === 0 || exit === tooLateExit;
     if (isLate && pauseMs === pauseMsMax) this.#options.onTooSlow();
-    const why = isLate ? `it could not be copied within ${pauseMs} ms` : `rsync ended with ${exit}`;
+    const why = isLate
+      ? `cannot copy the changes within a pause of ${pauseMs} ms`
+      : `rsync exited with code ${exit}`;
     throw new CopyError('STORAGE_COPY_FAILED', why);
   }
 
