@@ -8,38 +8,58 @@ import type { Ground } from './grounds.ts';
 import type { Fitness } from './standing.ts';
 
 export interface RunningStorage extends RunningPlugin {
-  /** The path holds the newest content that is here: awaited before a workload of that lease is started. Idempotent. */
+  /**
+   * Puts the newest local content at the storage's path. Must be awaited before services under its lease start.
+   * Idempotent.
+   */
   activate(id: ObjectId, epoch: number): Promise<void>;
-  /** Last copy before this host takes over from `holder`, which has stopped. */
+  /** Runs the final transfer before this host takes over from `holder`, which has stopped its services. */
   settle(id: ObjectId, holder: HostId): Promise<Fitness>;
-  /** Nothing runs under its lease here any more. */
+  /** Reports that nothing runs under the storage's lease on this host anymore. */
   ended(id: ObjectId): void;
-  /** Why nothing can be started on it here, whatever others have: its directory is gone, say. Null: all is well. */
+  /**
+   * Returns why the storage cannot be used on this host, such as a missing directory, or null if it can. Other hosts'
+   * data is not considered.
+   */
   problemOf(id: ObjectId): string | null;
-  /** May this host become active without losing what it has heard of? Unknown storage: fit. */
+  /**
+   * Whether this host can become the primary without losing data that it knows of. Unknown storage counts as eligible.
+   */
   fitness(id: ObjectId): Fitness;
   facts(): StorageFact;
-  /** Ground under the storage's path: asked before work that needs no lease of it is started. */
+  /** Returns the state of the storage's backing disk. Checked before starting services that need no lease for it. */
   groundOf(id: ObjectId): Ground;
   grounds(): Readonly<Record<string, Ground>>;
-  /** Accepts whatever is under its path now: another disk, or nothing where there were files. False: this host has no such storage. */
+  /**
+   * Accepts whatever is at the storage's path now, such as a different disk or an empty directory. Returns false if
+   * this host does not have the storage.
+   */
   accept(id: ObjectId): Promise<boolean>;
   /** Swaps the primary's data with quarantined data. Rejects with the reason if it cannot. */
   restoreAside(id: string, name: string): Promise<void>;
   /** Permanently deletes quarantined data of a path. Returns false if there is none of that name. */
   removeAside(path: string, name: string): Promise<boolean>;
-  /** Takes a snapshot of each storage whose services get another image in this view. Awaited before containers change. Never rejects. */
+  /**
+   * Takes a snapshot of each storage whose services get a different image in this desired state. Awaited before
+   * containers change. Never rejects.
+   */
   beforeUpdate(view: DesiredView): Promise<void>;
-  /** The snapshots on this host, oldest first; [] if the storage does not use snapshots here. */
+  /** Lists the snapshots on this host, oldest first. Empty if the storage does not use snapshots here. */
   snapshots(id: ObjectId): readonly ListedSnapshot[];
-  /** On the primary. `label` matches `labelPattern`, or is ''. Like the next three, rejects with a reason for the operator. */
+  /**
+   * Takes a manual snapshot on the primary. `label` must match `labelPattern` or be ''. Like the next three methods, it
+   * rejects with a reason for the operator.
+   */
   takeSnapshot(id: ObjectId, label: string): Promise<Snapshot>;
-  /** Deletes a snapshot from this host. False if it is not here. */
+  /** Deletes a snapshot from this host. Returns false if this host does not have it. */
   removeSnapshot(id: ObjectId, name: string): Promise<boolean>;
   /** On the primary: stops the services, replaces the data, and starts them. Resolves to the snapshot of the replaced data. */
   rollBack(id: ObjectId, name: string): Promise<Snapshot>;
-  /** On the primary: changes the replication method. The row's `progress` names the current step. */
+  /** On the primary: changes the replication method. The `progress` field of the status row shows the current step. */
   convert(id: ObjectId, to: ReplicationMethod): Promise<void>;
-  /** The host is about to leave: what others have is noted while they are still heard. `purge` goes by it. Never rejects. */
+  /**
+   * Records which data other hosts have, while they are still reachable, before this host leaves the cluster. `purge`
+   * relies on this. Never rejects.
+   */
   prepareToLeave(): Promise<void>;
 }

@@ -1,6 +1,6 @@
 /**
- * The standing of one storage on this host: original, copy or nothing, and what follows from that, from the desired state and from the
- * facts of other hosts. Decides and does nothing: `managed.ts` moves files by it, the simulator numbers.
+ * Tracks the status of one storage on this host (primary, replica or neither) and derives decisions from it, the
+ * desired state and other hosts' status facts. It performs no I/O, so both `managed.ts` and the simulator use it.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type {
@@ -23,21 +23,24 @@ export interface Fitness {
   readonly why: string;
 }
 
-/** Where the original is. */
+/** The location of a storage's primary. */
 export type Active = NonNullable<DesiredStorage['active']>;
 
-/** Active storage is looked at about every second. One that waits for longer, on a busy host, says so. */
+/**
+ * The primary is scanned about once a second. If the last scan is older than this, as on a busy host, its status is
+ * marked as late.
+ */
 const lateMs = 1_500;
 
 /** The primary checks for writes this often. */
 export const pollIntervalMs = 1_000;
 
-/** The shortest time between two versions of a storage. */
+/** Returns the minimum time between two versions of a storage. */
 export function intervalMsOf({ intervalMs }: Pick<DesiredStorage, 'intervalMs'>): number {
   return intervalMs ?? pollIntervalMs;
 }
 
-/** Epoch under which another host is active; 0: none is. */
+/** Returns the epoch under which another host is the primary, or 0 if none is. */
 export function epochElsewhere(
   { epoch, active }: Pick<DesiredStorage, 'epoch' | 'active'>,
   self: HostId,
@@ -48,17 +51,17 @@ export function epochElsewhere(
 export class Standing {
   desired: DesiredStorage;
   state: StorageState;
-  /** Last fault; of active storage: it cannot be looked at. */
+  /** The last error. On the primary, it means that the storage could not be scanned. */
   fault: string | null = null;
   bytes = 0;
   /** Describes a long copy that is in progress. */
   progress: string | null = null;
-  /** When the newest look at what is active here began; what was written since may not have a version yet. */
+  /** When the primary's last scan started. Later writes may not have a version yet. */
   lookedMs = Number.NEGATIVE_INFINITY;
-  /** The directory of what is active here is gone. */
+  /** True if this host is the primary and its directory is missing. */
   isLost = false;
   readonly #self: HostId;
-  /** The newest known that is on disk. */
+  /** The newest known version that has been saved to disk. */
   remembered: StorageVersion;
   readonly #known: Known;
 
@@ -70,20 +73,22 @@ export class Standing {
     this.remembered = { epoch: options.state.epoch, version: options.state.version };
   }
 
-  /** As of `Known`. */
+  /** Updates from other hosts' status facts. See `Known.learn`. */
   learn(...[facts, nowMs, heldAgoMs]: LearnInput): void {
     const epochBefore = this.#known.newest.epoch;
     this.#known.learn(this.desired.id, facts, nowMs, heldAgoMs);
     this.#learnSince();
     const { epoch, version } = this.#known.newest;
-    // A standby's failure was one with the previous primary.
+    // Clear a standby's error, which concerned the previous primary.
     if (epoch > epochBefore && this.state.role === 'copy') this.fault = null;
     if (epoch === this.state.knownEpoch && version === this.state.knownVersion) return;
-    // Reaches the disk with the next change of state: losing it errs only towards an older view of the others.
+    // This is saved with the next state change. Losing it only results in an older view of the other hosts.
     this.state = { ...this.state, knownEpoch: epoch, knownVersion: version };
   }
 
-  /** A copy says it of its epoch when it becomes the original of another one. */
+  /**
+   * Stores the primary's `since` version in the replica's state, so that it can be reported if the replica is promoted.
+   */
   #learnSince(): void {
     const { role, epoch, version, since = 0 } = this.state;
     const said = this.#known.sinceOf(epoch);
@@ -91,22 +96,22 @@ export class Standing {
       this.state = { ...this.state, since: said };
   }
 
-  /** Newest version that anybody is known to have. */
+  /** The newest version that any host is known to have. */
   get newest(): StorageVersion {
     return this.#known.newest;
   }
 
-  /** Of the newest original. */
+  /** The size of the newest primary's data. */
   get newestBytes(): number {
     return this.#known.bytes;
   }
 
-  /** 0: it is not active here. */
+  /** The epoch under which this host is the primary, or 0 if it is not. */
   get activeEpoch(): number {
     return this.state.role === 'active' ? this.state.epoch : 0;
   }
 
-  /** Would this host lose nothing that it has heard of, or nothing but the last moments? */
+  /** Whether this host could become the primary and lose no known data, except at most the last few seconds. */
   fitness(): Fitness {
     if (this.desired.driver === 'local') return { isFit: true, why: '' };
     const { newest } = this.#known;
@@ -142,7 +147,7 @@ export class Standing {
       version,
       lagMs: lagMs === null ? null : Math.round(lagMs / 100) * 100,
       isInSync: isFit,
-      // A whole copy is as large as the original, also before it was looked through after a restart.
+      // A current replica is as large as the primary, even before it has been measured after a restart.
       bytes: this.bytes === 0 && role === 'copy' && hasNewest ? this.newestBytes : this.bytes,
       ...(role === 'active' && since !== undefined ? { since } : {}),
       ...(role === 'active' && from !== null ? { from, past: past.slice(1) } : {}),
@@ -156,7 +161,7 @@ export class Standing {
     };
   }
 
-  /** The method of the primary of `epoch`; undefined until that host has been heard. */
+  /** Returns the replication method of the primary of `epoch`, or undefined until that host has reported it. */
   methodOf(epoch: number): ReplicationMethod | undefined {
     const { primary } = this.#known;
     return primary?.epoch === epoch ? primary.method : undefined;
@@ -165,7 +170,7 @@ export class Standing {
   /** Estimates the writes that are lost if this replica takes over now. */
   failover(now: { readonly monotonicMs: number; readonly wallMs: number }): Failover {
     const gap = this.#known.gap(this.state);
-    // A version that was heard at some moment covers the writes up to the poll before it.
+    // A reported version only covers the writes up to the poll before the report.
     const fromMs = gap === null ? null : gap.fromMs - pollIntervalMs;
     return {
       host: this.#known.primary?.host ?? null,
@@ -181,7 +186,10 @@ export class Standing {
     return this.#known.isTakenOver(version, this.state.epoch);
   }
 
-  /** Throws if the directory was recreated and the standby has not yet set its replica aside, which may be the last one. */
+  /**
+   * Throws if the directory was recreated and the standby has not yet quarantined its replica, which may be the last
+   * one.
+   */
   assertServable({ have }: { readonly have: number }, version: number): void {
     const { since = 0 } = this.state;
     if (version >= since && (have === 0 || have >= since)) return;
@@ -189,76 +197,82 @@ export class Standing {
     throw new CopyError('STORAGE_NOT_ACTIVE', why);
   }
 
-  /** As of `Known`. */
+  /** See `Known.isElsewhere`. */
   isElsewhere(nowMs: number): boolean {
     return this.#known.isElsewhere(this.state, nowMs);
   }
 
-  /** Of a later epoch, whose host has said what it began with: what is active here is to be given up for it. Null: for none. */
+  /**
+   * Returns the later epoch for which this primary must step down, once its primary has reported what it started with.
+   * Null if there is none.
+   */
   successor(): number | null {
     const epoch = epochElsewhere(this.desired, this.#self);
     const isOlder = this.state.role === 'active' && this.state.epoch < epoch;
     return isOlder && this.#known.hasHeardOf(epoch) ? epoch : null;
   }
 
-  /** From where it is to be copied now; null: from nowhere. `isEager`: also when nothing newer is known. */
+  /**
+   * Returns the primary to replicate from now, or null if there is nothing to do. With `isEager`, returns it even if
+   * nothing newer is known.
+   */
   source(isEager: boolean): Active | null {
     const { driver, epoch, active } = this.desired;
     if (driver === 'local' || epoch !== null || active === null || active.host === this.#self)
       return null;
-    // The desired state may be older than this host's becoming active.
+    // The desired state may predate this host's promotion.
     if (this.activeEpoch >= active.epoch) return null;
     if (!isEager && this.#isCurrent(active.epoch)) return null;
-    // Until it has said what it began with, nobody knows whether what is here is nobody else's.
+    // Wait until the new primary reports what it started with, because the local data may exist nowhere else.
     const isOfItsEpoch = this.state.role !== 'active' && this.state.epoch === active.epoch;
     const hasContent = this.state.role !== 'none';
     return hasContent && !isOfItsEpoch && !this.#known.hasHeardOf(active.epoch) ? null : active;
   }
 
-  /** A whole copy has arrived, of what was the newest at that time. */
+  /** Records that a complete replica has arrived, and that it was the newest version at this time. */
   copied(copy: StorageVersion, atMs: number): void {
     this.#known.confirm(copy, atMs);
     this.#learnSince();
   }
 
-  /** Under the path are other files than those that were counted. */
+  /** Records that the directory was recreated, so its files are not the ones that earlier versions describe. */
   beginAnew(roots: Roots): StorageState {
     this.state = begunAnew(this.state, this.heardVersion, roots);
     return this.state;
   }
 
-  /** Is all that is here in what is active under `epoch`? */
+  /** Whether the primary of `epoch` has all of this host's data. */
   isTakenOver(epoch: number): boolean {
     return this.#known.isTakenOver(this.state, epoch);
   }
 
   /**
-   * The version that others have and this host has not. It must survive a restart: by then nobody else may be there to say so.
-   * Null: there is nothing new of that.
+   * Returns a version that other hosts have and this one does not, or null if there is nothing new. It must be saved,
+   * because those hosts may be unreachable after a restart.
    */
   toRemember(): StorageVersion | null {
     const { epoch, version } = this.#known.newest;
     if (epoch > this.remembered.epoch) return { epoch, version };
     const isBehind = epoch === this.state.epoch && !this.fitness().isFit;
-    // Of an epoch once is enough: it is that something is missing.
+    // Once per epoch is enough, because all that matters is that some data is missing.
     const isKnown = epoch === this.remembered.epoch && this.remembered.version > this.state.version;
-    // Where the daemon of the active host is dead, what is written there has no version yet.
+    // If the primary's daemon is down, its latest writes have no version yet, so assume one more.
     return isBehind && !isKnown
       ? { epoch, version: Math.max(version, this.state.version + 1) }
       : null;
   }
 
-  /** Versions that the content of `epoch` came from. */
+  /** Returns the versions that the content of `epoch` descends from. */
   pastOf(epoch: number): readonly StorageVersion[] {
     return this.#known.pastOf(epoch);
   }
 
-  /** Of other storage: what the original began with of which there is a whole copy here. */
+  /** Returns the versions of a previous storage that the primary started with, if this host has a complete replica. */
   inherited(): readonly InheritedVersion[] {
     return this.state.role === 'copy' ? this.#known.inheritedBy(this.state.epoch) : [];
   }
 
-  /** There is another version of what is active here. */
+  /** Assigns the next version to the primary's data. */
   counted(fingerprint: string): StorageState {
     this.state = {
       ...this.state,
@@ -269,8 +283,8 @@ export class Standing {
   }
 
   /**
-   * Versions of this very epoch were counted under another path before: copies go by the highest that they have heard of, so
-   * that it has to go on from there.
+   * The highest known version of this epoch, which may have been counted under a previous path. Numbering must continue
+   * from there, because replicas follow the highest version that they know.
    */
   get heardVersion(): number {
     const { epoch, version } = this.#known.newest;
@@ -290,7 +304,7 @@ export class Standing {
 
 type LearnInput = Parameters<Known['learn']> extends [string, ...infer Rest] ? Rest : never;
 
-/** A directory of each host's own: it is what it is. */
+/** Builds the status row of local storage, which has no versions or replicas. */
 function localRow(name: string, id: StorageRow['id'], epoch: number | null): StorageRow {
   const state = epoch === null ? 'absent' : 'active';
   const rest = { version: 0, lagMs: null, isInSync: true, bytes: 0, reason: null };

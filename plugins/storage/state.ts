@@ -1,6 +1,6 @@
 /**
- * The state of one storage on a host, as it is written down, and how that changes. Pure: `layout.ts` moves the files, and the simulator
- * runs on the same words.
+ * The saved state of one storage on a host, and its transitions. No side effects: `layout.ts` moves the files, and the
+ * simulator uses the same functions.
  */
 import type { Failover, InheritedVersion, StorageVersion } from '../../crdt/facts/storage-fact.ts';
 import { storagePastMax } from '../../crdt/facts/storage-fact.ts';
@@ -12,35 +12,42 @@ export interface StorageState {
   readonly v: 1;
   readonly id: string;
   /**
-   * `none`: never active here and no copy. `active`: the path is the original of `epoch`. `copy`: there is a complete copy
-   * of version `version` of `epoch`. `promoting`: the copy is on its way to the path; `adopting`: what is `whole` is on its way
-   * to be the copy. Both are finished at the next start.
+   * This host's role. `none`: it has no data. `active`: it is the primary of `epoch`. `copy`: it has a complete replica
+   * of `version` in `epoch`. `promoting`: the replica is being moved to the path. `adopting`: a finished transfer is
+   * becoming the replica. The last two are completed on the next start.
    */
   readonly role: (typeof roles)[number];
   readonly epoch: number;
   readonly version: number;
-  /** Newest that this host has ever heard of: a copy older than this is stale even when nobody else answers. */
+  /**
+   * The newest version that this host has ever known of. An older replica is stale even if no other host is reachable.
+   */
   readonly knownEpoch: number;
   readonly knownVersion: number;
-  /** Of the path when `version` was counted; '' when not known. See `rsync/scan.ts`. */
+  /** The fingerprint of the path when `version` was assigned, or '' if unknown. See `rsync/scan.ts`. */
   readonly fingerprint: string;
-  /** With snapshots: the name of the replica, or of the primary's latest snapshot. */
+  /** With snapshot replication, the name of the replica or of the primary's latest snapshot. */
   readonly snapshot?: string;
-  /** Of a primary that took over without the previous primary's last writes. */
+  /** Set if this primary took over without the previous primary's last writes. */
   readonly failover?: Failover;
-  /** Version that active storage began its epoch with. */
+  /** The version that the primary started its epoch with. */
   readonly from: StorageVersion | null;
-  /** Versions that the content came from, newest first and `from` included. Absent: an earlier release wrote this. */
+  /**
+   * The versions that the content descends from, newest first and including `from`. Missing in states written by
+   * earlier releases.
+   */
   readonly past?: readonly StorageVersion[];
-  /** As of `StorageVersion`. */
+  /** See `StorageVersion.since`. */
   readonly since?: number;
-  /** Of active storage: by what its directories are known, see `roots.ts`. Absent: nobody has looked yet. */
+  /**
+   * On the primary, the creation times that identify its directories (see `roots.ts`). Omitted until the first scan.
+   */
   readonly roots?: Roots;
-  /** Of active storage: versions of what had the path before, all of whose content it began with. Absent: of none. */
+  /** On the primary, the versions of a previous storage at this path whose content it started with in full. */
   readonly inherited?: readonly InheritedVersion[];
   /**
-   * The last boot of which the content is what was written, when not all of it may be on disk: after another one, equal stamps
-   * do not mean equal contents. Null: it is on disk; '': nobody knows.
+   * The boot ID during which the content was written, if some of it may not be on disk yet. After a reboot, equal
+   * timestamps then no longer imply equal content. Null if everything is on disk, and '' if unknown.
    */
   readonly boot: string | null;
 }
@@ -60,12 +67,12 @@ export function freshState(id: string): StorageState {
   };
 }
 
-/** Is what `state` has in the content of `one`, or was before it? */
+/** Whether the first version is included in the content of `one`, meaning that it is the same or an ancestor. */
 export function isIn({ epoch, version }: StorageVersion, one: StorageVersion): boolean {
   return one.epoch === epoch && one.version >= version && version >= (one.since ?? 0);
 }
 
-/** With the newest of what it is and what it and others have heard of. */
+/** Returns the state with its known version raised to the newest of its own, the known and the `heard` version. */
 export function withHeard(state: StorageState, heard: StorageVersion | null): StorageState {
   const { epoch, version, knownEpoch, knownVersion } = state;
   const all = [{ epoch: knownEpoch, version: knownVersion }, { epoch, version }, heard ?? state];
@@ -73,12 +80,12 @@ export function withHeard(state: StorageState, heard: StorageVersion | null): St
   return { ...state, knownEpoch: newest.epoch, knownVersion: newest.version };
 }
 
-/** Of content that came from nowhere: whoever has a copy has something else. */
+/** The origin of content that descends from no earlier version, so that no existing replica matches it. */
 const nothing: StorageVersion = Object.freeze({ epoch: 0, version: 0 });
 
 /**
- * Under the path are other files than those that were counted: what was copied until now is in none of the versions that follow, whose
- * first one this is.
+ * Returns the state after the directory was recreated. It starts a new line of versions that includes nothing
+ * replicated so far.
  */
 export function begunAnew(state: StorageState, heardVersion: number, roots: Roots): StorageState {
   const { inherited: _inherited, ...rest } = state;
@@ -87,9 +94,9 @@ export function begunAnew(state: StorageState, heardVersion: number, roots: Root
   return { ...rest, ...before, version, since: version, fingerprint: '', roots };
 }
 
-/** The host's content becomes the original of `epoch`: versions begin anew with it. */
+/** Returns the state after this host becomes the primary of `epoch`, in which version numbers restart. */
 export function promoted(state: StorageState, epoch: number): Omit<StorageState, 'role' | 'boot'> {
-  // A host that gave its files up begins with nothing of anybody else's, whatever it had once.
+  // A host that gave up its data starts without any history, whatever it had before.
   if (state.role === 'none') return promotedFrom({ ...state, past: [] }, nothing, epoch);
   const { version, since } = state;
   const from = { epoch: state.epoch, version, ...(since !== undefined && { since }) };
@@ -114,12 +121,15 @@ function promotedFrom(
     knownVersion: state.knownEpoch > epoch ? state.knownVersion : 0,
     ...(state.snapshot !== undefined && { snapshot: state.snapshot }),
     ...(role === 'active' && state.failover !== undefined && { failover: state.failover }),
-    // A copy may be of an epoch that began with something else.
+    // Only a primary keeps `inherited`, because a replica may be from an epoch that started with different content.
     ...(role === 'active' && inherited !== undefined && { inherited }),
   };
 }
 
-/** Version with which storage begins that finds the path as `before`, which was active there, has left it. */
+/**
+ * Returns the versions that a new storage inherits if it finds the path exactly as the previous primary, `before`, left
+ * it.
+ */
 export function inheritedFrom(before: StorageState): readonly InheritedVersion[] {
   const { id, epoch, version, since, from, past = from === null ? [] : [from] } = before;
   const own = [{ epoch, version, ...(since !== undefined && { since }) }, ...past].filter(
@@ -131,7 +141,7 @@ export function inheritedFrom(before: StorageState): readonly InheritedVersion[]
   );
 }
 
-/** A whole copy of that version has arrived. `past`: what the original came from. */
+/** Returns the state after a complete replica has arrived. `past` lists the versions that the primary descends from. */
 export function copied(
   state: StorageState,
   of: StorageVersion & { readonly past: readonly StorageVersion[] },
@@ -147,7 +157,7 @@ export function copied(
   };
 }
 
-/** Null: not in a form that this release knows. */
+/** Parses a saved state. Returns null if this release does not understand its format. */
 export function parseState(text: string): StorageState | null {
   try {
     const raw = JSON.parse(text) as Partial<StorageState> | null;
@@ -160,12 +170,12 @@ export function parseState(text: string): StorageState | null {
       (raw.from === null || [raw.from?.epoch, raw.from?.version].every(isNumber)) &&
       [raw.epoch, raw.version, raw.knownEpoch, raw.knownVersion].every(isNumber);
     if (!isWhole) return null;
-    // Earlier releases do not say it: what they fetched is on disk, an original may have lost something and not tell.
+    // Earlier releases do not record `boot`. Their replicas are on disk, but a primary may have lost writes unnoticed.
     const { boot = raw.from === null ? null : '' } = raw;
     const { past, ...state } = raw as StorageState;
     return { ...state, ...(Array.isArray(past) && { past }), boot };
   } catch {
-    // Not JSON: treated as unknown, and the content is set aside rather than trusted.
+    // Invalid JSON is treated as an unknown state, so the content is not trusted.
     return null;
   }
 }

@@ -1,10 +1,10 @@
 /**
- * Which host ran on a storage last: each use by another host has a higher number than all that were heard of. Leases have epochs
- * for that, but each lease counts for itself, and work that may run twice has none.
+ * Determines which host used a storage last. Each use on a different host gets a higher number than all known ones.
+ * Lease epochs cannot serve this purpose, because each lease counts separately and non-exclusive services have none.
  */
 import type { DesiredInstance, DesiredStorage } from '../api.ts';
 
-/** Does something run on it here now, or may at any moment? */
+/** Whether a service is using the storage on this host now, or may start at any moment. */
 export function isUsed(
   { path, lease, epoch }: Pick<DesiredStorage, 'path' | 'lease' | 'epoch'>,
   instances: readonly Pick<DesiredInstance, 'isEnabled' | 'exclusive' | 'mounts'>[],
@@ -18,14 +18,17 @@ export function isUsed(
 }
 
 export interface UseInput {
-  /** 0: nothing ran on it here. */
+  /** This host's use number, or 0 if no service has used the storage here. */
   readonly own: number;
-  /** The highest that was heard of others. */
+  /** The highest use number known from other hosts. */
   readonly others: number;
   readonly isUsed: boolean;
-  /** Whether the storage was in use at the last look of this process. */
+  /** Whether the storage was in use at this process's last check. */
   readonly wasUsed: boolean;
-  /** One host at a time; otherwise each instance has files of its own, and all are as new. */
+  /**
+   * True if one host uses the storage at a time. Otherwise each instance has its own files, and all are equally
+   * current.
+   */
   readonly isExclusive: boolean;
 }
 
@@ -35,7 +38,7 @@ export function nextUse({ own, others, isUsed: isNow, wasUsed, isExclusive }: Us
   return own > others || wasUsed ? own : others + 1;
 }
 
-/** One host at a time, by the lease of the storage or of what runs on it. */
+/** Whether one host uses the storage at a time, because the storage or one of its services has a lease. */
 export function isExclusiveUse(
   { path, lease, epoch }: Pick<DesiredStorage, 'path' | 'lease' | 'epoch'>,
   instances: readonly Pick<DesiredInstance, 'exclusive' | 'mounts'>[],

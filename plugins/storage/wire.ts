@@ -1,45 +1,51 @@
 /**
- * Messages between the two ends of a copy: one tag byte, then bytes of rsync or `btrfs send`, or one JSON value.
+ * The replication protocol. Each message is one tag byte followed by either rsync or `btrfs send` data, or one JSON
+ * value.
  *
- *   client: request (JSON)            server: answer (JSON)
- *   client, server: rsync's bytes     server: end (JSON), then both close
- *                                     server, at any time: no bytes at all, to be heard
+ * 1. The client sends a request (JSON), and the server responds (JSON).
+ * 2. Both sides exchange data.
+ * 3. The server sends a final message (JSON), and both sides close.
+ *
+ * The server may send an empty data message at any time as a keep-alive.
  */
 
 export interface CopyRequest {
   readonly v: 1;
   readonly id: string;
-  /** Epoch of the original that is wanted. */
+  /** The epoch of the primary to replicate from. */
   readonly epoch: number;
-  /** Of one moment, whatever the workload does: from a snapshot, for which it is paused. */
+  /** Requests a consistent copy even if services are writing. They are paused briefly to make it. */
   readonly isSnapshot: boolean;
-  /** The workload has stopped for it, and writes no more. */
+  /** True for the final transfer, when the services have stopped and no longer write. */
   readonly isLast: boolean;
-  /** Version of this epoch that is here already; 0: none. */
+  /** The version of this epoch that the standby already has, or 0 for none. */
   readonly have: number;
-  /** Arguments with which the local rsync would start the one on the other side. */
+  /** The arguments with which the local rsync would start the remote one. */
   readonly args: readonly string[];
-  /** Asks for a btrfs send stream, and names the snapshots that the standby has. Absent: asks for rsync. */
+  /** The snapshots that the standby has. If present, requests a btrfs send stream; otherwise requests rsync. */
   readonly snapshots?: readonly string[];
 }
 
 /** The snapshot whose send stream follows. */
 export interface SnapshotOffer {
   readonly name: string;
-  /** Null: the stream is a full copy. */
+  /** The parent snapshot of an incremental stream, or null for a full copy. */
   readonly parent: string | null;
-  /** Time since the snapshot last held all writes; null: newer snapshots exist. */
+  /** The time since the snapshot last included all writes, or null if newer snapshots exist. */
   readonly ageMs: number | null;
 }
 
 export type CopyAnswer =
-  /** `wallMs`: the time of day of this side. An answer to a request for snapshots has no `snapshot` if there is nothing newer. */
+  /**
+   * `wallMs` is the server's wall-clock time. A response to a snapshot request has no `snapshot` if there is nothing
+   * newer.
+   */
   | { readonly isOk: true; readonly wallMs: number; readonly snapshot?: SnapshotOffer }
   | { readonly isOk: false; readonly code: string; readonly why: string };
 
 export interface CopyEnd {
   readonly exit: number;
-  /** The state that was copied, if nothing was written meanwhile; null: something was. */
+  /** The version that was copied, or null if the data changed during the transfer. */
   readonly version: number | null;
   readonly why: string;
 }
@@ -48,11 +54,15 @@ export type Part =
   | { readonly kind: 'bytes'; readonly bytes: Uint8Array }
   | { readonly kind: 'json'; readonly value: unknown };
 
-/** Options that a client of ours hands on. Rsync itself gives up when nothing moves for so many seconds. */
+/**
+ * The options that a Trellis client passes to the sending rsync, which exits if nothing moves for the timeout in
+ * seconds.
+ */
 export const senderOptions: readonly string[] = ['--timeout=20', '--numeric-ids'];
 /**
- * Of `localOptions` and `--ignore-times`, as rsync 3.1 to 3.5 hand them on, and `c` of our earlier releases; behind `e` is what
- * that rsync can do. Others follow links out of the storage, or (`s`) take all arguments anew from a stream that nobody checks.
+ * The allowed short options: those from `localOptions` and `--ignore-times` as rsync 3.1 to 3.5 pass them on, and `c`
+ * from earlier Trellis releases. The capabilities follow `e`. Other options could follow links out of the storage or
+ * (`s`) read new, unchecked arguments from the stream.
  */
 const senderLetters = /^-[lHogDtpAXrcIS]+e[0-9]*\.[0-9]*[a-zA-Z]*$/;
 const jsonBytesMax = 16 << 10;
@@ -67,7 +77,7 @@ export function jsonPart(value: CopyRequest | CopyAnswer | CopyEnd): Uint8Array 
   return out;
 }
 
-/** Null when it is neither. */
+/** Parses a message. Returns null if it is neither data nor valid JSON. */
 export function readPart(message: Uint8Array): Part | null {
   const bytes = message.subarray(1);
   if (message[0] === 0) return { kind: 'bytes', bytes };
@@ -75,7 +85,7 @@ export function readPart(message: Uint8Array): Part | null {
   try {
     return { kind: 'json', value: JSON.parse(new TextDecoder().decode(bytes)) as unknown };
   } catch {
-    // A peer's bytes: the caller ends the copy with words.
+    // The peer sent invalid JSON. The caller aborts the transfer with an error.
     return null;
   }
 }
@@ -92,11 +102,11 @@ export function readRequest(value: unknown): CopyRequest | null {
     raw.args.length <= 16 &&
     raw.args.every((one) => typeof one === 'string' && one.length <= 256) &&
     (raw.snapshots === undefined || Array.isArray(raw.snapshots));
-  // Of an earlier release: not said, and taken with more care.
+  // Earlier releases do not send `isLast`, and false is the safer default.
   return isWhole ? { ...(raw as CopyRequest), isLast: raw.isLast === true } : null;
 }
 
-/** The first message of a stream. Null when it is not a request. */
+/** Reads the first message of a stream. Returns null if it is not a valid request. */
 export async function firstRequest(
   messages: AsyncIterator<Uint8Array>,
 ): Promise<CopyRequest | null> {
@@ -132,8 +142,8 @@ export function readEnd(value: unknown): CopyEnd | null {
 }
 
 /**
- * The arguments with which the other side's rsync may be run here: only as a sender, only with the option letters and the
- * version word that a client of ours produces. The path is ours, whatever was asked for. Null: refused.
+ * Validates the peer's rsync arguments and returns those to run, or null to reject them. Only sender mode and the
+ * options that a Trellis client produces are allowed, and the requested path is replaced with the storage's.
  */
 export function senderArgs(args: readonly string[], path: string): readonly string[] | null {
   const at = args.indexOf('--server');

@@ -1,4 +1,7 @@
-/** Replication by rsync on a standby: copies into a directory beside the last replica, which a complete copy then replaces. */
+/**
+ * Replication with rsync on a standby: copies into a directory next to the last replica, and replaces the replica once
+ * the copy is complete.
+ */
 import { mkdir, readdir } from 'node:fs/promises';
 import { syncFileSystem } from '../btrfs/commands.ts';
 import { CopyError } from '../copy-error.ts';
@@ -11,21 +14,21 @@ import { pull } from './copy.ts';
 import { distrust, scanTree } from './scan.ts';
 import { freshMs } from './staging.ts';
 
-/** Passes while the workload runs, before a snapshot is asked for. */
+/** The number of passes over the live data before the standby requests a consistent staging copy. */
 const openPassesMax = 2;
-/** Storage that was written to during every copy is tried without a snapshot again after this. */
+/** Storage that changed during every pass is tried without a staging copy again after this time. */
 const restlessMs = 30_000;
 
-/** By so much the other side's stamps may be older than the copy of what they are on. */
+/** How far the primary's file timestamps may lag behind their content. */
 const stampMsMax = 1_000;
 
 export class RsyncStandby {
   readonly #parts: StorageParts;
   readonly #layout: Layout;
   readonly #standing: Standing;
-  /** Until then a snapshot is asked for at once, because the storage was written to during every copy. */
+  /** Until this time, a staging copy is requested right away, because the storage changed during every pass. */
   #restlessUntilMs = Number.NEGATIVE_INFINITY;
-  /** A copy met a full disk: the next one begins when there is room for all of it. */
+  /** True after a transfer ran out of disk space. The next one only starts when there is enough for all of it. */
   #isTight = false;
 
   constructor(parts: StorageParts) {
@@ -50,7 +53,10 @@ export class RsyncStandby {
     }
   }
 
-  /** Resolves to the version that `next` is of then, and when that was the newest for certain. */
+  /**
+   * Runs passes until one is consistent. Resolves to its version and the last time at which that was definitely the
+   * newest.
+   */
   async #passes(
     active: Active,
     isLast: boolean,
@@ -62,7 +68,8 @@ export class RsyncStandby {
       const beganMs = this.#nowMs();
       const version = await this.#pullOnce(active, { isSnapshot, isLast }, signal);
       if (isSnapshot && pass > 0) this.#restlessUntilMs = this.#nowMs() + restlessMs;
-      // A snapshot may be of a moment before it was asked for. Nothing is written after the last copy of a workload that has ended.
+      // A staging copy may be older than the request for it. The final transfer is always current, because the services
+      // have stopped.
       if (version !== null)
         return {
           version,
@@ -73,7 +80,10 @@ export class RsyncStandby {
     }
   }
 
-  /** Files linked from the last copy take no room, so that only a first copy, or one that met a full disk, is refused before. */
+  /**
+   * Checks free space before a first transfer or after a full disk. Other transfers hard-link unchanged files, which
+   * take no space.
+   */
   async #assertRoom(): Promise<void> {
     const basis = await this.#layout.basis(this.#standing.state);
     const isBegun = (await readdir(this.#layout.next)).length > 0;
@@ -81,13 +91,16 @@ export class RsyncStandby {
       await assertRoom(this.#layout.next, this.#standing.newestBytes);
   }
 
-  /** Half a copy is of use to nobody on a disk that is full. */
+  /** Deletes the partial transfer, which is useless on a full disk. */
   async #giveRoom(): Promise<void> {
     this.#isTight = true;
     await this.#layout.dropNext();
   }
 
-  /** The version that `next` is of; null: of no single moment, which is the start of the next try and counts as none. */
+  /**
+   * Runs one pass and returns the version in `next`. Null means that the copy is inconsistent and only serves as the
+   * base for the next pass.
+   */
   async #pullOnce(
     active: Active,
     kind: Pick<CopyRequest, 'isSnapshot' | 'isLast'>,
@@ -111,7 +124,7 @@ export class RsyncStandby {
       copied = end.version;
       return copied;
     } finally {
-      // Before the answer nothing was copied.
+      // Nothing was copied if the primary never responded.
       if (copied === null && beganWallMs !== null)
         await distrust(this.#layout.next, beganWallMs - stampMsMax);
     }
