@@ -118,13 +118,16 @@ export class Standing {
     const { role, epoch } = this.state;
     if (newest.epoch === 0) return { isFit: true, why: '' };
     if (role === 'active' && epoch >= newest.epoch) return { isFit: true, why: '' };
-    if (role === 'none') return { isFit: false, why: 'it has no complete copy' };
+    if (role === 'none') return { isFit: false, why: 'it has no complete replica' };
     if (epoch < newest.epoch)
-      return { isFit: false, why: `its copy is of epoch ${epoch}, the newest is ${newest.epoch}` };
+      return {
+        isFit: false,
+        why: `its replica is from epoch ${epoch}, but the newest epoch is ${newest.epoch}`,
+      };
     const lagMs = this.#known.lagMs(this.state);
-    if (lagMs === null) return { isFit: false, why: 'the lag of its copy is unknown' };
+    if (lagMs === null) return { isFit: false, why: 'the lag of its replica is unknown' };
     return lagMs > lagMsMax + intervalMsOf(this.desired) - pollIntervalMs
-      ? { isFit: false, why: `its copy is ${Math.round(lagMs / 1_000)} s behind` }
+      ? { isFit: false, why: `its replica is ${Math.round(lagMs / 1_000)} s behind` }
       : { isFit: true, why: '' };
   }
 
@@ -193,7 +196,8 @@ export class Standing {
   assertServable({ have }: { readonly have: number }, version: number): void {
     const { since = 0 } = this.state;
     if (version >= since && (have === 0 || have >= since)) return;
-    const why = 'its directory was recreated, and replicas of the previous one are set aside first';
+    const why =
+      "the primary's directory was recreated, so replicas of the previous one must be quarantined first";
     throw new CopyError('STORAGE_NOT_ACTIVE', why);
   }
 

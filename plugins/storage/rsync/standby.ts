@@ -76,7 +76,7 @@ export class RsyncStandby {
           atMs: isLast ? this.#nowMs() : beganMs - (isSnapshot ? freshMs : 0),
         };
       if (isSnapshot || pass > openPassesMax)
-        throw new CopyError('STORAGE_COPY_FAILED', 'it was written to during every copy');
+        throw new CopyError('STORAGE_COPY_FAILED', 'the data changed during every copy attempt');
     }
   }
 
