@@ -1,6 +1,6 @@
 /**
- * The table of what we believe about every member, and the only rules by which a belief changes (invariants 1 to 3 of
- * `membership.ts`). Every change of belief becomes a rumour to pass on.
+ * Tracks each member's liveness as seen from this node, and contains all rules for changing it (invariants 1 to 3 in
+ * `membership.ts`). Every change is queued as a rumor to be gossiped.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
@@ -27,18 +27,18 @@ export interface BeliefsOptions {
   readonly random: Random;
   readonly log: Log;
   readonly health: LocalHealth;
-  /** Probes this member now, even if it is another one's turn. */
+  /** Probes a member immediately, outside the regular probe order. */
   readonly probe: (member: Member, nowMs: number) => void;
   readonly onChange: (change: StatusChange) => void;
 }
 
-/** How many others must agree before the shortest suspicion holds ("k" in Lifeguard). */
+/** The number of confirmations after which the minimum suspicion timeout applies ("k" in the Lifeguard paper). */
 const confirmationsWantedMax = 2;
-/** A suspicion is checked by about this many members themselves, however large the roster. */
+/** Roughly this many members probe a suspect themselves, regardless of cluster size. */
 const checkersWanted = 8;
 
 export class Beliefs {
-  /** Claims to be passed on. */
+  /** The liveness updates that are waiting to be gossiped. */
   readonly rumours = new RumourQueue();
   readonly #options: BeliefsOptions;
   readonly #members = new Map<NodeId, Member>();
@@ -50,7 +50,7 @@ export class Beliefs {
     this.#incarnation = options.incarnation;
   }
 
-  /** Incarnation of this node. */
+  /** This node's SWIM incarnation number. */
   get incarnation(): number {
     return this.#incarnation;
   }
@@ -71,7 +71,7 @@ export class Beliefs {
     return [...this.#members.values()].sort((a, b) => compareText(a.id, b.id));
   }
 
-  /** Live members that we have a connection to. */
+  /** Returns the live members to which this node has a connection. */
   reachable(): Member[] {
     return [...this.#members.values()].filter((member) => isLive(member) && member.isConnected);
   }
@@ -87,13 +87,13 @@ export class Beliefs {
     this.rumours.forget(id);
   }
 
-  /** Returns the farewell to send; the next life has to deny it. */
+  /** Returns the rumor that announces that this node has left. The node has to refute it after its next start. */
   leave(): Rumour {
     this.#incarnation++;
     return { node: this.#options.self, status: 'left', incarnation: this.#incarnation, from: null };
   }
 
-  // ---- What others say --------------------------------------------------------------------------------------------
+  // ---- Incoming rumors ----
 
   onRumour(rumour: Rumour, teller: NodeId, nowMs: number): void {
     if (rumour.node === this.#options.self) {
@@ -119,18 +119,21 @@ export class Beliefs {
     }
   }
 
-  /** The member said that it lives, or somebody passes that on. */
+  /** Handles a claim that a member is alive, whether from the member itself or relayed by another node. */
   onAlive(member: Member, incarnation: number): void {
     if (incarnation > member.incarnation) this.#become(member, 'alive', incarnation, null);
   }
 
-  /** A probe by this node has failed. */
+  /** Marks a member as suspect after a probe from this node has failed. */
   accuse(member: Member, nowMs: number): void {
     if (!isLive(member)) return;
     this.#onSuspect(member, { incarnation: member.incarnation, by: this.#options.self, nowMs });
   }
 
-  /** We deny what is said against us; a higher incarnation of ours is from a former life, and we go on from there. */
+  /**
+   * Refutes a rumor that this node is not alive. A higher incarnation number must come from before a restart, so
+   * counting continues from there.
+   */
   #onRumourAboutUs(rumour: Rumour): void {
     if (rumour.incarnation < this.#incarnation) return;
     this.#incarnation = rumour.incarnation;
@@ -157,15 +160,20 @@ export class Beliefs {
       this.#confirm(member, by);
       return;
     }
-    // At the same incarnation only a live member can be suspected; at a higher one the member must have lived since.
+    // At the same incarnation, only an alive member can become suspect. A higher incarnation proves that the member has
+    // been alive since.
     if (member.status !== 'alive' && isSameLife) return;
     this.#suspect(member, claim);
-    // Another node says that the member is silent: probe it ourselves. In a large roster only some nodes do.
+    // Verify another node's suspicion with a probe from this node. In a large cluster only a random subset of nodes
+    // does this.
     const isChecker = this.#options.random.next() * this.#members.size < checkersWanted;
     if (by !== this.#options.self && isChecker) this.#options.probe(member, nowMs);
   }
 
-  /** Invariant 1: a death that is news to us is only one more accusation. */
+  /**
+   * Handles a rumor that a member is dead. Unless this node already suspects the member, the rumor counts only as a
+   * suspicion (invariant 1).
+   */
   #onDead(member: Member, claim: { incarnation: number; by: NodeId; nowMs: number }): void {
     const { incarnation, nowMs } = claim;
     if (incarnation < member.incarnation) return;
@@ -176,22 +184,23 @@ export class Beliefs {
     const { suspicion } = member;
     if (suspicion === null || incarnation > member.incarnation) this.#onSuspect(member, claim);
     else if (hasSignSince(member, suspicion.sinceMs)) this.#options.probe(member, nowMs);
-    // A host that was cut off comes back with the deaths of all others, and says each more than once.
+    // Do not trust an early repeat: a host that returns from a partition reports every other member as dead, and does
+    // so more than once.
     else if (nowMs - suspicion.sinceMs < suspicion.minMs / 2)
       member.suspicion = { ...suspicion, maxMs: suspicion.minMs };
     else this.#become(member, 'dead', incarnation, claim.by);
   }
 
-  // ---- Suspicion --------------------------------------------------------------------------------------------------
+  // ---- Suspicion ----
 
-  /** Declares suspects dead whose time to refute is over. */
+  /** Declares suspects dead when their suspicion timeout has expired. */
   judgeSuspects(nowMs: number): void {
     for (const member of this.#suspects) {
       const { suspicion } = member;
       if (suspicion === null || deadlineMs(suspicion) > nowMs) continue;
       if (hasSignSince(member, suspicion.sinceMs)) {
-        // The suspect still sends frames but has not denied the suspicion, which may not have reached it. It gets another
-        // period, as long as the signs of life are fresh.
+        // The suspect is still sending frames but has not refuted the suspicion, perhaps because it never received it.
+        // Restart the timeout for as long as frames keep arriving.
         member.suspicion = { ...suspicion, sinceMs: nowMs };
         this.#options.probe(member, nowMs);
       } else {
@@ -200,7 +209,10 @@ export class Beliefs {
     }
   }
 
-  /** We got no CPU for `lateMs`: suspects get that time again, and some more to let us read what they sent meanwhile. */
+  /**
+   * Extends all suspicion timeouts after this node was starved of CPU for `lateMs`, with extra time to read the
+   * messages that arrived meanwhile.
+   */
   extendSuspicions(lateMs: number, nowMs: number): void {
     for (const member of this.#suspects) {
       if (member.suspicion === null) continue;
@@ -212,7 +224,7 @@ export class Beliefs {
     }
   }
 
-  /** When the first suspicion runs out. */
+  /** Returns the time at which the earliest suspicion timeout expires. */
   nextDeadlineMs(): number {
     let nextMs = Number.POSITIVE_INFINITY;
     for (const { suspicion } of this.#suspects) {
@@ -224,7 +236,7 @@ export class Beliefs {
   #suspect(member: Member, claim: { incarnation: number; by: NodeId; nowMs: number }): void {
     const liveCount = this.#liveCount();
     const scale = suspicionScale(liveCount);
-    // Nodes that could confirm the suspicion: all live members but the suspect and its accuser.
+    // Any live member can confirm the suspicion, except the suspect and the node that first reported it.
     const witnesses = liveCount - (isLive(member) ? 1 : 0) - 1;
     this.#become(member, 'suspect', claim.incarnation, claim.by);
     member.suspicion = {
@@ -243,7 +255,7 @@ export class Beliefs {
     const next = suspicion === null ? null : confirmed(suspicion, by);
     if (next === null) return;
     member.suspicion = next;
-    // Others count this confirmation too.
+    // Gossip the confirmation so that other nodes count it too.
     this.rumours.add({
       node: member.id,
       status: 'suspect',
@@ -267,7 +279,7 @@ export class Beliefs {
     this.#options.onChange({ node: member.id, was, status, incarnation });
   }
 
-  /** Live members including ourselves. */
+  /** Counts the live members, including this node. */
   #liveCount(): number {
     let count = 1;
     for (const member of this.#members.values()) if (isLive(member)) count++;
@@ -275,13 +287,13 @@ export class Beliefs {
   }
 }
 
-/** The claim about a member that this node would send to others, or to the member itself. */
+/** Builds a rumor that describes this node's current view of a member. */
 export function claimAbout(member: Member): Rumour {
   const { id, status, incarnation, suspicion } = member;
   return { node: id, status, incarnation, from: suspicion?.accuser ?? null };
 }
 
-/** True while nothing is known of the member that could be told. */
+/** Whether this node has no information about the member yet, and therefore nothing to gossip. */
 export function isUnknown(member: Member): boolean {
   return member.incarnation === neverHeard;
 }

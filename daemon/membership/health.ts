@@ -1,13 +1,14 @@
 /**
- * Local health multiplier of Lifeguard: how much we distrust ourselves. A node that misses answers it should have got,
- * is suspected by others, or finds its own timers late, probes more slowly and waits longer before it accuses anybody.
+ * The upper bound of Lifeguard's local health multiplier, which measures how likely it is that this node itself is the
+ * problem. A node that misses responses, is suspected by others or sees its timers fire late probes more slowly and
+ * waits longer before suspecting other members.
  */
 export const healthScoreMax = 8;
 
 export class LocalHealth {
   #score = 0;
 
-  /** 0 is healthy. */
+  /** The local health score. 0 means healthy, and higher is worse. */
   get score(): number {
     return this.#score;
   }
@@ -20,7 +21,7 @@ export class LocalHealth {
     this.#score = Math.max(0, this.#score - 1);
   }
 
-  /** Probe interval and probe timeout are stretched by this. */
+  /** Scales a probe interval or probe timeout by the local health multiplier. */
   scaled(durationMs: number): number {
     return durationMs * (this.#score + 1);
   }

@@ -1,4 +1,4 @@
-/** One member of the roster as this node sees it, and the choice of members to probe or to tell. */
+/** The liveness state that this node keeps for each member, and the selection of members to probe or gossip to. */
 import { compareText } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Liveness } from '../../crdt/model.ts';
@@ -7,14 +7,17 @@ import type { Suspicion } from './suspicion.ts';
 
 export interface Member {
   readonly id: NodeId;
-  /** 'dead' with incarnation `neverHeard` until something is known. */
+  /**
+   * The member's liveness. It starts as 'dead', with incarnation `neverHeard`, until something is known about the
+   * member.
+   */
   status: Liveness;
   incarnation: number;
-  /** When a frame of the member last arrived here; null: never in this run. */
+  /** When the last frame from this member arrived, or null if none has since the daemon started. */
   lastHeardMs: number | null;
   lastProbedMs: number;
   isConnected: boolean;
-  /** Set exactly while the status is 'suspect'. */
+  /** The current suspicion. It is non-null exactly when the status is 'suspect'. */
   suspicion: Suspicion | null;
 }
 
@@ -26,21 +29,22 @@ export function newMember(id: NodeId, random: Random): Member {
     status: 'dead',
     incarnation: neverHeard,
     lastHeardMs: null,
-    // Earlier than any real probe, and in random order: nodes that were started together must not all probe the same member.
+    // Use a random time before any real probe, so that nodes that start together do not all probe the same member
+    // first.
     lastProbedMs: -1 - random.next(),
     isConnected: false,
     suspicion: null,
   };
 }
 
-/** Counted among the living: alive, or not yet proven otherwise. */
+/** Whether a member counts as live, which means that it is alive or only suspected. */
 export function isLive(member: Member): boolean {
   return member.status === 'alive' || member.status === 'suspect';
 }
 
 /**
- * The member that this node has had no sign of for longest. A member believed dead is worth a probe when there is a connection
- * to it.
+ * Picks the member that has gone longest without being heard from or probed. Dead members are included if there is a
+ * connection to them.
  */
 export function nextToProbe(
   members: Iterable<Member>,
@@ -54,7 +58,7 @@ export function nextToProbe(
   return chosen;
 }
 
-/** At most `count` different values, every choice equally likely. */
+/** Returns a uniform random sample of up to `count` distinct values. */
 export function sample<T>(values: readonly T[], count: number, random: Random): T[] {
   const pool = [...values];
   const size = Math.min(count, pool.length);

@@ -1,19 +1,20 @@
 /**
- * Tells which members are alive: SWIM with Lifeguard, sans-I/O and synchronous. `daemon/docs/membership.md` has the differences
- * from the papers.
+ * Detects which members are alive, using SWIM with the Lifeguard extensions. The code is synchronous and performs no
+ * I/O. `daemon/docs/membership.md` describes how it differs from the papers.
  *
- * Each probe interval every node pings the member it has had no sign of for longest. A failed probe makes a suspect, and
- * everybody is told; the suspect refutes with a higher incarnation, or others confirm, and in the end it is dead. Any
- * authenticated frame counts as a sign of life of its sender.
+ * In each probe interval, every node pings the member that it has not heard from for the longest time. A failed probe
+ * makes the member a suspect, and this is gossiped. The suspect either refutes the suspicion with a higher incarnation
+ * number or is eventually declared dead. Any authenticated frame shows that its sender is alive.
  *
  * Invariants:
- * 1. A member is 'dead' only after it was suspected here first: one word of another node kills nobody.
- * 2. A claim of a lower incarnation changes nothing; 'alive' overrides 'suspect', 'dead' and 'left' only with a higher one.
- * 3. Only the member itself raises its incarnation, and it denies every claim against itself that it hears of.
- * 4. When this node itself was starved of CPU, no time that passed meanwhile counts against anybody.
- * 5. Members that are not in the roster are neither listed, answered nor spoken about.
+ * 1. A member becomes 'dead' only after this node has suspected it. A single report from another node is never enough.
+ * 2. A rumor with a lower incarnation is ignored. 'alive' overrides 'suspect', 'dead' and 'left' only with a higher
+ *    incarnation.
+ * 3. Only a member itself increments its incarnation, and it refutes every rumor that it is not alive.
+ * 4. Time during which this node was starved of CPU does not count against any member.
+ * 5. Nodes that are not in the roster are never listed, answered or gossiped about.
  *
- * This file has the schedule and the messages; `beliefs.ts` the rules, `prober.ts` the probes in flight.
+ * This file handles scheduling and messages, `beliefs.ts` the state transitions, and `prober.ts` the probes in flight.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Liveness } from '../../crdt/model.ts';
@@ -47,31 +48,39 @@ export interface MembershipOptions {
   >;
   readonly random: Random;
   readonly log: Log;
-  /** First incarnation. One that grows with each start spares a refutation after a restart. Default 0. */
+  /**
+   * The initial incarnation number, 0 by default. A value that increases with each start avoids a refutation after a
+   * restart.
+   */
   readonly incarnation?: number;
-  /** Best effort, to one member; the caller wraps the body in a frame of its own. */
+  /** Sends a message to one member on a best-effort basis. The caller wraps the body in its own frame. */
   readonly send: (to: NodeId, body: SwimBody) => void;
-  /** Called inside the method that caused it; must not call back into this object except to read. */
+  /**
+   * Called synchronously when a member's status changes. The callback may read from this object but must not modify it.
+   */
   readonly onChange: (change: StatusChange) => void;
 }
 
 export interface MemberStatus {
   readonly node: NodeId;
   readonly status: Liveness;
-  /** -1: nothing known yet. */
+  /** The member's incarnation number, or -1 if nothing is known about the member yet. */
   readonly incarnation: number;
   readonly lastHeardMs: number | null;
   readonly isConnected: boolean;
 }
 
-/** Fresh rumours are also pushed, this often and to this many; without any, nothing is sent. */
+/** The interval and fanout for actively gossiping new rumors. Nothing is sent when there are none. */
 const gossipIntervalMs = 200;
 const gossipFanout = 3;
-/** Rumours riding on one probe message. */
+/** The maximum number of rumors piggybacked on one probe message. */
 const piggybackMax = 6;
-/** One member is sent all beliefs (or a sample of them) this often, in case rumours died out. */
+/** How often to send the full membership state (or a sample) to one member, in case a rumor was lost. */
 const syncIntervalMs = 30_000;
-/** One starvation costs us this much trust in ourselves at most, so that a long pause is not paid for minutes later. */
+/**
+ * Caps the health penalty for one period of CPU starvation, so that a long stall does not slow down probing for minutes
+ * afterward.
+ */
 const starvedHealthMax = 3;
 
 export class Membership {
@@ -105,17 +114,20 @@ export class Membership {
     });
   }
 
-  /** Incarnation of this node, which refutations raise. */
+  /** This node's incarnation number, which increases with each refutation. */
   get incarnation(): number {
     return this.#beliefs.incarnation;
   }
 
-  /** 0 is healthy, 8 the worst: how far we distrust our own judgement. */
+  /**
+   * The local health score, from 0 (healthy) to 8 (worst). A higher score means that this node trusts its own probe
+   * results less.
+   */
   get healthScore(): number {
     return this.#health.score;
   }
 
-  /** Everybody in the roster; `self` may be among them. The first call starts the clock. */
+  /** Sets the list of members, which may include this node. The first call starts the probe and sync timers. */
   setRoster(roster: Iterable<NodeId>, nowMs: number): void {
     const wanted = new Set(roster);
     wanted.delete(this.#options.self);
@@ -132,7 +144,7 @@ export class Membership {
     this.#settle(nowMs);
   }
 
-  /** A frame of the caller's with our body in it. It counts as heard, too. */
+  /** Handles the body of an incoming membership frame. The frame also shows that its sender is alive. */
   onFrame(from: NodeId, body: unknown, nowMs: number): void {
     const sender = this.#beliefs.get(from);
     if (sender === undefined || this.#hasLeft) return;
@@ -148,7 +160,7 @@ export class Membership {
     this.#settle(nowMs);
   }
 
-  /** Any authenticated frame of `node` arrived: it was alive when it sent it. */
+  /** Records that an authenticated frame arrived from `node`, which shows that it was alive when it sent the frame. */
   heard(node: NodeId, nowMs: number): void {
     const member = this.#beliefs.get(node);
     if (member === undefined || this.#hasLeft) return;
@@ -157,7 +169,10 @@ export class Membership {
     this.#settle(nowMs);
   }
 
-  /** A broken connection is no death, but a reason to look at once. */
+  /**
+   * Handles a connection opening or closing. A lost connection does not mean that the member is dead, but it triggers
+   * an immediate probe.
+   */
   onConnection(node: NodeId, isConnected: boolean, nowMs: number): void {
     const member = this.#beliefs.get(node);
     if (member === undefined) return;
@@ -174,7 +189,10 @@ export class Membership {
     this.#settle(nowMs);
   }
 
-  /** Does what is due; returns when to call next, which any other method may bring forward: see `nextDeadlineMs`. */
+  /**
+   * Runs all tasks that are due and returns the time of the next tick. Other methods may move that time earlier; see
+   * `nextDeadlineMs`.
+   */
   tick(nowMs: number): number {
     if (this.#hasLeft) return this.#nextDeadlineMs;
     this.#noticeStarvation(nowMs);
@@ -187,23 +205,23 @@ export class Membership {
     return this.#nextDeadlineMs;
   }
 
-  /** Monotonic time of the next `tick`; infinite when there is nothing to wait for. */
+  /** Returns the monotonic time at which `tick` should next be called, or infinity if nothing is scheduled. */
   nextDeadlineMs(): number {
     return this.#nextDeadlineMs;
   }
 
-  /** 'dead' for members never heard of and for strangers. */
+  /** Returns a node's liveness. Unknown nodes and members that have never been heard from are 'dead'. */
   statusOf(node: NodeId): Liveness {
     if (node === this.#options.self) return this.#hasLeft ? 'left' : 'alive';
     return this.#beliefs.get(node)?.status ?? 'dead';
   }
 
-  /** Local monotonic time of the member's newest frame; null: none in this run. */
+  /** Returns the monotonic time of the member's last frame, or null if none has arrived since the daemon started. */
   lastHeardMs(node: NodeId): number | null {
     return this.#beliefs.get(node)?.lastHeardMs ?? null;
   }
 
-  /** Everybody but ourselves, sorted by id. */
+  /** Lists all members except this node, sorted by ID. */
   list(): readonly MemberStatus[] {
     return this.#beliefs.sorted().map(({ id, status, incarnation, lastHeardMs, isConnected }) => ({
       node: id,
@@ -214,7 +232,10 @@ export class Membership {
     }));
   }
 
-  /** Tells live members (a sample of a large roster) that we go, and falls silent for good. */
+  /**
+   * Notifies the live members (a sample, in a large cluster) that this node is leaving, and then permanently stops
+   * sending.
+   */
   leave(nowMs: number): void {
     if (this.#hasLeft) return;
     this.#noticeStarvation(nowMs);
@@ -231,7 +252,7 @@ export class Membership {
     this.#nextDeadlineMs = Number.POSITIVE_INFINITY;
   }
 
-  // ---- Messages ---------------------------------------------------------------------------------------------------
+  // ---- Messages ----
 
   #onMessage(sender: Member, message: Message, nowMs: number): void {
     switch (message.k) {
@@ -275,12 +296,16 @@ export class Membership {
     const quietMs = nowMs - (member.lastHeardMs ?? Number.NEGATIVE_INFINITY);
     member.lastHeardMs = nowMs;
     this.#prober.heard(member.id);
-    // A member believed gone sends frames: a probe lets it hear that belief, so that it can deny it. Not at every frame.
+    // A member that is not considered alive is sending frames. Probe it so that it learns of its status and can refute
+    // it, but not on every frame.
     if (member.status === 'alive' || quietMs < this.#options.config.probeTimeoutMs) return;
     this.#probe(member, nowMs);
   }
 
-  /** Invariant 4: our own timers are late, so every answer we miss may be waiting in our own queue. */
+  /**
+   * Detects that this node's timers fired late. Missing responses may then simply be unread, so they must not count
+   * against other members (invariant 4).
+   */
   #noticeStarvation(nowMs: number): void {
     const lateMs = nowMs - this.#nextDeadlineMs;
     const { probeIntervalMs, probeTimeoutMs } = this.#options.config;
@@ -295,7 +320,7 @@ export class Membership {
     this.#settle(nowMs);
   }
 
-  // ---- Rounds -----------------------------------------------------------------------------------------------------
+  // ---- Probe and gossip rounds ----
 
   #beginRound(nowMs: number): void {
     this.#roundDueMs = nowMs + this.#health.scaled(this.#options.config.probeIntervalMs);
@@ -316,7 +341,7 @@ export class Membership {
       health: this.#health.score,
     });
     this.#beliefs.accuse(member, nowMs);
-    // A suspect is probed without pause: it gets every chance to answer.
+    // Probe a suspect continuously to give it every chance to respond.
     this.#probe(member, nowMs);
   }
 
@@ -344,7 +369,7 @@ export class Membership {
       this.#sendSync(member);
   }
 
-  // ---- Sending ----------------------------------------------------------------------------------------------------
+  // ---- Sending ----
 
   #sendSync(to: Member): void {
     const known = [...this.#beliefs.members()].filter(
@@ -368,7 +393,10 @@ export class Membership {
     );
   }
 
-  /** Buddy system: a suspect hears of the suspicion first, from everybody who talks to it. */
+  /**
+   * Picks the rumors to attach to a message. A message to a suspect always starts with the suspicion, so that it can
+   * refute it quickly (Lifeguard's buddy system).
+   */
   #piggyback(to: Member): Rumour[] {
     const sendsMax = rumourSendsMax(this.#beliefs.size + 1);
     const rest = this.#beliefs.rumours.take({ max: piggybackMax, except: to.id, sendsMax });
@@ -380,8 +408,8 @@ export class Membership {
   }
 
   /**
-   * Sets the next deadline. An event may have made something due already: that counts as due now, not in the past, see
-   * `#noticeStarvation`.
+   * Recomputes the next deadline. A task that an event has just made due is scheduled for now rather than in the past,
+   * which `#noticeStarvation` would mistake for a stall.
    */
   #settle(nowMs: number): void {
     if (this.#hasLeft) return;

@@ -1,13 +1,13 @@
 /**
- * Messages between members about liveness, as plain CBOR-able values with one-letter keys (an idle cluster sends little else).
- * The caller wraps them in its own frame; the keys 't' and 'v' are left to it.
+ * The SWIM liveness messages, as plain values that can be encoded in CBOR. Keys have one letter because these messages
+ * make up most of an idle cluster's traffic. The keys 't' and 'v' are reserved for the caller's frame.
  *
- * Parsing is loose: unknown keys and unknown rumour kinds of a newer version are passed over.
+ * For forward compatibility, the parser ignores unknown keys and unknown kinds of rumors.
  */
 import { hex, unhex, type NodeId } from '../../crdt/ids.ts';
 import type { Liveness } from '../../crdt/model.ts';
 
-/** One claim about one member. `from` is the accuser, on 'suspect' and 'dead'. */
+/** A gossiped claim about one member's liveness. For 'suspect' and 'dead', `from` is the node that made the claim. */
 export interface Rumour {
   readonly node: NodeId;
   readonly status: Liveness;
@@ -16,9 +16,9 @@ export interface Rumour {
 }
 
 export type Message =
-  /** "Answer with `q`." Carries the sender's incarnation. */
+  /** Requests an ack with the sequence number `q`. `i` is the sender's incarnation. */
   | { readonly k: 'ping'; readonly q: number; readonly i: number; readonly r: readonly Rumour[] }
-  /** `n`: on behalf of that member, whom the receiver had asked us to probe; then `i` is its incarnation. */
+  /** Responds to a ping. For an indirect probe, `n` is the probed member and `i` is that member's incarnation. */
   | {
       readonly k: 'ack';
       readonly q: number;
@@ -26,20 +26,23 @@ export type Message =
       readonly n: NodeId | null;
       readonly r: readonly Rumour[];
     }
-  /** "Probe `n` for me." */
+  /** Asks the receiver to probe member `n` on the sender's behalf. */
   | { readonly k: 'ask'; readonly q: number; readonly n: NodeId; readonly r: readonly Rumour[] }
-  /** "I am here, but the member you asked about does not answer me." */
+  /** Reports that the target of an indirect probe did not respond to the helper. */
   | { readonly k: 'nack'; readonly q: number; readonly r: readonly Rumour[] }
   | { readonly k: 'gossip'; readonly r: readonly Rumour[] }
-  /** The sender's beliefs about (a sample of) all members; sent on connect and now and then. */
+  /** The sender's view of all members, or a sample of them. Sent on connect and then periodically. */
   | { readonly k: 'sync'; readonly i: number; readonly r: readonly Rumour[] };
 
-/** CBOR-able form of a message. */
+/** A message in the form in which it is encoded as CBOR. */
 export type SwimBody = Readonly<Record<string, unknown>>;
 
-/** More rumours than this in one message: the message is refused. */
+/** A message with more rumors than this is rejected. */
 export const rumoursPerMessageMax = 64;
-/** Higher incarnations are refused: nobody gets there honestly, and the next one must stay an exact integer. */
+/**
+ * Higher incarnation numbers are rejected. No honest node gets this far, and incrementing must still give an exact
+ * integer.
+ */
 export const incarnationMax = 2 ** 48;
 
 const statusCodes = ['alive', 'suspect', 'dead', 'left'] as const satisfies readonly Liveness[];
@@ -55,7 +58,7 @@ export function toBody(message: Message): SwimBody {
   return body;
 }
 
-/** Null when the body is no message of membership. Bytes from peers never throw. */
+/** Parses a membership message, or returns null if it is invalid. Never throws on input from a peer. */
 export function parseBody(body: unknown): Message | null {
   if (!isRecord(body)) return null;
   const r = parseRumours(body['r']);

@@ -1,9 +1,9 @@
 /**
- * Probes in flight, ours and those we make for others.
+ * Tracks the probes in flight, both this node's and those that it relays for other nodes.
  *
- * A probe pings its target; after the timeout it pings again and asks helpers to do the same; after a second timeout it
- * has failed. Any sign of life from the target in between ends it well. A helper that cannot reach the target says so
- * (nack), which tells the asker that at least its own links work: missing nacks are held against ourselves.
+ * A probe pings its target. After a timeout it pings again and asks helper nodes to do the same, and after a second
+ * timeout it fails. Any frame from the target makes it succeed. A helper that cannot reach the target sends a nack,
+ * which shows the requester that its own network works. Missing nacks worsen the requester's local health score.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Config } from '../config.ts';
@@ -19,9 +19,12 @@ export interface ProberOptions {
   readonly config: Pick<Config, 'probeTimeoutMs'>;
   readonly health: LocalHealth;
   readonly send: (to: NodeId, message: ProbeMessage) => void;
-  /** Live members that may probe `target` for us, already drawn by lot. */
+  /** Returns randomly chosen live members that can probe `target` on this node's behalf. */
   readonly helpers: (target: NodeId) => readonly NodeId[];
-  /** False: a direct ping cannot arrive, so helpers are asked at once. */
+  /**
+   * Whether there is a connection to the target. Without one a direct ping cannot arrive, so helpers are asked
+   * immediately.
+   */
   readonly isConnected: (target: NodeId) => boolean;
   readonly onFailed: (target: NodeId, nowMs: number) => void;
 }
@@ -33,7 +36,9 @@ interface Probe {
   dueMs: number;
   asked: number;
   nacks: number;
-  /** Does a failure say something about this node itself? Not when the target was believed lost anyway. */
+  /**
+   * Whether the result affects this node's local health score. It does not if the target was already suspect or dead.
+   */
   readonly isJudgingUs: boolean;
 }
 
@@ -44,11 +49,14 @@ interface Relay {
   readonly dueMs: number;
 }
 
-/** Probes in flight at most; further ones are not begun and come up again by turn. */
+/** The maximum number of concurrent probes. Members that are skipped are probed in a later round. */
 const probesMax = 64;
-/** Probes for others at most; further requests get no answer, which the asker counts as its own trouble. */
+/**
+ * The maximum number of concurrent probes for other nodes. Further requests are ignored, which worsens the requester's
+ * local health score.
+ */
 const relaysMax = 64;
-/** A helper gives up a little before its asker does, so that the nack arrives in time. */
+/** A helper times out slightly before the requester does, so that its nack arrives in time. */
 const relayShare = 0.8;
 
 export class Prober {
@@ -82,7 +90,7 @@ export class Prober {
     else this.#goIndirect(probe, nowMs);
   }
 
-  /** Any sign of life of the target ends its probe. */
+  /** Completes a probe successfully because a frame has arrived from its target. */
   heard(target: NodeId): void {
     const probe = this.#probes.get(target);
     if (probe === undefined) return;
@@ -90,7 +98,10 @@ export class Prober {
     if (probe.isJudgingUs) this.#options.health.improve();
   }
 
-  /** The connection to `target` broke: no use waiting for the direct answer. */
+  /**
+   * Switches to an indirect probe immediately, because the connection to `target` was lost and no direct response can
+   * arrive.
+   */
   hurry(target: NodeId, nowMs: number): void {
     const probe = this.#probes.get(target);
     if (probe !== undefined && !probe.isIndirect) this.#goIndirect(probe, nowMs);
@@ -100,7 +111,7 @@ export class Prober {
     this.#probes.delete(target);
   }
 
-  /** This node got no CPU itself, so no probe in flight can be judged any more. */
+  /** Discards all probes in flight. Their results are meaningless after this node has been starved of CPU. */
   clear(): void {
     this.#probes.clear();
     this.#relays.clear();
@@ -114,7 +125,7 @@ export class Prober {
     this.#options.send(request.n, { k: 'ping', q });
   }
 
-  /** A direct answer to one of our pings: passed on when it was made for somebody else. */
+  /** Handles a direct response to a ping, and forwards it if the ping was sent for another node. */
   onAck(from: NodeId, answer: { q: number; i: number }): void {
     const relay = this.#relays.get(answer.q);
     if (relay === undefined || relay.target !== from) return;
@@ -126,7 +137,7 @@ export class Prober {
     for (const probe of this.#probes.values()) if (probe.q === q) probe.nacks++;
   }
 
-  /** True when the answer a helper passed on belongs to a probe in flight, which it ends. */
+  /** Handles a response forwarded by a helper. Returns true if it completed a probe in flight. */
   onRelayedAck(target: NodeId, q: number): boolean {
     if (this.#probes.get(target)?.q !== q) return false;
     this.heard(target);
@@ -139,7 +150,8 @@ export class Prober {
       this.#relays.delete(q);
       this.#options.send(relay.asker, { k: 'nack', q: relay.askerQ });
     }
-    // A probe that fails may begin anew at once; the loop then meets it again, not yet due.
+    // A failed probe may be restarted immediately. The loop then visits it again, but skips it because it is not due
+    // yet.
     for (const probe of this.#probes.values()) {
       if (probe.dueMs > nowMs) continue;
       if (probe.isIndirect) this.#fail(probe, nowMs);

@@ -1,6 +1,6 @@
 /**
- * Claims still to be passed on. One per member, the newest; each goes out a bounded number of times, the least sent
- * first, so that fresh news travels before stale news and an idle cluster says nothing.
+ * The queue of liveness rumors to gossip, which keeps only the latest one per member. Each is sent a limited number of
+ * times, least-sent first, so that new information spreads first and an idle cluster gossips nothing.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Rumour } from './messages.ts';
@@ -13,7 +13,7 @@ interface Waiting {
 export class RumourQueue {
   readonly #waiting = new Map<NodeId, Waiting>();
 
-  /** Bounded by the roster: a newer claim about a member replaces the older one. */
+  /** Queues a rumor, replacing any older one about the same member. The queue therefore never outgrows the roster. */
   add(rumour: Rumour): void {
     this.#waiting.delete(rumour.node);
     this.#waiting.set(rumour.node, { rumour, sent: 0 });
@@ -27,7 +27,10 @@ export class RumourQueue {
     return this.#waiting.size === 0;
   }
 
-  /** At most `max`, none about `except`; counts them as sent and drops those sent `sendsMax` times. */
+  /**
+   * Picks up to `max` rumors to send, skipping any about `except`. A rumor is dropped after it has been picked
+   * `sendsMax` times.
+   */
   take(options: {
     readonly max: number;
     readonly except: NodeId;
@@ -36,7 +39,7 @@ export class RumourQueue {
     const chosen: Waiting[] = [];
     for (const waiting of this.#waiting.values()) {
       if (waiting.rumour.node === options.except) continue;
-      // A short insertion sort: `max` is small, the queue may be as long as the roster.
+      // Insertion sort is cheapest here, because `max` is small while the queue may be as long as the roster.
       let at = chosen.length;
       while (at > 0 && (chosen[at - 1] as Waiting).sent > waiting.sent) at--;
       if (at >= options.max) continue;
@@ -51,7 +54,7 @@ export class RumourQueue {
   }
 }
 
-/** How often one claim goes out: a constant plus log2 of the members, in integers. */
+/** Returns how many times each rumor is sent: a constant plus the integer log2 of the cluster size. */
 export function rumourSendsMax(members: number): number {
   return 3 + (32 - Math.clz32(members));
 }

@@ -1,28 +1,33 @@
 /**
- * Lifeguard suspicion as plain values: how long a suspect may still refute, and who agrees that it is silent.
+ * Lifeguard's suspicion state: how long a suspected member has to refute the suspicion, and which nodes have confirmed
+ * it.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 
 export interface Suspicion {
-  /** When we began to suspect; moved forward when we ourselves got no CPU. */
+  /** When the suspicion started. This is moved forward if the local node is starved of CPU. */
   readonly sinceMs: number;
-  /** The first accuser does not count among the confirmations. */
+  /** The node that first reported the suspicion. It does not count as a confirmation. */
   readonly accuser: NodeId;
   readonly confirmedBy: ReadonlySet<NodeId>;
-  /** "k" in the paper. 0: nobody else could confirm, so we start at the minimum. */
+  /**
+   * The number of confirmations needed to reach the minimum timeout ("k" in the Lifeguard paper). It is 0 if no other
+   * node could confirm, and the minimum then applies from the start.
+   */
   readonly confirmationsWanted: number;
   readonly minMs: number;
   readonly maxMs: number;
 }
 
 /**
- * How long a suspect may still refute, in milliseconds from the start of the suspicion.
+ * Returns how long a suspect has to refute a suspicion, in milliseconds from its start.
  *
- * Starts at `maxMs` and falls logarithmically to `minMs` as `confirmations` independent members agree, so one slow
- * observer cannot kill a healthy member but a true failure is still seen fast.
+ * The timeout starts at `maxMs` and falls logarithmically to `minMs` as independent members confirm the suspicion. One
+ * slow observer therefore cannot get a healthy member declared dead, while a real failure is still detected quickly.
  *
- * Source: Dadgar et al., "Lifeguard", arXiv:1707.00788, section 4. Differs: whole milliseconds, so that all versions of
- * the runtime agree in simulation; no `confirmationsWanted` means the minimum.
+ * Source: Dadgar et al., "Lifeguard", arXiv:1707.00788, section 4. Unlike in the paper, the result is rounded to
+ * milliseconds so that simulations agree across runtime versions, and the minimum applies if `confirmationsWanted` is
+ * 0.
  */
 export function suspicionTimeoutMs(options: {
   readonly confirmations: number;
@@ -36,7 +41,10 @@ export function suspicionTimeoutMs(options: {
   return Math.round(maxMs - (maxMs - minMs) * fallen);
 }
 
-/** The cluster is larger, rumours take longer: both bounds grow with log10 of the live members, from 10 on. */
+/**
+ * Returns the factor by which suspicion timeouts grow, since gossip takes longer in a larger cluster. It is log10 of
+ * the number of live members, and at least 1.
+ */
 export function suspicionScale(liveMembers: number): number {
   return Math.max(1, Math.round(100 * Math.log10(Math.max(1, liveMembers))) / 100);
 }
@@ -46,7 +54,7 @@ export function deadlineMs(suspicion: Suspicion): number {
   return suspicion.sinceMs + suspicionTimeoutMs({ ...suspicion, confirmations });
 }
 
-/** Null when `by` adds nothing: it accused or confirmed before, or enough others have. */
+/** Adds a confirmation to a suspicion. Returns null if `by` was already counted or there are enough confirmations. */
 export function confirmed(suspicion: Suspicion, by: NodeId): Suspicion | null {
   const { accuser, confirmedBy, confirmationsWanted } = suspicion;
   if (by === accuser || confirmedBy.has(by) || confirmedBy.size >= confirmationsWanted) return null;

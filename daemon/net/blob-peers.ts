@@ -1,6 +1,7 @@
 /**
- * Blobs between members: which of these do you have, and bytes from an offset on. Both are one request on a stream of
- * its own. The sender is paced over all transfers together. Nothing is verified here: `store/blobs.ts` does.
+ * The blob protocol between members. It has two requests, each sent on a separate stream: ask which blobs a peer has,
+ * and read a blob from an offset. One rate limit covers all outgoing transfers. Content is verified in
+ * `store/blobs.ts`, not here.
  */
 import { decode, encode } from '../../crdt/codec.ts';
 import type { Hash, NodeId } from '../../crdt/ids.ts';
@@ -12,16 +13,16 @@ import type { Pacer } from './pacer.ts';
 import type { BlobPeers, BlobSource, NetworkLimits } from './peer-network.ts';
 import type { Stream } from '@libp2p/interface';
 
-/** Requests and the answers to `have`. */
+/** The maximum size of a request, and of a response to `have`. */
 const headBytesMax = 256 << 10;
 const answerTimeoutMs = 10_000;
-/** Between two chunks; a slower source is given up and another one asked. */
+/** The maximum wait between two chunks. A slower source is abandoned in favor of another one. */
 const chunkTimeoutMs = 15_000;
 
 export interface BlobPeersOptions {
   readonly bulk: Bulk;
   readonly protocol: string;
-  /** Shared with copies of storage. */
+  /** The rate limiter, which is shared with storage replication. */
   readonly pacer: Pacer;
   readonly limits: NetworkLimits;
   readonly log: Log;
@@ -86,12 +87,12 @@ export class StreamBlobPeers implements BlobPeers {
       if (signal?.aborted === true) throw signal.reason;
       throw bulk.unreachable(node, error);
     } finally {
-      // Also when the consumer stopped early: the sender must not go on. No effect on a closed stream.
+      // Stop the sender even if the consumer quit early. This has no effect on a closed stream.
       stream.abort(new Error('transfer given up'));
     }
   }
 
-  /** Serves one request; never rejects. */
+  /** Handles one blob request from a peer. Never throws. */
   async answer(from: NodeId, stream: Stream): Promise<void> {
     const framed = new FramedStream(stream, headBytesMax);
     try {

@@ -1,10 +1,9 @@
 /**
- * The Blobs of plugins: what is here, and fetching the rest from whoever has it.
+ * Implements `Blobs` for plugins: returns local blobs and fetches missing ones from peers.
  *
- * One transfer per blob, shared by everybody who asks; a bounded number at a time. A transfer takes the bytes from one
- * source after another, continuing where the last one stopped. Only the whole blob can be verified: when it turns out
- * wrong and several sources had a share, it is fetched again from one source at a time, so that the bad one is found
- * and avoided.
+ * All callers that need the same blob share one transfer, and the number of concurrent transfers is limited. If a
+ * source fails, the next one resumes where it stopped. Only a complete blob can be verified, so if a blob from several
+ * sources is corrupt, it is fetched again from one source at a time to identify and avoid the bad one.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Hash, NodeId } from '../../crdt/ids.ts';
@@ -14,21 +13,24 @@ import type { BlobPeers } from './peer-network.ts';
 import type { Blobs } from '../../plugins/api.ts';
 import type { BlobPart, BlobStore, Collected } from '../store/blobs.ts';
 
-/** Transfers at a time; others wait in order. */
+/** The maximum number of concurrent transfers. Others wait in a queue. */
 const transfersMax = 3;
-/** Peers asked at a time whether they have a blob. */
+/** How many peers are asked in parallel whether they have a blob. */
 const askedTogetherMax = 8;
-/** Rounds over all sources without one new byte. */
+/** A transfer fails after this many rounds over all sources without progress. */
 const fruitlessRoundsMax = 4;
 const roundPauseMs = 1_000;
 const progressEveryMs = 100;
-/** Bad (blob, source) pairs that are remembered. */
+/** The maximum number of (blob, source) pairs that are remembered as corrupt. */
 const badPairsMax = 1_000;
 
 export interface BlobTransferOptions {
   readonly store: BlobStore;
   readonly peers: BlobPeers;
-  /** Blobs hold the secrets of Compose projects, and their hashes are no secret: only hosts of this environment get them. */
+  /**
+   * Whether a host may read blobs. Access is limited to this environment, because blobs contain the secrets of Compose
+   * projects and their hashes are not secret.
+   */
   readonly mayRead: (node: NodeId) => boolean;
   readonly random: Random;
   readonly log: Log;
@@ -54,10 +56,10 @@ export class BlobTransfer implements Blobs {
   readonly #bad = new Set<string>();
   readonly #queue: (() => void)[] = [];
   #running = 0;
-  /** Bytes that came over the network and were kept; for metrics. */
+  /** The number of bytes fetched from peers and stored, for metrics. */
   fetchedBytes = 0;
 
-  /** Serves this host's blobs from now on. */
+  /** Starts serving this host's blobs to peers immediately. */
   constructor(options: BlobTransferOptions) {
     this.#options = options;
     options.peers.serve(options.store, options.mayRead);
@@ -75,7 +77,7 @@ export class BlobTransfer implements Blobs {
     return this.#options.store.put(bytes);
   }
 
-  /** Blobs being fetched are never collected. */
+  /** Garbage-collects unreferenced blobs, except those that are being fetched. */
   collect(isReferenced: (hash: Hash) => boolean, graceMs: number): Promise<Collected> {
     return this.#options.store.collect(
       (hash) => this.#transfers.has(hash) || isReferenced(hash),
@@ -83,7 +85,10 @@ export class BlobTransfer implements Blobs {
     );
   }
 
-  /** Resolves to the file. Rejects BLOB_UNAVAILABLE, DISK_FULL, or with the signal's reason; the part is kept. */
+  /**
+   * Fetches a blob and returns its file path. Throws BLOB_UNAVAILABLE, DISK_FULL or the signal's abort reason, and
+   * keeps the partial download.
+   */
   async fetch(
     hash: Hash,
     options: { readonly signal?: AbortSignal; readonly onProgress?: Progress } = {},
@@ -92,7 +97,7 @@ export class BlobTransfer implements Blobs {
     if (here !== null) return here;
     const { signal, onProgress } = options;
     signal?.throwIfAborted();
-    // One that is being stopped still holds the part.
+    // Wait for a canceled transfer of the same blob, because it still has the partial file open.
     for (
       let old = this.#transfers.get(hash);
       old?.stop.signal.aborted === true;
@@ -121,7 +126,8 @@ export class BlobTransfer implements Blobs {
     const done = this.#run(hash, stop.signal, listeners).finally(() => {
       if (this.#transfers.get(hash)?.done === done) this.#transfers.delete(hash);
     });
-    // Every waiter sees the rejection for itself. Without one left it would count as unhandled, and end the process.
+    // Each waiter handles the rejection itself. If no waiter is left, it would be an unhandled rejection and crash the
+    // process.
     done.catch((error: unknown) =>
       this.#options.log.debug('blobs.fetch-failed', { hash, reason: reasonOf(error) }),
     );
@@ -150,7 +156,7 @@ export class BlobTransfer implements Blobs {
     }
   }
 
-  /** Until the blob is in place. */
+  /** Downloads from the available sources until the blob is complete and verified. */
   async #fill(hash: Hash, part: BlobPart, signal: AbortSignal, progress: Progress): Promise<void> {
     let isOneSourceOnly = false;
     for (let fruitless = 0; fruitless < fruitlessRoundsMax; fruitless++) {
@@ -169,14 +175,14 @@ export class BlobTransfer implements Blobs {
           await part.reserve(source.sizeBytes);
           hasFit = true;
         } catch (error) {
-          // Sizes are unverified: another source may offer the same blob with its true, smaller size.
+          // Reported sizes are not verified, so another source may offer the same blob with its real, smaller size.
           tooLarge = error;
           continue;
         }
         const isWhole = await this.#take(hash, source, part, signal, progress);
         if (part.size > before) {
           contributors.add(source.node);
-          // Alone, a source that breaks off again and again makes no progress: the next one begins at 0.
+          // In single-source mode a partial download is not progress, because the next source starts again from byte 0.
           if (!isOneSourceOnly) fruitless = 0;
         }
         if (!isWhole) continue;
@@ -190,7 +196,7 @@ export class BlobTransfer implements Blobs {
     throw new ClusterError('BLOB_UNAVAILABLE', { hash });
   }
 
-  /** True when every byte has arrived. */
+  /** Downloads the rest of a blob from one source. Returns true if all bytes have arrived. */
   async #take(
     hash: Hash,
     source: Source,
@@ -210,7 +216,7 @@ export class BlobTransfer implements Blobs {
     } catch (error) {
       if (signal.aborted || (error instanceof ClusterError && error.code === 'DISK_FULL'))
         throw error;
-      // The next source goes on where this one stopped.
+      // The next source resumes where this one stopped.
       this.#options.log.info('blobs.source-failed', {
         hash,
         source: source.node,
@@ -220,7 +226,7 @@ export class BlobTransfer implements Blobs {
     }
   }
 
-  /** Connected peers that have it, in random order, known bad ones left out. */
+  /** Finds connected peers that have a blob, in random order, skipping those known to have a corrupt copy. */
   async #sources(hash: Hash, signal: AbortSignal): Promise<Source[]> {
     const peers = this.#shuffled(
       this.#options.peers.connected().filter((node) => !this.#bad.has(`${hash} ${node}`)),
@@ -241,13 +247,13 @@ export class BlobTransfer implements Blobs {
       const sizeBytes = (await this.#options.peers.have(node, [hash], signal)).get(hash);
       return sizeBytes === undefined ? null : { node, sizeBytes };
     } catch (error) {
-      // A peer that went away does not have it either.
+      // Treat an unreachable peer as not having the blob.
       this.#options.log.debug('blobs.ask-failed', { node, reason: reasonOf(error) });
       return null;
     }
   }
 
-  /** Only when a single source gave everything is it known who is wrong. */
+  /** Remembers the source of a corrupt blob. This is only possible if a single source supplied all of it. */
   #blame(hash: Hash, contributors: ReadonlySet<NodeId | 'earlier run'>): void {
     const [only] = contributors;
     this.#options.log.warn('blobs.corrupt', { hash, sources: [...contributors] });
@@ -268,7 +274,7 @@ export class BlobTransfer implements Blobs {
       signal.throwIfAborted();
       const turn = Promise.withResolvers<void>();
       const onAbort = (): void => {
-        // A transfer that was given up must not take the turn of one that still waits.
+        // Remove the canceled transfer from the queue so that it does not take a waiting transfer's slot.
         const at = this.#queue.indexOf(turn.resolve);
         if (at !== -1) this.#queue.splice(at, 1);
         turn.reject(signal.reason as Error);
@@ -285,7 +291,7 @@ export class BlobTransfer implements Blobs {
   }
 }
 
-/** Tells listeners now and then, and of the first and the last byte. */
+/** Throttles progress callbacks, but always reports the start and the end of a transfer. */
 function throttled(listeners: ReadonlySet<Progress>): Progress {
   let lastMs = -Infinity;
   return (doneBytes, totalBytes) => {

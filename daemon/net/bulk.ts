@@ -1,7 +1,7 @@
 /**
- * Second connections, made on demand, for everything that may be large: blobs, logs, exec, calls. On the first one they
- * would hold up probes (a request beside an unpaced blob took 48 ms). When the member cannot be dialled (it is behind a
- * NAT and dialled us), its first connection serves.
+ * Opens a second connection on demand for potentially large traffic: blobs, logs, exec and calls. On the control
+ * connection this traffic would delay probes (a request alongside an unthrottled blob took 48 ms). If the member cannot
+ * be dialed, for example because it is behind NAT, the control connection is used after all.
  */
 import type { Connection, Stream } from '@libp2p/interface';
 import type { NodeId } from '../../crdt/ids.ts';
@@ -11,11 +11,11 @@ import { sever } from './sever.ts';
 
 export interface BulkOptions {
   readonly dialer: Dialer;
-  /** Of the control session; null: not connected. */
+  /** Returns the connection of the member's control session, or null if it is not connected. */
   readonly controlConnection: (node: NodeId) => Connection | null;
-  /** For messages: how long ago it was last heard. */
+  /** Describes how long ago the member was last heard from, for error messages. */
   readonly lastSeen: (node: NodeId) => string;
-  /** For people. */
+  /** Returns the member's display name. */
   readonly nameOf: (node: NodeId) => string;
   readonly streamsPerPeerMax: number;
   readonly openTimeoutMs: number;
@@ -29,7 +29,10 @@ export class Bulk {
     this.#options = options;
   }
 
-  /** Rejects HOST_UNREACHABLE. `isSmall`: a few packets, which may go over the first connection. */
+  /**
+   * Opens a stream to a member, or throws HOST_UNREACHABLE. Set `isSmall` for a few packets that may use the control
+   * connection.
+   */
   async openStream(
     node: NodeId,
     protocol: string,
@@ -77,7 +80,7 @@ export class Bulk {
         return Promise.resolve(other ?? connection);
       });
     } catch {
-      // This peer dialled us and cannot be dialled itself: share the connection that there is.
+      // The peer can dial this host but not the other way around, so share the control connection.
       return control;
     }
   }

@@ -1,6 +1,6 @@
 /**
- * Noise passes its key to `createCipheriv` as bytes for every message, and Node throws and catches two exceptions to find out
- * that they are no key object. That took a sixth of the CPU time of a large transfer.
+ * Caches cipher keys as key objects. Noise passes its key to `createCipheriv` as raw bytes for every message, and
+ * Node.js throws and catches two exceptions to detect that. This took a sixth of the CPU time of a large transfer.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
 
@@ -12,11 +12,14 @@ type Cipher = (
   ...rest: unknown[]
 ) => unknown;
 
-/** The library encrypts shorter messages in WebAssembly, which needs the key as bytes. */
+/** The library encrypts shorter messages in WebAssembly, which needs the key as raw bytes. */
 const nativeBytesMin = 1_200;
 const keyObjects = new WeakMap<Uint8Array, KeyObject>();
 
-/** Changes and returns a Noise encrypter. The library does not export its native ciphers, so they are wrapped in place. */
+/**
+ * Patches a Noise encrypter to use cached key objects, and returns it. The library does not export its native ciphers,
+ * so they are wrapped in place.
+ */
 export function cacheCipherKeys<T extends object>(noise: T): T {
   const { crypto } = noise as { crypto: Record<'encrypt' | 'decrypt', Cipher> };
   for (const direction of ['encrypt', 'decrypt'] as const) {

@@ -1,31 +1,35 @@
 /**
- * Admission of connections. libp2p's hooks are per connection, so this is the one door: a key that is not in the roster is
- * refused as soon as noise has proven it, and before that proof only a bounded number of connections may wait, for a
- * bounded time. Addresses that members are known at get generous limits (many members may share one address: a NAT, or
- * one machine), all others few. libp2p's own limits are set out of reach, because what they refuse is not counted.
+ * Access control for all inbound peer connections. A key that is not in the roster is rejected as soon as the Noise
+ * handshake has authenticated it. Connections that are not yet authenticated are limited in number and duration. Known
+ * member addresses get generous limits, because many members may share one address behind NAT or on one machine; other
+ * addresses get tight limits. The limits built into libp2p are set too high to trigger, because their rejections cannot
+ * be counted.
  */
 import type { ConnectionGater, MultiaddrConnection } from '@libp2p/interface';
 import type { NodeId } from '../../crdt/ids.ts';
 import { hostOf, nodeIdOf } from './peer-ids.ts';
 import type { NetworkLimits } from './peer-network.ts';
 
-/** Addresses whose rate is remembered; when full, unknown addresses are refused until the second is over. */
+/**
+ * The maximum number of addresses whose connection rate is tracked. When the table is full, unknown addresses are
+ * rejected for the rest of the second.
+ */
 const addressesMax = 10_000;
 
 export interface ConnectionAdmissionOptions {
   readonly limits: NetworkLimits;
   readonly isMember: (node: NodeId) => boolean;
-  /** Open connections of one member. */
+  /** Returns the number of open connections to a member. */
   readonly connectionsOf: (node: NodeId) => number;
   readonly count: (what: 'strangersRefused' | 'connectionsLimited' | 'handshakesFailed') => void;
 }
 
 export class ConnectionAdmission {
   readonly #options: ConnectionAdmissionOptions;
-  /** Not yet proven, per address. */
+  /** The number of connections per address that have not authenticated yet. */
   readonly #unproven = new Map<string, number>();
   readonly #pending = new Set<MultiaddrConnection>();
-  /** Connections within the current second, per address. */
+  /** The number of new connections per address in the current second. */
   readonly #recent = new Map<string, number>();
   #recentSince = 0;
   #knownHosts: ReadonlySet<string> = new Set();
@@ -35,7 +39,7 @@ export class ConnectionAdmission {
     this.#options = options;
   }
 
-  /** Until then everybody is refused. */
+  /** Starts accepting connections. All connections are rejected until this is called. */
   open(): void {
     this.#isOpen = true;
   }
@@ -44,7 +48,7 @@ export class ConnectionAdmission {
     this.#isOpen = false;
   }
 
-  /** Addresses at which members are known to be. */
+  /** Sets the known addresses of members, which get higher connection limits. */
   setKnownHosts(hosts: ReadonlySet<string>): void {
     this.#knownHosts = hosts;
   }
@@ -99,7 +103,7 @@ export class ConnectionAdmission {
     );
   }
 
-  /** True the first time for a connection. */
+  /** Stops counting a connection as unauthenticated. Returns true only on the first call for each connection. */
   #settle(connection: MultiaddrConnection): boolean {
     if (!this.#pending.delete(connection)) return false;
     const host = hostOf(connection.remoteAddr);

@@ -1,6 +1,7 @@
 /**
- * The members of one cluster over libp2p: TCP, noise, yamux, no other service. The libraries' identify, ping and pubsub
- * are left out: addresses are our own facts, and a handler that is not registered needs no fence. See ADR 4.
+ * Connects the members of a cluster using libp2p with TCP, Noise and yamux only. The identify, ping and pubsub services
+ * are omitted: addresses are distributed in status facts, and a protocol that is not registered needs no access
+ * control. See ADR 4.
  */
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
@@ -41,13 +42,19 @@ import { sever } from './sever.ts';
 import { noiseInWholeWrites } from './whole-writes.ts';
 
 const bulkOpenTimeoutMs = 10_000;
-/** Larger than a stream's receive window, so that a paused reader never loses its stream. */
+/**
+ * The largest receive window of a stream. The read buffer is larger still, so that a paused reader never loses its
+ * stream.
+ */
 const windowBytesMax = 4 << 20;
 const readBufferBytesMax = 2 * windowBytesMax;
-/** Limits of libp2p that ours replace: what they refuse is not counted. */
+/**
+ * A value high enough to disable libp2p's connection limits. Trellis enforces its own, so that rejections can be
+ * counted.
+ */
 const outOfReach = 1_000_000;
 
-/** Nothing is opened before `start`. */
+/** Creates the peer network. No sockets are opened until `start` is called. */
 export function createNetwork(options: NetworkOptions): PeerNetwork {
   return new Libp2pNetwork(options);
 }
@@ -66,11 +73,11 @@ class Libp2pNetwork implements PeerNetwork {
   readonly #rpc: Rpc;
   readonly #links = new Map<NodeId, Link>();
   readonly #addresses = new Map<NodeId, string>();
-  /** Streams being served, per protocol and member. */
+  /** The number of inbound streams being handled, per protocol and member. */
   readonly #serving = new Map<string, number>();
   readonly #idleSince = new WeakMap<Connection, number>();
   #libp2p: Libp2p | null = null;
-  /** 0: it does not listen yet. */
+  /** The listening port, or 0 if the network is not listening yet. */
   #port = 0;
   #sweepTimer: NodeJS.Timeout | null = null;
   #stopWatching: () => void = () => {};
@@ -151,7 +158,8 @@ class Libp2pNetwork implements PeerNetwork {
     this.#redial.stop();
     this.#stopWatching();
     if (this.#sweepTimer !== null) clearInterval(this.#sweepTimer);
-    // Queued frames go out first. Then connections are cut, because the library's own end takes half a second for each.
+    // Flush the queued frames, and then abort the connections, because the library's graceful close takes half a second
+    // for each.
     await Promise.allSettled([...this.#links.values()].map((link) => link.finish()));
     for (const connection of this.#libp2p?.getConnections() ?? []) sever(connection, 'stopping');
     await this.#libp2p?.stop();
@@ -223,7 +231,10 @@ class Libp2pNetwork implements PeerNetwork {
     return manager.map((address) => address.toString().replace(/\/p2p\/.*/, ''));
   }
 
-  /** Asked at every word of this host about itself; the library would go through all interfaces each time. */
+  /**
+   * Returns the listening port. It is cached because every status update needs it, and the library would scan all
+   * interfaces each time.
+   */
   port(): number {
     if (this.#port === 0) this.#port = portOf(this.listening()[0] ?? '');
     return this.#port;
@@ -302,12 +313,15 @@ class Libp2pNetwork implements PeerNetwork {
         inboundUpgradeTimeout: limits.handshakeMsMax,
         maxParallelDials: 2 * limits.dialsParallelMax,
       },
-      // Links watch their own sessions (`Link.tick`).
+      // Each link monitors its own session instead (see `Link.tick`).
       connectionMonitor: { enabled: false },
     });
   }
 
-  /** Before the listener starts: the first connection finds every handler. */
+  /**
+   * Registers the protocol handlers. This must happen before listening starts, so that the first connection finds all
+   * of them.
+   */
   async #register(libp2p: Libp2p): Promise<void> {
     const few = { maxInboundStreams: 4, maxOutboundStreams: 4 };
     const many = {
@@ -340,7 +354,7 @@ class Libp2pNetwork implements PeerNetwork {
       this.#protocol(name),
       (stream, connection) => {
         const node = nodeIdOf(connection.remotePeer);
-        // The peer may have been removed since it connected.
+        // The peer may have been removed from the cluster since it connected.
         if (node === null || !this.#options.isMember(node)) stream.abort(new Error('not a member'));
         else
           void this.#serveCounted(`${name} ${node}`, stream, () => serve(node, stream, connection));
@@ -349,7 +363,10 @@ class Libp2pNetwork implements PeerNetwork {
     );
   }
 
-  /** The library counts streams per connection; a member may have several connections. */
+  /**
+   * Enforces the stream limit per member. The library only limits streams per connection, and a member may have several
+   * connections.
+   */
   async #serveCounted(key: string, stream: Stream, serve: () => Promise<void>): Promise<void> {
     const serving = this.#serving.get(key) ?? 0;
     if (serving >= this.#limits.streamsPerPeerMax) {
@@ -390,7 +407,7 @@ class Libp2pNetwork implements PeerNetwork {
     }
   }
 
-  /** One byte says the kind of a frame. */
+  /** The frame size limit includes one extra byte for the frame type. */
   #sessionOptions(signal: AbortSignal): SessionOptions {
     return { hello: this.#hello, frameBytesMax: this.#options.config.frameBytesMax + 1, signal };
   }
@@ -436,7 +453,7 @@ class Libp2pNetwork implements PeerNetwork {
     }
   }
 
-  /** Closes what nobody uses: idle second connections, and what never became a session. */
+  /** Closes unused connections: idle bulk connections, and connections that never completed the handshake. */
   #sweep(): void {
     const nowMs = performance.now();
     const inUse = new Set([...this.#links.values()].map((link) => link.session?.connection));
