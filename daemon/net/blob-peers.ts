@@ -79,7 +79,7 @@ export class StreamBlobPeers implements BlobPeers {
         const chunk = await framed.next(within(chunkTimeoutMs, signal));
         if (chunk === null) throw new Error('the transfer ended early');
         at += chunk.length;
-        if (at > size) throw new Error('more bytes came than were announced');
+        if (at > size) throw new Error('received more bytes than announced');
         yield chunk;
       }
       await framed.close(AbortSignal.timeout(answerTimeoutMs));
@@ -88,7 +88,7 @@ export class StreamBlobPeers implements BlobPeers {
       throw bulk.unreachable(node, error);
     } finally {
       // Stop the sender even if the consumer quit early. This has no effect on a closed stream.
-      stream.abort(new Error('transfer given up'));
+      stream.abort(new Error('transfer aborted'));
     }
   }
 
@@ -101,7 +101,7 @@ export class StreamBlobPeers implements BlobPeers {
       const source = this.#sourceFor(from);
       if (request?.['op'] === 'have') await this.#answerHave(framed, source, request['hashes']);
       else if (request?.['op'] === 'get') await this.#answerGet(framed, source, request);
-      else throw new Error('no such request');
+      else throw new Error('unknown request type');
       await framed.close(AbortSignal.timeout(answerTimeoutMs));
     } catch (error) {
       this.#options.log.debug('net.blob-request-failed', { from, error });
@@ -150,7 +150,7 @@ export class StreamBlobPeers implements BlobPeers {
       await framed.close(AbortSignal.timeout(answerTimeoutMs));
       return result;
     } catch (error) {
-      stream.abort(new Error('request given up'));
+      stream.abort(new Error('request aborted'));
       if (signal?.aborted === true) throw signal.reason;
       throw this.#options.bulk.unreachable(node, error);
     }
@@ -170,7 +170,7 @@ export class StreamBlobPeers implements BlobPeers {
     try {
       await framed.send([encode(request)], answerTimeoutMs);
     } catch (error) {
-      stream.abort(new Error('request given up'));
+      stream.abort(new Error('request aborted'));
       throw bulk.unreachable(node, error);
     }
     return { stream, framed };
@@ -182,7 +182,7 @@ export class StreamBlobPeers implements BlobPeers {
     signal?: AbortSignal,
   ): Promise<Record<string, unknown>> {
     const frame = await framed.next(within(timeoutMs, signal));
-    if (frame === null) throw new Error('it closed the request without an answer');
+    if (frame === null) throw new Error('the peer closed the stream without responding');
     return (decode(frame) ?? {}) as Record<string, unknown>;
   }
 }

@@ -116,7 +116,8 @@ export class BlobTransfer implements Blobs {
     } finally {
       signal?.removeEventListener('abort', onAbort);
       if (onProgress !== undefined) transfer.listeners.delete(onProgress);
-      if (--transfer.waiters === 0) transfer.stop.abort(new Error('nobody waits for it any more'));
+      if (--transfer.waiters === 0)
+        transfer.stop.abort(new Error('the transfer is no longer needed'));
     }
   }
 
@@ -148,7 +149,7 @@ export class BlobTransfer implements Blobs {
         await part.close(isWanted && part.size > 0);
       }
       const path = this.#options.store.path(hash);
-      invariant(path !== null, 'a finished part is in place');
+      invariant(path !== null, 'a completed download must be in the blob store');
       return path;
     } finally {
       this.#running--;

@@ -131,7 +131,7 @@ class Libp2pNetwork implements PeerNetwork {
   }
 
   async start(): Promise<void> {
-    invariant(this.#libp2p === null, 'a network starts once');
+    invariant(this.#libp2p === null, 'the network must be started only once');
     const libp2p = await this.#makeLibp2p();
     this.#libp2p = libp2p;
     await this.#register(libp2p);
@@ -220,7 +220,7 @@ class Libp2pNetwork implements PeerNetwork {
 
   localAddressesChanged(): void {
     for (const [node, link] of this.#links) {
-      this.#bulk.drop(node, 'addresses of this host changed');
+      this.#bulk.drop(node, "this host's addresses changed");
       void link.verify();
     }
     for (const node of this.#addresses.keys()) this.#redial.hurry(node);
@@ -403,7 +403,7 @@ class Libp2pNetwork implements PeerNetwork {
       this.#link(node).add(await acceptSession(stream, connection, options));
     } catch (error) {
       this.#refused(node, error);
-      sever(connection, 'no agreement on the control stream');
+      sever(connection, 'handshake on the control stream failed');
     }
   }
 
@@ -484,7 +484,7 @@ class Libp2pNetwork implements PeerNetwork {
   }
 
   #running(): Libp2p {
-    invariant(this.#libp2p !== null, 'the network has started');
+    invariant(this.#libp2p !== null, 'the network must have been started');
     return this.#libp2p;
   }
 }
