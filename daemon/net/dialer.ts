@@ -1,6 +1,6 @@
 /**
- * Dials one member's addresses one after another, the last good one first. One dial per member at a time: libp2p joins
- * concurrent dials of one peer into one connection, even when two were asked for.
+ * Dials a member's addresses in order, starting with the last one that worked. Dials to the same member are serialized,
+ * because libp2p merges concurrent dials into one connection even when two are needed.
  */
 import type { Connection } from '@libp2p/interface';
 import type { Multiaddr } from '@multiformats/multiaddr';
@@ -10,14 +10,14 @@ import { dialAddress } from './peer-ids.ts';
 import type { NetworkLimits } from './peer-network.ts';
 import { sever } from './sever.ts';
 
-/** Of one member; the rest of a longer list is ignored. */
+/** The maximum number of addresses tried per member. Any others are ignored. */
 const addressesMax = 8;
 
 export interface DialerOptions {
   readonly limits: NetworkLimits;
   readonly counters: MutableCounters;
   readonly addressesOf: (node: NodeId) => readonly string[];
-  /** Always makes a new connection. */
+  /** Opens a new connection and never reuses an existing one. */
   readonly connect: (address: Multiaddr, signal: AbortSignal) => Promise<Connection>;
 }
 
@@ -31,8 +31,8 @@ export class Dialer {
   }
 
   /**
-   * `use` gets each connection that comes up; when it rejects, the connection is aborted and the next address is tried.
-   * Rejects with the last error when none is left.
+   * Dials a member and passes the connection to `use`. If `use` throws, the connection is aborted and the next address
+   * is tried. Throws the last error if every address fails.
    */
   async dial<T>(
     node: NodeId,

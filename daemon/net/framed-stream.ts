@@ -1,16 +1,17 @@
 /**
- * Length-prefixed messages over one libp2p stream: an unsigned LEB128 length, then the bytes.
+ * Sends and receives length-prefixed messages on a libp2p stream. Each message is an unsigned LEB128 length followed by
+ * the payload.
  *
- * Our own reader instead of the library's, because that one keeps consuming while nobody reads and kills the stream at
- * its buffer limit. Here a slow reader pauses the stream, so the sender waits, and memory stays at `bufferedBytesMax`
- * plus the stream's window.
+ * The library's reader is not used because it keeps buffering while nothing is read, and aborts the stream at its
+ * limit. This reader applies backpressure instead, so memory use stays within `bufferedBytesMax` plus the stream's
+ * window.
  */
 import type { Stream } from '@libp2p/interface';
 
-/** Unread messages beyond this pause the stream. */
+/** The stream is paused when unread messages exceed this size. */
 const bufferedBytesMax = 1 << 20;
 const resumeBelowBytes = 256 << 10;
-/** Memory of an unread message beyond its bytes: empty ones must pause the stream too. */
+/** The memory overhead counted for each unread message, so that a flood of empty messages also pauses the stream. */
 const frameOverheadBytes = 64;
 const lengthBytesMax = 5;
 
@@ -18,9 +19,12 @@ export class FramedStream {
   readonly #stream: Stream;
   readonly #frameBytesMax: number;
   readonly #ended = new AbortController();
-  /** The length of the next message, as far as it has arrived. */
+  /** The part of the next message's length prefix that has arrived so far. */
   #prefix = { value: 0, bytes: 0 };
-  /** A copy: the receiver may keep it without keeping the packets it came in. Null: its length is still being read. */
+  /**
+   * The message being assembled, or null while its length is being read. It is a copy, so keeping it does not retain
+   * the network buffers.
+   */
   #partial: Uint8Array | null = null;
   #filled = 0;
 
@@ -37,23 +41,25 @@ export class FramedStream {
     stream.addEventListener('message', (event) => this.#feed(event.data.subarray()));
     stream.addEventListener('end', () => this.#finish(null));
     stream.addEventListener('close', (event) => this.#close(event.error));
-    // The stream may have ended before the listeners above were there: the library does not repeat those events.
+    // The stream may have closed before the listeners were attached, and the library does not replay those events.
     if (stream.status !== 'open') this.#close(new Error(`the stream was ${stream.status}`));
     else if (stream.remoteWriteStatus === 'closed' && stream.readBufferLength === 0)
       this.#finish(null);
   }
 
-  /** Aborted when the stream is gone in both directions. */
+  /** A signal that is aborted when the stream has closed in both directions. */
   get ended(): AbortSignal {
     return this.#ended.signal;
   }
 
-  /** True when the other side broke the framing; the stream is aborted then. */
+  /** Whether the stream was aborted because the peer sent a malformed frame. */
   get isMalformed(): boolean {
     return this.#error instanceof MalformedFrame;
   }
 
-  /** From now on every message goes to `handle`, those already here at once. A throw there is a bug and crashes. */
+  /**
+   * Delivers all buffered and future messages to `handle`. An exception from `handle` is a bug and crashes the process.
+   */
   push(handle: (frame: Uint8Array) => void): void {
     this.#handle = handle;
     for (const frame of this.#frames.splice(0)) handle(frame);
@@ -61,7 +67,9 @@ export class FramedStream {
     this.#resume();
   }
 
-  /** Next message, null at the end; rejects when the stream was lost. One caller at a time. */
+  /**
+   * Returns the next message, or null at the end of the stream. Throws if the stream was lost. Calls must not overlap.
+   */
   async next(signal?: AbortSignal): Promise<Uint8Array | null> {
     const frame = this.#frames.shift();
     if (frame !== undefined) {
@@ -86,13 +94,13 @@ export class FramedStream {
     }
   }
 
-  /** Resolves when there is room for more. Rejects when the stream is gone or takes nothing for `stallMs`. */
+  /** Sends frames and resolves when the stream can accept more. Throws if the stream closes or stalls for `stallMs`. */
   async send(frames: readonly Uint8Array[], stallMs: number): Promise<void> {
     if (this.#stream.send(encodeFrames(frames))) return;
     await this.#drained(stallMs);
   }
 
-  /** No more from us; resolves when what was sent is on its way. */
+  /** Closes the sending side, and resolves when all queued data has been flushed. */
   async close(signal: AbortSignal): Promise<void> {
     await this.#stream.close({ signal });
   }
@@ -102,8 +110,8 @@ export class FramedStream {
   }
 
   /**
-   * The stream's own `onDrain` keeps its first promise for ever, so it waits only once. One drain event is also not
-   * enough: it may have made room for a part of what is queued.
+   * Waits until the write buffer is empty. The stream's `onDrain` cannot be used, because it reuses its first promise
+   * and so waits only once. A single drain event is not enough either, because part of the data may still be queued.
    */
   async #drained(stallMs: number): Promise<void> {
     const stream = this.#stream;
@@ -125,7 +133,7 @@ export class FramedStream {
         if (stalled !== null) throw stalled;
         timer.refresh();
         wake = Promise.withResolvers<void>();
-        // The stream goes on sending in a microtask after its drain event.
+        // The stream resumes sending in a microtask after its drain event.
         await Promise.resolve();
       }
       if (stream.status !== 'open' && stream.status !== 'closing')
@@ -184,13 +192,14 @@ export class FramedStream {
     try {
       this.#stream.resume();
     } catch (error) {
-      // Resuming hands over the rest first. When the connection ends during that, there is none left to announce room on.
+      // Resuming first delivers the buffered data. If the connection closes during that, the window update fails
+      // harmlessly.
       if (this.#stream.status === 'open') throw error;
     }
   }
 
   #close(error: Error | undefined): void {
-    // A paused stream may close with bytes that nobody has read yet: 'end' follows them.
+    // A paused stream may close with unread bytes. In that case the 'end' event follows once they have been read.
     if (error !== undefined || this.#stream.readBufferLength === 0) this.#finish(error ?? null);
     this.#ended.abort(error);
   }

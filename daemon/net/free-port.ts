@@ -1,8 +1,11 @@
-/** Asked before anything that cannot be undone: a join uses its code up, and only then would the node fail to listen. */
+/**
+ * Checks that a port is free before an irreversible step. Otherwise a join would use up its invitation code and only
+ * then fail to listen.
+ */
 import { createServer } from 'node:net';
 import { ClusterError } from '../errors.ts';
 
-/** Fails with PORT_TAKEN. Port 0 is always free. */
+/** Throws PORT_TAKEN if the port cannot be bound. Port 0 always passes. */
 export async function assertPortFree(address: string, port: number): Promise<void> {
   if (port === 0) return;
   await new Promise<void>((resolve, reject) => {

@@ -1,9 +1,10 @@
 /**
- * Does the default gateway answer? The only sign that tells a lone survivor of two hosts from one that was cut off:
- * asked in the background while it matters, so that the synchronous core reads a remembered answer.
+ * Checks whether the default gateway is reachable. In a two-host cluster this is the only way to tell whether the other
+ * host has failed or this one is cut off. The check runs in the background while needed, so that the synchronous core
+ * can read a cached result.
  *
- * Gateways of some clouds answer neither ping nor connections, and only say which Ethernet address they have. Of such a gateway the kernel's
- * neighbour entry counts, which every ping makes the kernel look into again.
+ * Some cloud gateways respond only to ARP, not to pings or connections. For those the kernel's neighbor entry is used,
+ * which each ping causes the kernel to revalidate.
  */
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -12,7 +13,10 @@ import type { Log } from '../ports.ts';
 
 const askEveryMs = 1_000;
 const answerWithinSeconds = 1;
-/** The kernel needs up to 8 s to find that a neighbour is gone: an entry that has lasted longer was confirmed meanwhile. */
+/**
+ * The kernel takes up to 8 seconds to notice that a neighbor is gone, so an entry that survives this many polls has
+ * been revalidated.
+ */
 const neighbourLooksMin = 10;
 
 export class Gateway {
@@ -21,7 +25,10 @@ export class Gateway {
   #timer: NodeJS.Timeout | null = null;
   #isAsking = false;
   #hasPing = true;
-  /** A gateway that has answered once is silent only when it cannot be reached. */
+  /**
+   * The gateways that have responded at least once. If one of them stops responding it is unreachable, whatever its ARP
+   * entry says.
+   */
   readonly #talking = new Set<string>();
   #neighbourLooks = 0;
 
@@ -29,7 +36,10 @@ export class Gateway {
     this.#log = log;
   }
 
-  /** Newest answer; the first call starts asking, so it is false for about a second. */
+  /**
+   * Whether the gateway responded to the latest check. The first call starts polling, so the result is false for about
+   * a second.
+   */
   answers(): boolean {
     if (this.#timer === null) {
       this.#timer = setInterval(() => this.#ask(), askEveryMs);
@@ -64,7 +74,10 @@ export class Gateway {
     return this.#neighbourLooks >= neighbourLooksMin;
   }
 
-  /** By ping, or where there is none by a connection: a refusal is an answer, too. */
+  /**
+   * Probes the gateway with ping, or with a TCP connection if ping is unavailable. A refused connection also counts as
+   * a response.
+   */
   async #look(address: string): Promise<boolean> {
     if (this.#hasPing) {
       const code = await exitCode('ping', [
@@ -76,7 +89,7 @@ export class Gateway {
         address,
       ]);
       if (code === 0 || code === noAnswer) return code === 0;
-      // The program is missing or may not send packets, so its status says nothing about the gateway.
+      // ping is missing or not permitted to send packets, so its exit code says nothing about the gateway.
       this.#hasPing = false;
       this.#log.info('gateway.no-ping', { instead: 'connection' });
     }
@@ -84,10 +97,10 @@ export class Gateway {
   }
 }
 
-/** Exit status of a ping that was sent and that nobody answered. */
+/** The exit code of ping when it sent a packet but received no reply. */
 const noAnswer = 1;
 
-/** Null when there is no such program. */
+/** Runs a program and returns its exit code, or null if it cannot be started. */
 function exitCode(program: string, args: readonly string[]): Promise<number | null> {
   return new Promise((resolve) => {
     const child = spawn(program, [...args], { stdio: 'ignore' });
@@ -96,7 +109,7 @@ function exitCode(program: string, args: readonly string[]): Promise<number | nu
   });
 }
 
-/** The discard port: hardly anybody serves it, nearly everybody refuses it. */
+/** The TCP discard port. Almost nothing listens on it, so nearly every device responds by refusing the connection. */
 const discardPort = 9;
 
 function isThere(address: string): Promise<boolean> {
@@ -112,7 +125,10 @@ function isThere(address: string): Promise<boolean> {
   });
 }
 
-/** IPv4 address of the default route with the lowest metric; null when there is none, or no table of this form. */
+/**
+ * Returns the IPv4 gateway of the default route with the lowest metric, or null if there is none or the routing table
+ * cannot be read.
+ */
 export function defaultGateway(
   read: () => string = () => readFileSync('/proc/net/route', 'utf8'),
 ): string | null {
@@ -132,7 +148,10 @@ export function defaultGateway(
   return best?.address ?? null;
 }
 
-/** Has the kernel an Ethernet address of that neighbour? An entry whose neighbour did not answer in time has none. */
+/**
+ * Whether the kernel's ARP table has a MAC address for a neighbor. The entry has none if the neighbor did not respond
+ * in time.
+ */
 export function hasNeighbour(
   address: string,
   read: () => string = () => readFileSync('/proc/net/arp', 'utf8'),
@@ -144,14 +163,15 @@ export function hasNeighbour(
 }
 
 const completeEntry = 0x2;
-/** Written by an administrator: the kernel never asks whether that neighbour is there. */
+/** The flag of a static ARP entry, which the kernel never revalidates. */
 const fixedEntry = 0x4;
 
 function tableLines(read: () => string): readonly string[] {
   try {
     return read().split('\n').slice(1);
   } catch {
-    // Not Linux, or hidden: then there is no gateway that could tell, and a lone host takes over nothing.
+    // The table is unavailable, for example outside Linux. No gateway can be checked then, so a lone host never takes
+    // over.
     return [];
   }
 }

@@ -1,11 +1,11 @@
 /**
- * The first frame on a control stream, from the dialer and then from the other side. A dialer's `dial()` resolves even
- * when the listener refuses it, so a peer counts as connected only after this exchange.
+ * The hello frame that opens a control stream, sent first by the dialer and then by the listener. `dial()` resolves
+ * even if the listener rejects the connection, so a peer counts as connected only after this exchange.
  */
 import { decodeFrame, encode } from '../../crdt/codec.ts';
 import type { ClusterId } from '../../crdt/ids.ts';
 
-/** Versions of the frames that this release speaks. */
+/** The range of wire protocol versions that this release supports. */
 export const protocolMin = 1;
 export const protocolMax = 1;
 
@@ -13,7 +13,7 @@ export interface Hello {
   readonly clusterId: ClusterId;
   readonly min: number;
   readonly max: number;
-  /** Random per start of the sender: tells a restart from a second connection. */
+  /** A random value that changes each time the sender starts. It distinguishes a restart from a second connection. */
   readonly run: string;
 }
 
@@ -21,7 +21,7 @@ export function encodeHello(hello: Hello): Uint8Array {
   return encode({ kind: 'hello', ...hello });
 }
 
-/** Unknown fields of newer versions are ignored. Null: not a hello. */
+/** Decodes a hello frame, or returns null if it is invalid. Unknown fields from newer versions are ignored. */
 export function decodeHello(bytes: Uint8Array): Hello | null {
   const value = decodeFrame(bytes);
   if (typeof value !== 'object' || value === null) return null;
@@ -31,7 +31,7 @@ export function decodeHello(bytes: Uint8Array): Hello | null {
   return { clusterId: clusterId as ClusterId, min: min as number, max: max as number, run };
 }
 
-/** Null when both can talk, else why not. */
+/** Returns the reason why two peers cannot communicate, or null if they are compatible. */
 export function incompatibility(own: Hello, other: Hello): string | null {
   if (other.clusterId !== own.clusterId)
     return `it belongs to cluster ${other.clusterId.slice(0, 32)}`;

@@ -1,9 +1,9 @@
 /**
- * Our side of the connection to one member: at most one session in use, and the frames that wait for it.
+ * The local end of the connection to one member. It has at most one active session and a queue of outgoing frames.
  *
- * Two members that dial each other at the same time get two sessions; both keep the one that the member with the lower
- * id dialled. A session that arrives while an older one seems alive replaces it: nobody dials a peer that it still has,
- * so the other side has lost the old one (a cut that we have not noticed, or a restart).
+ * If two members dial each other simultaneously, both keep the session dialed by the member with the lower ID.
+ * Otherwise a new session replaces the old one, even if that seems healthy: a peer dials only after losing its session,
+ * through a restart or a network failure that this side has not noticed yet.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { NodeId } from '../../crdt/ids.ts';
@@ -14,14 +14,14 @@ import type { NetworkLimits } from './peer-network.ts';
 import type { Session } from './session.ts';
 import { sever } from './sever.ts';
 
-/** Two sessions made within this time of each other are a simultaneous dial. */
+/** Two sessions opened within this interval are treated as a simultaneous dial. */
 const simultaneousMs = 5_000;
-/** How long a session that lost the choice may still deliver what is in flight. */
+/** How long a discarded session stays open to deliver the frames in flight. */
 const retireMs = 500;
 const finishMs = 300;
-/** Time for the last bytes to get from the socket's buffer to the other host. */
+/** The time allowed for the last bytes in the socket buffer to reach the other host. */
 const flushMs = 30;
-/** First byte of everything after the hello. */
+/** The message types. The type is the first byte of every message after the hello. */
 const kindFrame = 0;
 const kindPing = 1;
 const kindPong = 2;
@@ -34,9 +34,9 @@ export interface LinkOptions {
   readonly counters: MutableCounters;
   readonly log: Log;
   readonly onFrame: (from: NodeId, frame: Uint8Array) => void;
-  /** A restart of the peer fires false and true. */
+  /** Called when the peer connects or disconnects. A peer restart is reported as a disconnect followed by a connect. */
   readonly onPeer: (peer: NodeId, isConnected: boolean) => void;
-  /** The session in use is gone after `livedMs`. */
+  /** Called when the active session is lost. `livedMs` is how long it was open. */
   readonly onLost: (livedMs: number) => void;
 }
 
@@ -45,10 +45,10 @@ export class Link {
   readonly #outbox: Outbox;
   #session: Session | null = null;
   #isPumping = false;
-  /** When we first sent something after the last frame came, null: the peer had the last word. */
+  /** When the first frame was sent since the last one was received, or null if nothing has been sent since. */
   #unansweredSinceMs: number | null = null;
   #tickedMs = performance.now();
-  /** `performance.now()` of the last frame, null: none yet. */
+  /** The `performance.now()` time of the last received frame, or null if there has been none. */
   lastFrameMs: number | null = null;
 
   constructor(options: LinkOptions) {
@@ -60,7 +60,10 @@ export class Link {
     return this.#session;
   }
 
-  /** Takes a session that has been greeted. The peer is announced before its first frame. */
+  /**
+   * Adopts a session that has completed its handshake. The peer is reported as connected before its first frame is
+   * delivered.
+   */
   add(session: Session): void {
     if (session.framed.ended.aborted) return;
     session.framed.ended.addEventListener('abort', () => this.#lost(session));
@@ -89,13 +92,14 @@ export class Link {
   }
 
   /**
-   * Reaps a connection that was cut without a word: what we sent is not answered, or nothing at all came for long. Costs
-   * nothing while frames come; the library's monitor would send ten packets per connection and interval from each side.
+   * Detects a silently dropped connection, where sent frames go unanswered or nothing arrives for a long time, and
+   * closes it. This adds no traffic while frames are arriving, whereas the library's monitor would send ten packets per
+   * connection and interval from each side.
    */
   tick(): void {
     const nowMs = performance.now();
     const { sweepMs, quietMs, silentMs, unansweredMs } = this.#options.limits;
-    // We were paused ourselves: answers may wait in the socket.
+    // If this process was stalled, responses may still be waiting unread in the socket.
     const isLate = nowMs - this.#tickedMs > 2 * sweepMs + 1_000;
     this.#tickedMs = nowMs;
     const session = this.#session;
@@ -114,7 +118,7 @@ export class Link {
     if (this.#session !== null) sever(this.#session.connection, reason);
   }
 
-  /** Sends the frames that are queued, for a short time at most. Nothing may be sent afterwards. */
+  /** Flushes the queued frames with a short timeout and closes the stream. Nothing may be sent afterward. */
   async finish(): Promise<void> {
     const session = this.#session;
     if (session === null) return;
@@ -124,7 +128,7 @@ export class Link {
     await pause(flushMs);
   }
 
-  /** Gives the session up unless the peer answers within `verifyMs`: our own address has changed under it. */
+  /** Pings the peer after a local address change, and closes the session unless it responds within `verifyMs`. */
   async verify(): Promise<void> {
     const session = this.#session;
     if (session === null) return;
@@ -132,7 +136,7 @@ export class Link {
     this.#queue(kindPing, new Uint8Array(0));
     await pause(this.#options.limits.verifyMs, undefined, { ref: false });
     if (this.#session !== session || (this.lastFrameMs ?? 0) >= askedMs) return;
-    // We were paused ourselves: its answer may wait in the socket.
+    // This process was stalled, so the response may still be waiting unread in the socket.
     if (performance.now() - askedMs > 2 * this.#options.limits.verifyMs) return this.verify();
     sever(session.connection, 'no answer after a change of addresses');
   }
@@ -149,7 +153,7 @@ export class Link {
     this.#options.onPeer(this.#options.node, true);
   }
 
-  /** Copies: the caller may go on using its buffer. */
+  /** Queues a copy of the frame, so that the caller can reuse its buffer. */
   #queue(kind: number, frame: Uint8Array): void {
     const message = new Uint8Array(1 + frame.length);
     message[0] = kind;
@@ -159,7 +163,7 @@ export class Link {
     this.#startPump();
   }
 
-  /** Kinds that a newer version may send are ignored. */
+  /** Handles an incoming message. Unknown message types from newer versions are ignored. */
   #receive(message: Uint8Array): void {
     const { counters, node, onFrame } = this.#options;
     counters.bytesReceived += message.length;
@@ -187,7 +191,7 @@ export class Link {
       await pause(retireMs);
       await session.connection.close();
     } catch (error) {
-      // The other side may have closed it first, which is as good.
+      // The peer may have closed the session first, which is harmless.
       this.#options.log.debug('net.retire', { node: this.#options.node, error });
       sever(session.connection, 'replaced by another connection');
     }
@@ -196,7 +200,7 @@ export class Link {
   #startPump(): void {
     if (this.#isPumping || this.#outbox.isEmpty) return;
     this.#isPumping = true;
-    // Frames of one turn share a packet.
+    // Defer sending so that frames queued in the same tick share a packet.
     queueMicrotask(() => void this.#pump());
   }
 

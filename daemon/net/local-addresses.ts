@@ -1,6 +1,6 @@
 /**
- * Addresses of this host at which peers may reach it. They are facts that change under a running daemon (a new lease, a
- * replaced card), and the system sends no event: the list is polled.
+ * Lists the addresses at which peers can reach this host. They can change while the daemon runs (a new DHCP lease, a
+ * replaced network card) and no event reports that, so the list is polled.
  */
 import { networkInterfaces } from 'node:os';
 
@@ -10,18 +10,24 @@ export interface LocalAddress {
   readonly family: 'ip4' | 'ip6';
 }
 
-/** Interfaces of container engines and the like: their addresses mean another host elsewhere. */
+/**
+ * Matches the interfaces of container engines and similar virtual networks. On another host, their addresses would lead
+ * somewhere else.
+ */
 const virtualInterface =
   /^(docker|br-|veth|trellis|tr-[0-9a-f]{12}$|virbr|cni|flannel|cali|tunl|kube|podman|lxc|dummy)/;
 
 /**
- * The system is asked at most this often: the list grows with every running container, and it is wanted at every change of
- * the node.
+ * How long the address list is cached. Reading it gets slower with every running container, and it is needed on every
+ * state change.
  */
 const keptMs = 500;
 let kept: { readonly list: readonly LocalAddress[]; readonly atMs: number } | null = null;
 
-/** Usable addresses, sorted, IPv4 first; without loopback, link-local and container networks. At most half a second old. */
+/**
+ * Returns the usable addresses, sorted with IPv4 first. Loopback, link-local and container networks are excluded. The
+ * result may be up to half a second old.
+ */
 export function localAddresses(): readonly LocalAddress[] {
   const nowMs = performance.now();
   if (kept === null || nowMs - kept.atMs >= keptMs) kept = { list: readAddresses(), atMs: nowMs };
@@ -42,8 +48,8 @@ function readAddresses(): readonly LocalAddress[] {
 }
 
 /**
- * Where a browser finds what listens on an address, of `all` that this host has; loopback when there is nothing else. A wildcard of
- * IPv4 has no IPv6 addresses.
+ * Returns the addresses in `all` at which a browser can reach a server bound to `listen`, falling back to loopback. The
+ * IPv4 wildcard excludes IPv6 addresses.
  */
 export function reachableAt(listen: string, all: readonly string[]): readonly string[] {
   if (listen !== '0.0.0.0' && listen !== '::') return [listen];
@@ -53,7 +59,7 @@ export function reachableAt(listen: string, all: readonly string[]): readonly st
   return usable.length === 0 ? ['127.0.0.1'] : [...new Set(usable)];
 }
 
-/** Calls `changed` with the new list when it differs from the last look. Returns stop. */
+/** Polls the local addresses and calls `changed` whenever the list changes. Returns a function that stops polling. */
 export function watchLocalAddresses(
   changed: (addresses: readonly LocalAddress[]) => void,
   options: { readonly everyMs?: number; readonly read?: () => readonly LocalAddress[] } = {},

@@ -1,4 +1,7 @@
-/** Frames that wait for one peer, bounded in bytes. At the limit the oldest go: the newest state matters most. */
+/**
+ * A size-limited queue of frames for one peer. When it is full the oldest frames are dropped, because the latest state
+ * matters most.
+ */
 export class Outbox {
   readonly #bytesMax: number;
   #frames: Uint8Array[] = [];
@@ -12,7 +15,7 @@ export class Outbox {
     return this.#frames.length === 0;
   }
 
-  /** Returns how many old frames had to go. */
+  /** Queues a frame and returns the number of old frames dropped to make space. */
   add(frame: Uint8Array): number {
     let dropped = 0;
     while (this.#frames.length > 0 && this.#bytes + frame.length > this.#bytesMax) {
@@ -24,7 +27,7 @@ export class Outbox {
     return dropped;
   }
 
-  /** The oldest frames that fit `bytesMax` together, at least one. */
+  /** Removes and returns the oldest frames up to a total of `bytesMax`, but always at least one frame. */
   take(bytesMax: number): Uint8Array[] {
     let bytes = 0;
     let count = 0;

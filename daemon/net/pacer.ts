@@ -1,13 +1,13 @@
 /**
- * A token bucket for bytes that may wait. Blobs pass through one, shared by all transfers of this host: unpaced, they
- * fill the event loop and every other request waits (0.2 ms becomes 48 ms).
+ * A token bucket that limits bandwidth by delaying writes. All blob transfers on a host share one. Unthrottled, they
+ * saturate the event loop and raise the latency of other requests from 0.2 ms to 48 ms.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 
 export class Pacer {
   readonly #bytesPerMs: number;
   readonly #burstBytes: number;
-  /** When everything let through so far has been paid for. */
+  /** The time at which all bytes allowed so far will have been sent at the configured rate. */
   #paidUntilMs = 0;
 
   constructor(bytesPerSecond: number, burstBytes: number) {
@@ -15,7 +15,7 @@ export class Pacer {
     this.#burstBytes = burstBytes;
   }
 
-  /** Resolves when `bytes` may go; in call order. */
+  /** Resolves when `bytes` may be sent. Callers are served in order. */
   async take(bytes: number, signal?: AbortSignal): Promise<void> {
     const nowMs = performance.now();
     this.#paidUntilMs = Math.max(this.#paidUntilMs, nowMs - this.#burstBytes / this.#bytesPerMs);

@@ -1,4 +1,7 @@
-/** Between our node ids (hex of an Ed25519 key) and libp2p's peer ids and multiaddrs. The only place that converts. */
+/**
+ * Converts between Trellis node IDs (hex-encoded Ed25519 keys) and libp2p peer IDs and multiaddrs. No other module does
+ * this conversion.
+ */
 import { publicKeyFromRaw } from '@libp2p/crypto/keys';
 import type { PeerId } from '@libp2p/interface';
 import { peerIdFromPublicKey } from '@libp2p/peer-id';
@@ -7,19 +10,19 @@ import type { Multiaddr } from '@multiformats/multiaddr';
 import { hex, unhex } from '../../crdt/ids.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 
-/** Null for keys of other kinds: no member has one. */
+/** Returns a peer's node ID, or null if its key is not Ed25519, in which case it cannot be a member. */
 export function nodeIdOf(peer: PeerId): NodeId | null {
   return peer.type === 'Ed25519' ? (hex(peer.publicKey.raw) as NodeId) : null;
 }
 
-/** Throws when `node` is not a key; node ids of the roster always are. */
+/** Converts a node ID to a peer ID. Throws if it is not a valid key, which never happens for IDs from the roster. */
 export function peerIdOf(node: NodeId): PeerId {
   const raw = unhex(node);
   if (raw?.length !== 32) throw new Error(`not a node id: ${node}`);
   return peerIdFromPublicKey(publicKeyFromRaw(raw));
 }
 
-/** `address` with the key that must answer there; null for text that is no TCP address. */
+/** Appends the expected peer ID to a multiaddr. Returns null if `address` is not a valid TCP multiaddr. */
 export function dialAddress(node: NodeId, address: string): Multiaddr | null {
   try {
     const parsed = multiaddr(address);
@@ -27,12 +30,15 @@ export function dialAddress(node: NodeId, address: string): Multiaddr | null {
     if (!names.includes('tcp') || names.includes('p2p')) return null;
     return parsed.encapsulate(`/p2p/${peerIdOf(node).toString()}`);
   } catch {
-    // Addresses come from other hosts' facts: nonsense is skipped, the rest is dialled.
+    // Addresses are published by other hosts, so skip an invalid one and dial the rest.
     return null;
   }
 }
 
-/** '10.0.0.2' of '/ip4/10.0.0.2/tcp/7440'; the whole text when it has no address part. */
+/**
+ * Extracts the host from a multiaddr, such as '10.0.0.2' from '/ip4/10.0.0.2/tcp/7440'. Returns the input if it has no
+ * host part.
+ */
 export function hostOf(address: Multiaddr | string): string {
   const text = address.toString();
   return /^\/(?:ip4|ip6|dns|dns4|dns6)\/([^/]+)/.exec(text)?.[1]?.replace(/^::ffff:/, '') ?? text;

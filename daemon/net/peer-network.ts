@@ -1,69 +1,85 @@
 /**
- * The peer-to-peer network as the daemon uses it: the Network port for the protocol core, and calls, streams and
- * blobs for the surfaces. `createNetwork` in `create-network.ts` makes it. Addresses are multiaddrs without a peer id,
- * such as '/ip4/10.0.0.2/tcp/7440'.
+ * The interface of the peer-to-peer network. It provides the `Network` port to the protocol core, and calls, streams
+ * and blobs to the rest of the daemon. `createNetwork` in `create-network.ts` implements it. Addresses are multiaddrs
+ * without a peer ID, such as '/ip4/10.0.0.2/tcp/7440'.
  */
 import type { ClusterId, Hash, NodeId } from '../../crdt/ids.ts';
 import type { Config } from '../config.ts';
 import type { Log, Network, Random } from '../ports.ts';
 
 export interface NetworkOptions {
-  /** 32 secret bytes: the identity of this daemon on the wire. */
+  /** The 32-byte secret seed of the key that identifies this daemon to its peers. */
   readonly seed: Uint8Array;
   readonly clusterId: ClusterId;
-  /** Multiaddrs; port 0 takes a free one. Default in production: ['/ip4/0.0.0.0/tcp/7440']. */
+  /** The multiaddrs to listen on. Port 0 picks a free port. The production default is ['/ip4/0.0.0.0/tcp/7440']. */
   readonly listen: readonly string[];
-  /** Asked at every connection and every stream: everybody else is refused. Cheap, synchronous. */
+  /**
+   * Whether a node is allowed to connect. Called for every connection and stream, so it must be fast and synchronous.
+   */
   readonly isMember: (node: NodeId) => boolean;
-  /** Where `node` may be reached, best first, from its own facts or the member record. */
+  /** Returns a node's addresses, best first, from its status facts or its member record. */
   readonly addressesOf: (node: NodeId) => readonly string[];
-  /** As people know its host; null: nobody has said. */
+  /** Returns the name of a node's host, or null if it is unknown. */
   readonly nameOf: (node: NodeId) => string | null;
-  /** Every member that we want a connection to, dead ones included; self is skipped. */
+  /** Returns all members to connect to, including dead ones. This node is skipped if it is listed. */
   readonly roster: () => readonly NodeId[];
   readonly log: Log;
   readonly config: Config;
-  /** Jitter of the redial loop. */
+  /** The source of jitter for reconnection delays. */
   readonly random: Random;
-  /** Changed limits, for tests. */
+  /** Overrides for the default limits, used by tests. */
   readonly limits?: Partial<NetworkLimits>;
 }
 
 export interface PeerNetwork extends Network {
   readonly self: NodeId;
-  /** Listens and begins to dial the roster. Rejects with PORT_TAKEN when the port is in use. */
+  /** Starts listening and dialing the members. Throws PORT_TAKEN if the port is in use. */
   start(): Promise<void>;
-  /** Closes every connection. Timers of closing sockets keep the process alive for about 1 s: exit explicitly. */
+  /**
+   * Closes every connection. Socket timers keep the process alive for about another second, so the caller should exit
+   * explicitly.
+   */
   stop(): Promise<void>;
-  /** The roster or an address changed: dial what is not connected now, close whom we no longer know. */
+  /**
+   * Call this when the roster or a member's address changes. It dials unconnected members and disconnects former ones.
+   */
   rosterChanged(): void;
-  /** Membership found `node` silent: drop its connections and dial again at once. */
+  /**
+   * Drops all connections to a node and redials immediately. Used when the failure detector finds the node
+   * unresponsive.
+   */
   disconnect(node: NodeId, reason: string): void;
   /**
-   * Addresses of this host changed: sessions that do not answer are given up and everybody is dialled. The network
-   * watches the interfaces itself; calling it more often does no harm.
+   * Handles a change of this host's addresses by closing unresponsive sessions and redialing all members. The network
+   * already watches the interfaces, but extra calls are harmless.
    */
   localAddressesChanged(): void;
-  /** Addresses of our listeners, with real ports; a wildcard is spelt out per interface. */
+  /** Returns the listening addresses with their actual ports. A wildcard is expanded to one address per interface. */
   listening(): readonly string[];
-  /** Address from which the connection of a member really comes; none where this host has dialled it. */
+  /** Returns the source address of a member's inbound connection, or an empty list if this host dialed the member. */
   seenAt(node: NodeId): readonly string[];
-  /** TCP port of the first listener; 0 before start. */
+  /** Returns the TCP port of the first listener, or 0 before the network has started. */
   port(): number;
   counters(): NetworkCounters;
 
-  /** One request, one reply. Rejects HOST_UNREACHABLE (not connected, lost), TIMED_OUT, or the remote's ClusterError. */
+  /**
+   * Sends a request and returns the reply. Throws HOST_UNREACHABLE if there is no connection or it is lost, TIMED_OUT,
+   * or the peer's ClusterError.
+   */
   call(node: NodeId, request: Uint8Array, options?: CallOptions): Promise<Uint8Array>;
-  /** One handler; a rejection travels back as its code and details. */
+  /** Sets the single handler for incoming calls. If it throws, the error's code and details are sent to the caller. */
   onCall(
     handle: (from: NodeId, request: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>,
   ): void;
-  /** Messages in both directions. Rejects HOST_UNREACHABLE. */
+  /** Opens a bidirectional message stream to a node. Throws HOST_UNREACHABLE. */
   openStream(
     node: NodeId,
     options?: { readonly signal?: AbortSignal; readonly purpose?: StreamPurpose },
   ): Promise<MessageStream>;
-  /** One handler per purpose. The stream is aborted when it rejects and closed when it returns. */
+  /**
+   * Sets the handler for incoming streams with the given purpose. The stream is closed when the handler returns, and
+   * aborted if it throws.
+   */
   onStream(
     handle: (from: NodeId, stream: MessageStream) => Promise<void>,
     purpose?: StreamPurpose,
@@ -72,50 +88,61 @@ export interface PeerNetwork extends Network {
   readonly blobs: BlobPeers;
 }
 
-/** `calls` (the default): logs and exec of other hosts. `copies`: of storage; paced like blobs. `keys`: of the certificates of sites. */
+/**
+ * What a stream is used for: `calls` (the default) for remote logs and exec, `copies` for storage replication, which is
+ * throttled like blobs, and `keys` for the keys of site certificates.
+ */
 export type StreamPurpose = 'calls' | 'copies' | 'keys';
 
 export interface CallOptions {
   readonly signal?: AbortSignal;
-  /** Default 30,000. */
+  /** The call's timeout. Defaults to 30 seconds. */
   readonly timeoutMs?: number;
 }
 
 export interface MessageStream {
   readonly peer: NodeId;
   /**
-   * Resolves when there is room for more: await it. Rejects HOST_UNREACHABLE when the stream is gone, or takes nothing for
-   * `patienceMs`, a minute unless said. At most `frameBytesMax`.
+   * Sends a message of at most `frameBytesMax` bytes. Await the result for backpressure. Throws HOST_UNREACHABLE if the
+   * stream is lost or stalls for `patienceMs` (one minute by default).
    */
   send(message: Uint8Array, patienceMs?: number): Promise<void>;
-  /** Ends when the other side closes; throws HOST_UNREACHABLE when it is lost. One reader. */
+  /**
+   * The incoming messages, for a single reader. Iteration ends when the peer closes the stream, and throws
+   * HOST_UNREACHABLE if the stream is lost.
+   */
   readonly messages: AsyncIterable<Uint8Array>;
-  /** No more messages from us; what was sent arrives. */
+  /** Closes the sending side. Messages that were already sent are still delivered. */
   close(): Promise<void>;
   abort(reason: string): void;
-  /** Fires when the stream has ended in whatever way. */
+  /** A signal that is aborted when the stream ends for any reason. */
   readonly ended: AbortSignal;
 }
 
-/** Blobs of other hosts, on connections of their own, so that votes and probes wait behind nothing. */
+/**
+ * Access to the blobs of other hosts. Transfers use separate connections so that they do not delay votes and probes.
+ */
 export interface BlobPeers {
-  /** Sizes of those of `hashes` that `node` has. At most `blobHashesMax` hashes. Rejects HOST_UNREACHABLE. */
+  /** Asks a node which of up to `blobHashesMax` blobs it has, and returns their sizes. Throws HOST_UNREACHABLE. */
   have(
     node: NodeId,
     hashes: readonly Hash[],
     signal?: AbortSignal,
   ): Promise<ReadonlyMap<Hash, number>>;
-  /** Bytes from `offset` to the end, in chunks. Throws HOST_UNREACHABLE, BLOB_UNAVAILABLE; unverified. */
+  /**
+   * Streams a blob from `offset` to its end, without verifying the content. Throws HOST_UNREACHABLE or
+   * BLOB_UNAVAILABLE.
+   */
   read(node: NodeId, hash: Hash, offset: number, signal?: AbortSignal): AsyncIterable<Uint8Array>;
-  /** Other hosts may read these blobs from now on. To the hosts that `mayRead` refuses, all are absent. */
+  /** Starts serving blobs to other hosts. A host that `mayRead` rejects sees every blob as missing. */
   serve(source: BlobSource, mayRead: (node: NodeId) => boolean): void;
   connected(): readonly NodeId[];
 }
 
 export interface BlobSource {
-  /** Size in bytes, null when not here. */
+  /** Returns the blob's size in bytes, or null if it is not stored on this host. */
   size(hash: Hash): number | null;
-  /** From `offset` to the end. */
+  /** Streams the blob from `offset` to its end. */
   read(hash: Hash, offset: number): AsyncIterable<Uint8Array>;
 }
 
@@ -124,20 +151,23 @@ export interface NetworkCounters {
   readonly framesReceived: number;
   readonly bytesSent: number;
   readonly bytesReceived: number;
-  /** Queue of a slow peer was full: the oldest frames went. */
+  /** The number of frames dropped because a slow peer's queue was full. */
   readonly framesDroppedFull: number;
-  /** No connection to the addressee. */
+  /** The number of frames dropped because there was no connection to the recipient. */
   readonly framesDroppedUnconnected: number;
   readonly framesDroppedTooLarge: number;
-  /** Connections of keys that are not in the roster. */
+  /** The number of connections rejected because their key is not in the roster. */
   readonly strangersRefused: number;
-  /** Connections refused before any proof: too many at once or too fast from one address. */
+  /** The number of connections rejected before authentication because of a concurrency or rate limit. */
   readonly connectionsLimited: number;
-  /** Handshakes that failed or took too long: garbage, port scans. */
+  /** The number of handshakes that failed or timed out, for example because of garbage input or port scans. */
   readonly handshakesFailed: number;
-  /** Members that spoke another cluster's protocol, another version, or malformed frames. */
+  /**
+   * The number of times that a member used another cluster's protocol or an incompatible version, or sent a malformed
+   * frame.
+   */
   readonly protocolErrors: number;
-  /** Over the limit of streams that one member may have served at a time. */
+  /** The number of streams rejected because a member exceeded its limit of concurrent streams. */
   readonly streamsRefused: number;
   readonly dials: number;
   readonly dialsFailed: number;
@@ -145,39 +175,50 @@ export interface NetworkCounters {
 }
 
 export interface NetworkLimits {
-  /** Frames waiting for one peer; beyond it the oldest are dropped. */
+  /** The maximum size of one peer's send queue. Beyond this, the oldest frames are dropped. */
   readonly queuedBytesPerPeerMax: number;
-  /** Inbound connections that have not proven a key yet: all, and per address. */
+  /** The limits on inbound connections that have not authenticated yet, in total and per address. */
   readonly unprovenMax: number;
   readonly unprovenPerAddressMax: number;
   readonly handshakeMsMax: number;
-  /** New inbound connections per second and address: of strangers, and from where members are known to be. */
+  /**
+   * The limits on new inbound connections per second from one address, for unknown addresses and for known member
+   * addresses.
+   */
   readonly connectionsPerSecondMax: number;
   readonly knownConnectionsPerSecondMax: number;
   readonly connectionsPerMemberMax: number;
   readonly connectionsMax: number;
-  /** One address, from the first packet to the greeting: about six round trips. */
+  /** The timeout for dialing one address, from the first packet to the hello. This takes about six round trips. */
   readonly dialTimeoutMs: number;
   readonly dialsParallelMax: number;
   readonly redialMsMin: number;
   readonly redialMsMax: number;
-  /** A frame that the socket does not take for so long means the peer is gone. */
+  /** The peer is considered lost if the socket accepts no data for this long. */
   readonly writeStallMs: number;
-  /** A session is given up when a frame stays unanswered for so long. After a third of it the peer is asked to answer. */
+  /**
+   * A session is closed if a sent frame gets no response for this long. The peer is pinged after a third of this time.
+   */
   readonly unansweredMs: number;
-  /** A session on which nothing came for `quietMs` is asked, and given up at `silentMs`. Looked at every `sweepMs`. */
+  /**
+   * A session is pinged after `quietMs` without incoming traffic, and closed after `silentMs`. This is checked every
+   * `sweepMs`.
+   */
   readonly quietMs: number;
   readonly silentMs: number;
   readonly sweepMs: number;
-  /** For the answer to a ping after our own address changed. */
+  /** The timeout for the ping that is sent after a local address change. */
   readonly verifyMs: number;
-  /** Connections without a session and without a stream are closed after this. */
+  /** A connection that has no session and no streams is closed after this time. */
   readonly idleConnectionMs: number;
-  /** Streams of calls, messages and blobs from one peer. */
+  /** The maximum number of concurrent call, message and blob streams from one peer. */
   readonly streamsPerPeerMax: number;
   readonly blobHashesMax: number;
   readonly blobChunkBytes: number;
-  /** Sent by this host to all peers together. The default leaves a fifth of a gigabit link to other traffic. */
+  /**
+   * The bandwidth limit for blobs sent to all peers combined. The default leaves a fifth of a gigabit link for other
+   * traffic.
+   */
   readonly blobBytesPerSecondMax: number;
 }
 

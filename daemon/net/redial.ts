@@ -1,17 +1,17 @@
 /**
- * Dials every wanted member until it is connected, for ever: backoff with jitter, reset by success, by a new address,
- * and by the first reconnection after many failures (the link to everybody else has probably come back too).
- * libp2p's own keep-alive gives up after five tries.
+ * Keeps dialing every member until it is connected, with jittered backoff. The backoff is reset by a successful
+ * connection, by a new address, and by the first reconnection after many failures, which suggests that the network is
+ * back for all members. The keep-alive in libp2p is not used because it gives up after five attempts.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Random } from '../ports.ts';
 import type { NetworkLimits } from './peer-network.ts';
 
-/** A session that lived for less does not reset the backoff. */
+/** A session must last at least this long to reset the backoff. */
 const stableMs = 5_000;
-/** The member with the higher id lets the other one dial first. */
+/** The member with the higher ID waits this long, so that the other one dials first. */
 const politeMs = 300;
-/** After a heal the dials to all others spread over this time. */
+/** After the network recovers, the dials to all members are spread over this interval. */
 const spreadMs = 500;
 
 export interface RedialOptions {
@@ -19,7 +19,7 @@ export interface RedialOptions {
   readonly limits: NetworkLimits;
   readonly random: Random;
   readonly isConnected: (node: NodeId) => boolean;
-  /** Resolves when connected; rejects when no address answers. */
+  /** Dials a member. Resolves when connected, and throws if none of its addresses responds. */
   readonly dial: (node: NodeId) => Promise<void>;
   readonly onFailure: (node: NodeId, error: unknown) => void;
 }
@@ -41,7 +41,7 @@ export class Redial {
     this.#options = options;
   }
 
-  /** Idempotent. */
+  /** Starts keeping a connection to a node. Calling this again for the same node has no effect. */
   want(node: NodeId): void {
     if (this.#wanted.has(node) || this.#isStopped) return;
     this.#wanted.set(node, {
@@ -57,7 +57,7 @@ export class Redial {
     this.#wanted.delete(node);
   }
 
-  /** Dial soon whatever the backoff: its address changed, or its old connection was found dead. */
+  /** Resets the backoff and dials a node soon. Used when its address has changed or its connection was found dead. */
   hurry(node: NodeId): void {
     const wanted = this.#wanted.get(node);
     if (wanted === undefined) return;
@@ -68,7 +68,10 @@ export class Redial {
     );
   }
 
-  /** `node` is connected, by whichever side. */
+  /**
+   * Records that a node has connected, in either direction. After a long outage this also speeds up the dials to other
+   * nodes.
+   */
   connected(node: NodeId): void {
     const { redialMsMin } = this.#options.limits;
     const wanted = this.#wanted.get(node);

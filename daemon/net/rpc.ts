@@ -1,6 +1,6 @@
 /**
- * Calls (one request, one reply) and message streams between members. A reply is one byte, 0 for a result or 1 for an
- * error, and then the bytes, or the error's code and details in CBOR.
+ * Request-reply calls and message streams between members. A reply starts with a status byte: 0 followed by the result,
+ * or 1 followed by the error's code and details in CBOR.
  */
 import { decode, encode } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
@@ -15,9 +15,9 @@ import type { Stream } from '@libp2p/interface';
 
 const callTimeoutMs = 30_000;
 const closeTimeoutMs = 5_000;
-/** A reader that takes nothing for so long is gone. */
+/** A reader that accepts no data for this long is considered lost. */
 const sendStallMs = 60_000;
-/** The request must follow the opening of its stream within this time. */
+/** The request must arrive within this time after its stream is opened. */
 const requestTimeoutMs = 10_000;
 
 export type CallHandler = (
@@ -31,7 +31,7 @@ export interface RpcOptions {
   readonly bulk: Bulk;
   readonly callProtocol: string;
   readonly streamProtocols: Readonly<Record<StreamPurpose, string>>;
-  /** Shared with everything else that is large. */
+  /** The rate limiter that is shared by all bulk transfers. */
   readonly pacer: Pacer;
   readonly frameBytesMax: number;
   readonly log: Log;
@@ -95,7 +95,7 @@ export class Rpc {
     return this.#messages(node, stream, purpose);
   }
 
-  /** Serves one call; never rejects. */
+  /** Handles one incoming call. Never throws. */
   async serveCall(from: NodeId, stream: Stream): Promise<void> {
     const framed = new FramedStream(stream, this.#options.frameBytesMax);
     try {
@@ -110,7 +110,7 @@ export class Rpc {
     }
   }
 
-  /** Serves one message stream; never rejects. */
+  /** Handles one incoming message stream. Never throws. */
   async serveStream(from: NodeId, stream: Stream, purpose: StreamPurpose): Promise<void> {
     const messages = this.#messages(from, stream, purpose);
     const handle = this.#onStream.get(purpose);
@@ -229,7 +229,7 @@ function openReply(reply: Uint8Array): Uint8Array {
   throw new ClusterError(code as ErrorCode, (error?.details ?? {}) as ErrorDetails);
 }
 
-/** Details of errors may hold values that CBOR refuses, such as undefined; JSON drops them. */
+/** Round-trips error details through JSON to drop values that CBOR rejects, such as undefined. */
 function plain(details: ErrorDetails): unknown {
   return JSON.parse(JSON.stringify(details)) as unknown;
 }

@@ -1,4 +1,7 @@
-/** A control stream whose two ends have greeted each other: the only thing that counts as connected. */
+/**
+ * A session is a control stream on which both sides have exchanged hello frames. A peer counts as connected only if it
+ * has one.
+ */
 import type { Connection, Stream } from '@libp2p/interface';
 import { FramedStream } from './framed-stream.ts';
 import { decodeHello, encodeHello, incompatibility } from './hello.ts';
@@ -8,7 +11,7 @@ export interface Session {
   readonly connection: Connection;
   readonly framed: FramedStream;
   readonly isDialedByUs: boolean;
-  /** Random per start of the peer. */
+  /** A random value that changes each time the peer starts. */
   readonly run: string;
   readonly openedMs: number;
 }
@@ -16,14 +19,16 @@ export interface Session {
 export interface SessionOptions {
   readonly hello: Hello;
   readonly frameBytesMax: number;
-  /** For the whole exchange. */
+  /** Limits the duration of the entire handshake. */
   readonly signal: AbortSignal;
 }
 
-/** The peer is reachable but not one of us: another cluster or another version. */
+/** Thrown when a peer is reachable but is from another cluster or runs an incompatible version. */
 export class HandshakeError extends Error {}
 
-/** Dialer's side. Rejects when the peer refuses; the caller then aborts the connection. */
+/**
+ * Performs the handshake as the dialer. Throws if the peer rejects it, and the caller must then abort the connection.
+ */
 export async function openSession(
   connection: Connection,
   protocol: string,
@@ -35,7 +40,7 @@ export async function openSession(
   return greet(connection, framed, true, options);
 }
 
-/** Listener's side. Must be called before anything is awaited after the stream arrived. */
+/** Performs the handshake as the listener. Must be called as soon as the stream arrives, before any `await`. */
 export async function acceptSession(
   stream: Stream,
   connection: Connection,

@@ -1,14 +1,14 @@
 /**
- * Errors that reach nobody: of a connection that a library opened and forgot, or of a promise that it dropped.
+ * Handles uncaught errors, such as those from a connection or promise that a library has abandoned.
  *
- * What the network did to a connection says nothing about the daemon's own state, and must not end it: the same container,
- * image or peer would end it again at every start. Everything else that nobody caught is a fault of the program, and ends it
- * as before; the cluster survives that.
+ * A network error does not affect the daemon's state and must not crash it, because the same container, image or peer
+ * would crash it again after every restart. Any other uncaught error is a bug and exits the process, which the cluster
+ * tolerates.
  */
 import { inspect } from 'node:util';
 import type { Log } from '../ports.ts';
 
-/** Of connections only: an error of a disk may mean that something was not kept. */
+/** The error codes that are safe to ignore. Disk errors are excluded because they may mean that data was not saved. */
 const networkCodes: ReadonlySet<unknown> = new Set([
   'EAI_AGAIN',
   'ECONNABORTED',

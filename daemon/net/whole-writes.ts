@@ -1,12 +1,13 @@
 /**
- * Noise with one write per message. The library hands length and ciphertext to the socket one after the other, and without
- * Nagle each of them becomes a packet: twice the packets, and of a heartbeat's bytes two thirds are headers already.
+ * Makes Noise send each message in a single write. The library writes the length and the ciphertext separately, and
+ * with Nagle's algorithm off each becomes a packet. That doubles the packet count, when headers already make up two
+ * thirds of a heartbeat.
  */
 import type { ConnectionEncrypter, MessageStream } from '@libp2p/interface';
 import { noise } from '@libp2p/noise';
 import { cacheCipherKeys } from './cipher-keys.ts';
 
-/** For `connectionEncrypters`; as `noise()` otherwise. */
+/** A drop-in replacement for `noise()` in `connectionEncrypters`. */
 export function noiseInWholeWrites(): ReturnType<typeof noise> {
   const make = noise();
   return (components) => wrap(cacheCipherKeys(make(components)));
@@ -20,7 +21,7 @@ function wrap<T extends ConnectionEncrypter>(encrypter: T): T {
   return encrypter;
 }
 
-/** The same stream; what is sent through it is copied into one piece first. */
+/** Patches a stream so that it copies each message into one contiguous buffer before sending it. */
 function inWhole<T extends MessageStream>(connection: T): T {
   const send = connection.send.bind(connection);
   connection.send = (data) => send(data.subarray());

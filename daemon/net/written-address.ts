@@ -1,11 +1,11 @@
-/** Addresses with a port, as they are written: IPv6 needs brackets, or a protocol of its own. */
+/** Formats an address and port. IPv6 addresses need brackets in URLs and a different protocol name in multiaddrs. */
 
-/** 'ADDRESS:PORT', for URLs and options. */
+/** Formats 'ADDRESS:PORT' for use in URLs and command-line options. */
 export function addressPort(address: string, port: number): string {
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
 }
 
-/** As peers of libp2p name it. */
+/** Formats a TCP address as a libp2p multiaddr. */
 export function tcpMultiaddr(address: string, port: number): string {
   return `/${address.includes(':') ? 'ip6' : 'ip4'}/${address}/tcp/${port}`;
 }
