@@ -61,7 +61,7 @@ export class Dialer {
     use: (connection: Connection, signal: AbortSignal) => Promise<T>,
     isStillWanted: () => boolean,
   ): Promise<T> {
-    let failure: unknown = new Error('it has no address that we know');
+    let failure: unknown = new Error('no known address');
     for (const address of this.#addresses(node)) {
       if (!isStillWanted()) throw new Error('no longer needed');
       const target = dialAddress(node, address);

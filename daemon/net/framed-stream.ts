@@ -119,7 +119,7 @@ export class FramedStream {
     let wake = Promise.withResolvers<void>();
     const onEvent = (): void => wake.resolve();
     const timer = setTimeout(() => {
-      stalled = new Error(`nothing was taken for ${stallMs} ms`);
+      stalled = new Error(`the peer accepted no data for ${stallMs} ms`);
       wake.resolve();
     }, stallMs);
     for (const event of ['drain', 'idle', 'close'] as const)
@@ -166,7 +166,7 @@ export class FramedStream {
     const isLast = (byte & 0x80) === 0;
     this.#prefix = isLast ? { value: 0, bytes: 0 } : { value, bytes: this.#prefix.bytes + 1 };
     if (value > this.#frameBytesMax || this.#prefix.bytes === lengthBytesMax) {
-      const error = new MalformedFrame(`a message of more than ${this.#frameBytesMax} bytes`);
+      const error = new MalformedFrame(`message exceeds the limit of ${this.#frameBytesMax} bytes`);
       this.#finish(error);
       this.#stream.abort(error);
     } else if (isLast) this.#partial = new Uint8Array(value);
@@ -208,7 +208,8 @@ export class FramedStream {
     if (this.#isAtEnd) return;
     this.#isAtEnd = true;
     const isCutOff = this.#prefix.bytes > 0 || this.#partial !== null;
-    this.#error = error ?? (isCutOff ? new Error('the stream ended within a message') : null);
+    this.#error =
+      error ?? (isCutOff ? new Error('the stream ended in the middle of a message') : null);
     const waiting = this.#waiting;
     this.#waiting = null;
     if (this.#error !== null) waiting?.reject(this.#error);

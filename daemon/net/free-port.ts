@@ -11,7 +11,7 @@ export async function assertPortFree(address: string, port: number): Promise<voi
   await new Promise<void>((resolve, reject) => {
     const server = createServer();
     server.once('error', (error: NodeJS.ErrnoException) => {
-      const owner = error.code === 'EADDRINUSE' ? 'another program' : error.message;
+      const owner = error.code === 'EADDRINUSE' ? 'another process' : error.message;
       reject(new ClusterError('PORT_TAKEN', { port, host: address, owner }, error));
     });
     server.listen({ host: address, port, exclusive: true }, () => server.close(() => resolve()));

@@ -34,8 +34,10 @@ export function decodeHello(bytes: Uint8Array): Hello | null {
 /** Returns the reason why two peers cannot communicate, or null if they are compatible. */
 export function incompatibility(own: Hello, other: Hello): string | null {
   if (other.clusterId !== own.clusterId)
-    return `it belongs to cluster ${other.clusterId.slice(0, 32)}`;
-  if (other.min > own.max) return `it speaks version ${other.min} and later, we up to ${own.max}`;
-  if (other.max < own.min) return `it speaks up to version ${other.max}, we ${own.min} and later`;
+    return `the peer belongs to cluster ${other.clusterId.slice(0, 32)}`;
+  if (other.min > own.max)
+    return `the peer requires protocol version ${other.min} or later, but this host supports only up to ${own.max}`;
+  if (other.max < own.min)
+    return `the peer supports protocol versions up to ${other.max}, but this host requires ${own.min} or later`;
   return null;
 }

@@ -138,7 +138,7 @@ export class Link {
     if (this.#session !== session || (this.lastFrameMs ?? 0) >= askedMs) return;
     // This process was stalled, so the response may still be waiting unread in the socket.
     if (performance.now() - askedMs > 2 * this.#options.limits.verifyMs) return this.verify();
-    sever(session.connection, 'no answer after a change of addresses');
+    sever(session.connection, 'no response after a local address change');
   }
 
   #isReplacedBy(current: Session, session: Session): boolean {
@@ -176,7 +176,7 @@ export class Link {
   }
 
   #lost(session: Session): void {
-    sever(session.connection, 'its control stream ended');
+    sever(session.connection, 'the control stream closed');
     if (session.framed.isMalformed) this.#options.counters.protocolErrors++;
     if (this.#session !== session) return;
     this.#session = null;

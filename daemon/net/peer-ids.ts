@@ -18,7 +18,7 @@ export function nodeIdOf(peer: PeerId): NodeId | null {
 /** Converts a node ID to a peer ID. Throws if it is not a valid key, which never happens for IDs from the roster. */
 export function peerIdOf(node: NodeId): PeerId {
   const raw = unhex(node);
-  if (raw?.length !== 32) throw new Error(`not a node id: ${node}`);
+  if (raw?.length !== 32) throw new Error(`invalid node ID: ${node}`);
   return peerIdFromPublicKey(publicKeyFromRaw(raw));
 }
 

@@ -58,7 +58,7 @@ export class Rpc {
     const { bulk, callProtocol, frameBytesMax } = this.#options;
     if (request.length > frameBytesMax) {
       throw new ClusterError('INVALID', {
-        reason: `a request of ${request.length} bytes is over ${frameBytesMax}`,
+        reason: `the request of ${request.length} bytes exceeds the limit of ${frameBytesMax}`,
       });
     }
     const timeoutMs = options.timeoutMs ?? callTimeoutMs;
@@ -69,15 +69,15 @@ export class Rpc {
       const framed = new FramedStream(stream, frameBytesMax + 1);
       await framed.send([request], timeoutMs);
       const reply = await framed.next(signal);
-      if (reply === null) throw new Error('it closed the call without a reply');
+      if (reply === null) throw new Error('the peer closed the call without replying');
       await stream.close({ signal: AbortSignal.timeout(closeTimeoutMs) });
       return openReply(reply);
     } catch (error) {
-      stream.abort(new Error('call given up'));
+      stream.abort(new Error('call aborted'));
       if (options.signal?.aborted === true) throw options.signal.reason;
       if (!limit.aborted) throw bulk.unreachable(node, error);
       const details = {
-        what: `a call of host ${node}`,
+        what: `a call to host ${node}`,
         seconds: timeoutMs / 1_000,
         todo: 'try again',
       };
@@ -175,7 +175,7 @@ class PeerMessages implements MessageStream {
   async send(message: Uint8Array, patienceMs = sendStallMs): Promise<void> {
     if (message.length > this.#frameBytesMax) {
       throw new ClusterError('INVALID', {
-        reason: `a message of ${message.length} bytes is over ${this.#frameBytesMax}`,
+        reason: `the message of ${message.length} bytes exceeds the limit of ${this.#frameBytesMax}`,
       });
     }
     try {
@@ -225,7 +225,9 @@ function openReply(reply: Uint8Array): Uint8Array {
   const error = decode(body) as { code?: unknown; details?: unknown } | null;
   const code = String(error?.code);
   if (!Object.hasOwn(errorTable, code))
-    throw new ClusterError('INTERNAL', { reason: `the other host failed: ${code}` });
+    throw new ClusterError('INTERNAL', {
+      reason: `the remote host returned the unknown error code ${code}`,
+    });
   throw new ClusterError(code as ErrorCode, (error?.details ?? {}) as ErrorDetails);
 }
 

@@ -63,7 +63,8 @@ async function greet(
   const frame = await framed.next(signal);
   if (frame === null) throw new Error('the peer closed the stream');
   const other = decodeHello(frame);
-  const reason = other === null ? 'it sent no hello' : incompatibility(hello, other);
+  const reason =
+    other === null ? 'the peer did not send a valid hello frame' : incompatibility(hello, other);
   if (other === null || reason !== null) throw new HandshakeError(reason ?? '');
   return { connection, framed, isDialedByUs, run: other.run, openedMs: performance.now() };
 }
