@@ -1,18 +1,18 @@
 /**
- * Work that comes again and again and that one host of an environment does, each tick at most once.
+ * Schedules periodic jobs that one host per environment runs, with each tick running at most once.
  *
- * A tick is a number: wall time divided by the interval. Whoever wants to run tick t takes the lease of the job and asks for
- * the epoch `t * epochsPerTick`. A majority of voters has that epoch on disk before the lease is granted, and grants no epoch
- * twice: exactly this epoch means that nobody has begun tick t or a later one, and that nobody ever will begin it after us.
- * A higher one means that somebody has. So the record is made before the run and is where every next holder must look, and
- * it survives whatever the facts do not: partitions, restarts of everything, a change of all voters.
+ * A tick is the wall-clock time divided by the interval. To run tick t, a host acquires the job's lease and requests
+ * the epoch `t * epochsPerTick`. A majority of voters stores that epoch on disk before granting the lease, and never
+ * grants an epoch twice. Getting exactly this epoch therefore means that no host has started tick t or a later one, and
+ * that none will start it afterward. A higher epoch means that some host has. The record is written before the run, in
+ * a place that every later holder must consult, and unlike status facts it survives partitions, full restarts and
+ * replacement of all voters.
  *
- * What a host does with its clock wrong: it begins ticks of the future, and the highest tick begun counts for all. The others
- * then count on from there, one tick per interval by their monotonic clocks.
+ * A host whose clock is ahead starts future ticks, and the highest tick started counts for all hosts. The others then
+ * continue from there, one tick per interval on their monotonic clocks.
  *
- * A holder that dies between the record and the end of its run leaves the tick unfinished: it is skipped and the next runner
- * says so. Ticks that nobody could run (no majority, all hosts off) are not caught up. Facts only spare needless tries, and
- * tell people.
+ * If a holder dies during a run, the tick is skipped and the next runner reports it. Ticks missed for lack of a quorum
+ * or because all hosts were down are not made up. Status facts only avoid needless attempts and inform users.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { hash32 } from '../../crdt/hash32.ts';
@@ -25,11 +25,14 @@ import type { NodeApi } from '../node-api.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 
 export interface Job {
-  /** [a-z0-9-]{1,40}; names the lease. */
+  /** The job's id, which names its lease and must match [a-z0-9-]{1,40}. */
   readonly id: string;
-  /** From 1,000. */
+  /** The interval between runs, at least 1,000 ms. */
   readonly everyMs: number;
-  /** Ends soon after the signal of its hold fires; told to end after `everyMs`. What it rejects with is told in the events. */
+  /**
+   * Runs the job. It must return soon after its signal aborts, which happens after `everyMs` at the latest. A rejection
+   * is reported as an event.
+   */
   run(run: JobRun): Promise<void>;
 }
 
@@ -37,7 +40,7 @@ export interface JobRun extends Pick<Hold, 'epoch' | 'signal' | 'assertHeld'> {
   readonly tick: number;
 }
 
-/** Topic 'jobs', by every host that ever ran one: the newest run of each job. */
+/** The 'jobs' status fact, in which each host that has run a job publishes its latest run of each. */
 export interface JobsFact {
   readonly v: 1;
   readonly runs: readonly JobRecord[];
@@ -59,34 +62,35 @@ export interface JobSchedulerOptions {
 
 export const jobsTopic = 'jobs';
 /**
- * Room for renewals and attempts between two ticks. Only the first belongs to a run: an attempt that one voter has on disk and
- * that came to nothing cannot be told from a run, and its tick is skipped, like that of a holder that died.
+ * The number of epochs reserved per tick, which leaves space for renewals and failed attempts. Only the first one
+ * starts a run. A failed attempt that one voter has stored is indistinguishable from a run, so its tick is skipped, as
+ * if the holder had died.
  */
 export const epochsPerTick = 256;
 export const jobLimits = Object.freeze({
   jobsMax: 32,
   everyMsMin: 1_000,
   lookMs: 500,
-  /** A host waits for those before it in the order of the job, so that one usually tries alone. */
+  /** The delay per position in a job's host order, so that usually only one host tries to run it. */
   rankStepMs: 1_000,
   rankShareMax: 0.5,
-  /** Somebody else has the lease, or no majority answers. */
+  /** The retry delay when another host holds the lease or there is no quorum. */
   retryMs: 5_000,
 });
 
 interface Entry {
   readonly job: Job;
-  /** Highest tick that anybody has begun, as far as we know; -1: none. */
+  /** The highest tick that any host is known to have started, or -1 if there is none. */
   begun: number;
-  /** On the monotonic clock, when we heard of it. */
+  /** The monotonic time at which this host learned of that tick. */
   begunAtMs: number;
-  /** The next one, and since when it is due. */
+  /** The next tick to run, and the time at which it became due. */
   due: { readonly tick: number; readonly sinceMs: number } | null;
   retryAtMs: number;
   isRunning: boolean;
 }
 
-/** A run as its host told it. */
+/** A job run as reported by the host that ran it. */
 interface KnownRun extends JobRecord {
   readonly owner: NodeId;
 }
@@ -126,14 +130,14 @@ export class JobScheduler {
     });
   }
 
-  /** Runs under way are told to end. */
+  /** Stops the scheduler and aborts any runs in progress. */
   stop(): void {
     this.#timer?.cancel();
     this.#timer = null;
     this.#ending.abort(new Error('the daemon is stopping'));
   }
 
-  /** One look; the timer does it. */
+  /** Starts any jobs that are due. Called by the timer. */
   look(): void {
     if (this.#entries.length === 0) return;
     const known = knownRuns(this.#options.node);
@@ -143,7 +147,7 @@ export class JobScheduler {
   #lookAt(entry: Entry, known: readonly KnownRun[]): void {
     const { clock } = this.#options;
     const nowMs = clock.monotonicMs();
-    // Only the lease is believed about ticks that are far ahead: a fact may be anything.
+    // Ignore ticks far in the future unless the lease confirms them, because a status fact can contain anything.
     const heedMax = Math.max(this.#wallTick(entry.job), entry.begun) + 1;
     for (const { id, tick } of known)
       if (id === entry.job.id && tick <= heedMax) this.#begun(entry, tick);
@@ -155,7 +159,10 @@ export class JobScheduler {
     void this.#try(entry, tick);
   }
 
-  /** By the wall clock; where that is behind what somebody has begun already, one interval after we heard of it. */
+  /**
+   * Returns the tick that is due by the wall clock. If a later tick was already started, the next is due one interval
+   * after this host learned of it.
+   */
   #dueTick({ job, begun, begunAtMs }: Entry, nowMs: number): number | null {
     const tick = this.#wallTick(job);
     if (tick > begun) return tick;
@@ -184,7 +191,7 @@ export class JobScheduler {
     entry.begunAtMs = this.#options.clock.monotonicMs();
   }
 
-  /** Never rejects. */
+  /** Tries to acquire the job's lease and run the tick. Never rejects. */
   async #try(entry: Entry, tick: number): Promise<void> {
     const { node, withLease, clock, log } = this.#options;
     const { id, everyMs } = entry.job;
@@ -210,7 +217,7 @@ export class JobScheduler {
   async #held(entry: Entry, tick: number, hold: Hold): Promise<void> {
     const { id } = entry.job;
     const before = newestRun(id, knownRuns(this.#options.node));
-    // Of this tick or of one that somebody with another clock has begun.
+    // The highest tick started is this one, or a later one started by a host whose clock is ahead.
     const begun = Math.max(tick, Math.floor((hold.epoch - 1) / epochsPerTick));
     this.#begun(entry, begun);
     if (hold.epoch !== tick * epochsPerTick) {
@@ -244,7 +251,7 @@ export class JobScheduler {
     }
   }
 
-  /** A run that is still there when the next one is due is one too many. */
+  /** Returns a signal that aborts a run that is still going when the next one is due. */
   #limit({ id, everyMs }: Job): { readonly signal: AbortSignal; readonly timer: Timer } {
     const controller = new AbortController();
     const timer = this.#options.clock.setTimer(everyMs, () =>
@@ -263,7 +270,7 @@ export class JobScheduler {
     const { node } = this.#options;
     const { id } = before;
     const host = node.hosts().find((one) => one.node === before.owner);
-    // A host that had ended the run would have said so before it gave the lease back.
+    // A host that had finished the run would have published that before releasing the lease.
     if (before.state === 'started') {
       const where = host?.name ?? 'a host';
       const text = `job ${id}: ${where} began tick ${before.tick} and was not heard to end it; it is not run again`;
@@ -296,7 +303,7 @@ function newestRun(id: string, known: readonly KnownRun[]): KnownRun | null {
   return newest;
 }
 
-/** The runs in the facts of all hosts, without those that are not understood. */
+/** Returns the job runs from all hosts' status facts, skipping invalid entries. */
 function knownRuns(node: Pick<NodeApi, 'facts'>): readonly KnownRun[] {
   return node.facts(jobsTopic).flatMap(({ owner, value }) => {
     const { v, runs } = (value ?? {}) as Partial<JobsFact>;

@@ -1,9 +1,9 @@
 /**
- * The leases of this host, as its daemon sees them: tells the guard what is wanted whenever that changes, publishes what
- * the guard says, and gives planning and plugins what follows from it. Lives while the host is a member.
+ * The daemon's side of this host's leases. It sends the desired state to the guard whenever that changes, publishes the
+ * guard's status, and passes the results to planning and plugins. It exists while the host is a cluster member.
  *
- * The guard decides and fences; all that the daemon adds is knowledge of the cluster, and the work on containers. Each part of that
- * is a file beside this one; this one makes the parts, starts and ends them, and says who hears of what.
+ * The guard makes all lease decisions and does the fencing. The daemon adds knowledge of the cluster and manages
+ * containers. Each of those tasks has its own file in this folder; this one creates, starts, stops and connects them.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -44,11 +44,11 @@ import { StorageEpochs } from './storage-epochs.ts';
 import { LeaseWorkload } from './workload.ts';
 import type { StorageControl } from './workload.ts';
 
-/** How the guard of this daemon is run. */
+/** How this daemon's guard process is run. */
 export interface GuardOptions {
-  /** 'ADDRESS:PORT'; port 0: any. */
+  /** The guard's listen address, as 'ADDRESS:PORT'. Port 0 selects a free port. */
   readonly listen: string;
-  /** False: it is started by somebody else, or there is none. */
+  /** Whether the daemon may start the guard. False if something else starts it or there is none. */
   readonly maySpawn: boolean;
 }
 
@@ -64,22 +64,22 @@ export interface LeasesOptions {
   readonly log: Log;
 }
 
-/** Changes within this time are told together; the more there is to weigh, the longer it is. */
+/** The bounds of the debounce delay for refreshes. The delay grows with the time that a refresh takes. */
 const refreshDelayMsMin = 20;
 const refreshDelayMsMax = 500;
 const refreshPauseFactor = 20;
-/** Things that only time changes, while something is held. */
+/** The refresh interval for time-dependent state while any lease is held. */
 const tickMs = 1_000;
 
 export class Leases implements PlanningLeases {
   readonly leaseRoot: string;
   readonly link: LeaseLink;
   readonly workload: LeaseWorkload;
-  /** For work of the daemon that one host at a time does. */
+  /** Runs daemon tasks that only one host may run at a time. */
   readonly holds: LeaseHolds;
-  /** For the daemon's own work. */
+  /** Schedules the daemon's internal periodic jobs. */
   readonly jobs: JobScheduler;
-  /** For services that are jobs. */
+  /** Runs services that are defined as jobs. */
   readonly runner: JobRunner;
   readonly #options: LeasesOptions;
   readonly #start: GuardStart;
@@ -189,7 +189,10 @@ export class Leases implements PlanningLeases {
     });
   }
 
-  /** Makes key and certificate when they are missing, finds the guard or starts it. Throws DISK_FULL. */
+  /**
+   * Creates the guard's key and certificate if they are missing, and connects to the guard or starts it. Throws
+   * DISK_FULL.
+   */
   start(): void {
     const { member, hostKeys, random } = this.#options;
     const { clusterId, self } = member.node;
@@ -207,7 +210,7 @@ export class Leases implements PlanningLeases {
     this.#tick();
   }
 
-  /** Plugins run from now on, and are told of gates. */
+  /** Connects the plugins once they are running, so that they are notified of gate changes. */
   attach(parts: {
     readonly control: ExclusiveControl | null;
     readonly storage: StorageControl | null;
@@ -247,16 +250,19 @@ export class Leases implements PlanningLeases {
     return lease?.state === 'active' ? lease.epoch : null;
   }
 
-  // ---- What happens -----------------------------------------------------------------------------------------------
+  // ---- Events -----------------------------------------------------------------------------------------------------
 
-  /** Of the docker plugin: what did not come up under its lease, and that it has looked at this host at all. */
+  /**
+   * Handles a Docker plugin run, which shows that the host has been scanned and which workloads failed to start under
+   * their lease.
+   */
   onDockerOutcome(outcome: ReconcileOutcome): void {
     this.#wish.onLooked();
     this.#starts.look(outcome);
     this.refresh();
   }
 
-  /** Something may have changed that the guard or others should hear of. Coalesced. */
+  /** Schedules an update of the guard's desired state and this host's lease fact. Calls are coalesced. */
   refresh(): void {
     if (this.#isStopped) return;
     this.#refreshTimer ??= this.#options.clock.setTimer(this.#refreshDelayMs, () => {
@@ -297,7 +303,7 @@ export class Leases implements PlanningLeases {
     this.#gatesChanged();
   }
 
-  /** Views depend on what may be started here. */
+  /** Updates the plugins' views, which depend on the leases whose workloads may start here. */
   #gatesChanged(): void {
     const key = JSON.stringify([...this.workload.startable(), this.plannerLease()]);
     if (key !== this.#wasStartable) {
@@ -307,7 +313,7 @@ export class Leases implements PlanningLeases {
     this.refresh();
   }
 
-  /** For the record of a run that is ended by it. */
+  /** Returns the reason to record for a job run that is interrupted by stopping the lease's workload. */
   #whyStopped(purpose: 'leave' | 'restart'): string {
     const { node } = this.#options.member;
     if (purpose === 'restart') return 'everything on its storage was started again';
@@ -324,11 +330,11 @@ export class Leases implements PlanningLeases {
     else this.workload.onNotice(notice);
   }
 
-  // ---- The end ----------------------------------------------------------------------------------------------------
+  // ---- Shutdown ---------------------------------------------------------------------------------------------------
 
   /**
-   * Before this host leaves: gives up what it holds, in order, and its vote. Returns what could not be done, for people.
-   * Rejects with the reason of `signal`: then it stays, and may take again what it gave up.
+   * Gracefully gives up this host's leases and vote before it leaves the cluster. Returns messages about anything that
+   * failed. If `signal` aborts, it rejects with that reason, and the host stays and may reacquire its leases.
    */
   async leave(signal: AbortSignal, progress: (text: string) => void): Promise<readonly string[]> {
     if (this.link.guard === null) return [];
@@ -348,14 +354,14 @@ export class Leases implements PlanningLeases {
     throw signal.reason;
   }
 
-  /** Others choose voters without a host that says that it leaves. */
+  /** Publishes whether this host is leaving, so that other hosts exclude it when choosing voters. */
   #setLeaving(isLeaving: boolean): void {
     this.#wish.isLeaving = isLeaving;
     this.#options.member.ownFact.publish({ isLeaving });
     this.#refresh();
   }
 
-  /** Ends the guard and removes its files: this host belongs to nobody any more. Never rejects. */
+  /** Stops the guard and removes its files after this host has left the cluster. Never rejects. */
   async purge(): Promise<void> {
     const { member, log } = this.#options;
     await exitGuard(this.link, log);
@@ -368,10 +374,10 @@ export class Leases implements PlanningLeases {
     this.#founding.forget();
   }
 
-  /** The guard goes on, unless nobody needs it: a lone host with nothing exclusive. */
+  /** Stops the daemon's side. The guard keeps running, except on a single-host cluster with no exclusive workloads. */
   async stop(): Promise<void> {
     if (this.#isStopped) return;
-    // Forced, since it holds the planner's lease and is its own voter.
+    // The exit must be forced, because the guard holds the planner lease and is its own voter.
     if (this.#isNeedless()) await exitGuard(this.link, this.#options.log);
     this.#end();
     await this.link.stop();
@@ -397,7 +403,7 @@ export class Leases implements PlanningLeases {
       );
   }
 
-  /** Nobody would miss the guard: nothing has a gate, and there is no other member whose voter it could be. */
+  /** Whether the guard can be stopped: no lease has a gate, and there is no other member that could need its vote. */
   #isNeedless(): boolean {
     const leases = this.link.status()?.leases ?? [];
     return (
@@ -410,7 +416,7 @@ export class Leases implements PlanningLeases {
   }
 }
 
-/** Directory in which the guard keeps a directory per gate. */
+/** Returns the directory that contains the guard's lease directory for each gate. */
 export function leaseRootOf(runDir: string): string {
   return join(runDir, 'guard', guardRunFiles.leases);
 }

@@ -1,6 +1,7 @@
 /**
- * Before a host goes it gives up its leases in order, so that nobody has to wait until they run out. A host that leaves the cluster
- * gives up its vote, too, while the others still count it. Nothing stays parked: this host does not come back soon, or at all.
+ * Gracefully gives up a host's leases before it goes down, so that other hosts need not wait for them to expire. A host
+ * that leaves the cluster also gives up its vote while it still counts as a voter. Parked leases are given up too,
+ * because the host will not be back soon, if ever.
  */
 import type { LeaseApi } from './api.ts';
 import type { LeaseStatus } from '../lease/guard-api.ts';
@@ -12,16 +13,16 @@ import type { Clock, Log } from '../ports.ts';
 
 export interface YieldOptions {
   readonly link: Pick<LeaseApi, 'status' | 'command'>;
-  /** Why it goes, as others are told. */
+  /** The reason why the host is giving up its leases, which is reported to other hosts. */
   readonly reason: string;
-  /** Parked leases stay parked: this host comes back. */
+  /** Whether to leave parked leases parked, because this host will come back. */
   readonly keepsParked?: boolean;
   /**
    * systemd is shutting the machine down. A lease that cannot be handed over stays held, and the guard parks or releases it after
    * its containers have stopped.
    */
   readonly isShutdown?: boolean;
-  /** No other host can keep a lease while this one is off. */
+  /** True if this host is the only voter, so that no other host can keep a lease while it is down. */
   readonly isSoleVoter?: boolean;
   readonly signal: AbortSignal;
   readonly progress: (text: string) => void;
@@ -31,16 +32,19 @@ export interface LeaveOptions extends Omit<YieldOptions, 'reason'> {
   readonly clock: Clock;
   readonly self: HostId;
   readonly planner: LeaseName;
-  /** Live members that could have its vote. */
+  /** Whether there are live members that could take over this host's vote. */
   readonly hasOthers: boolean;
 }
 
-/** Voters change one at a time, with the longest exclusion between two changes. */
+/**
+ * The timeout for handing over the vote. Voters change one at a time, with the maximum exclusion period between
+ * changes.
+ */
 const voteMsMax = 60_000;
 const lookMs = 100;
 const reason = 'this host leaves the cluster';
 
-/** All but the planner's lease. Returns what could not be done, for people. */
+/** Hands over or releases all leases except the planner lease. Returns messages about anything that failed. */
 export async function yieldWork(options: YieldOptions): Promise<string[]> {
   const work = heldBy(options).filter((name) => !name.startsWith('planner/'));
   if (work.length > 0)
@@ -49,7 +53,7 @@ export async function yieldWork(options: YieldOptions): Promise<string[]> {
   return outcomes.filter((why) => why !== null);
 }
 
-/** Returns what could not be done, for people. */
+/** Gives up all of this host's leases and its vote. Returns messages about anything that failed. */
 export async function giveUpLeases(leave: LeaveOptions): Promise<readonly string[]> {
   const options = { ...leave, reason };
   const { planner, hasOthers, progress } = options;
@@ -59,12 +63,12 @@ export async function giveUpLeases(leave: LeaveOptions): Promise<readonly string
     if (!(await voteIsGone(options)))
       left.push('its vote could not be handed over; `trellis env show` says what is lost');
   }
-  // Last: the holder of the planner's lease changes the voters.
+  // Release the planner lease last, because its holder is the one that changes the voters.
   if (heldBy(options).includes(planner)) await release(planner, options);
   return left;
 }
 
-/** Parked by an operator, so that the work is there when its host is back. */
+/** Whether an operator parked the lease, so that its workload is still there when the host returns. */
 export function isParkedForLong({ state, isForMoment }: LeaseStatus): boolean {
   return state === 'parked' && isForMoment !== true;
 }
@@ -76,25 +80,25 @@ function heldBy({ link, keepsParked }: Pick<YieldOptions, 'link' | 'keepsParked'
 }
 
 /**
- * Null: done. Else why not. Handed over where somebody is ready for it: who only takes what was given up has the copies that
- * it happens to have, and this host is not there to be asked for the rest.
+ * Gives up one lease, and returns null on success or else the reason. A handover is preferred, because after a plain
+ * release the next holder has only its existing replica, and this host will not be there to send the rest.
  */
 async function giveAway(name: LeaseName, options: YieldOptions): Promise<string | null> {
   const { link, signal, reason, isShutdown = false } = options;
-  // A lease that was taken by command cannot be handed over.
+  // A lease acquired by command cannot be handed over.
   if (!isOfObject(name)) return await release(name, options);
   const what = { kind: 'switch', name, to: null, reason } as const;
   try {
     const lease = link.status()?.leases.find((one) => one.name === name);
     if (lease?.state === 'parked') {
-      // For a host that does not come back nobody could ever take it.
+      // Unpark first, because no other host could acquire a lease parked by a host that never returns.
       const reply = await link.command({ kind: 'unpark', name }, signal);
       if (!reply.isOk) return isShutdown ? null : `lease ${name} stays parked: ${reply.code}`;
     }
     if (isShutdown && options.isSoleVoter === true) return null;
     if ((await link.command(what, signal)).isOk) return null;
   } catch {
-    // The answer to the release says what is wrong with the guard.
+    // Fall through to the release, whose error describes the problem with the guard.
   }
   return isShutdown ? null : await release(name, options);
 }
@@ -127,7 +131,9 @@ async function voteIsGone(options: LeaveOptions): Promise<boolean> {
 
 const exitLimitMs = 3_000;
 
-/** Ends the guard, also while it holds something: the caller knows that nobody misses it. Never rejects. */
+/**
+ * Forces the guard to exit even if it holds leases. The caller must know that it is no longer needed. Never rejects.
+ */
 export async function exitGuard(
   link: Pick<LeaseApi, 'command'> & { readonly guard: unknown },
   log: Log,
@@ -138,7 +144,7 @@ export async function exitGuard(
     const reply = await link.command({ kind: 'exit', isForced: true }, limit);
     if (!reply.isOk) log.info('guard.stays', { failure: reply.code, ...reply.details });
   } catch (error) {
-    // The guard may have ended before its answer arrived.
+    // The guard may have exited before its reply arrived.
     log.debug('guard.not-told', { command: 'exit', error: String(error) });
   }
 }

@@ -1,10 +1,10 @@
 /**
- * The daemon's end of the guard's socket: finds the guard or starts one, tells it what is wanted whenever that changes,
- * keeps what it last said, and matches answers to commands. Everything said is level-triggered: after every reconnect the
- * whole wish goes out and the whole status comes in, so that nothing depends on what was lost between.
+ * The daemon's client for the guard's socket. It connects to the guard or starts one, sends the desired state when it
+ * changes, caches the latest status, and matches replies to commands. The protocol is level-triggered: the full desired
+ * state and status are exchanged after every reconnect, so lost messages do not matter.
  *
- * The daemon is not needed for anything that is held to stay held. While it does not hear the guard it touches nothing
- * that is exclusive, except services that the guard parked before it stopped: those have no deadline, and stay reachable.
+ * Leases stay held without the daemon. While the guard is unreachable, the daemon leaves all exclusive services alone,
+ * except those that the guard parked before it stopped. Those have no deadline and stay reachable.
  */
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
@@ -35,9 +35,9 @@ import type { Clock, Log, Timer } from '../ports.ts';
 
 export interface LeaseLinkOptions {
   readonly start: GuardStart;
-  /** False: somebody else starts it. */
+  /** Whether the daemon may start the guard. False if something else starts it. */
   readonly maySpawn: boolean;
-  /** Of this release. */
+  /** The daemon's version. */
   readonly version: string;
   readonly hostName: () => string;
   readonly clock: Clock;
@@ -46,23 +46,26 @@ export interface LeaseLinkOptions {
   onNotice(notice: GuardNotice): void;
 }
 
-/** A gate that is open on this host, by the newest word of its guard. */
+/** A gate that is open on this host, according to the guard's latest report. */
 export interface HeldGate {
   readonly epoch: Epoch;
-  /** False while it is handed over: what runs there is left alone and nothing is started. */
+  /** False during a handover, when running containers are left alone and no new ones are started. */
   readonly mayStart: boolean;
 }
 
 const retryMsMin = 50;
 const retryMsMax = 2_000;
-/** One that ended right after its start is started again after this, and ever more rarely. */
+/** The bounds of the exponential backoff for restarting a guard that exits right after starting. */
 const spawnPauseMsMin = 1_000;
 const spawnPauseMsMax = 60_000;
 const helloLimitMs = 5_000;
 const replyLimitMs = 15_000;
-/** Stopping, copying the rest and starting elsewhere: as long as the longest grace may be. */
+/**
+ * The timeout for commands that move a lease. It covers the longest stop grace period, the final sync and the start on
+ * the new host.
+ */
 const moveLimitMs = 900_000;
-/** Status of 4096 leases. */
+/** Maximum length of a line from the guard, enough for the status of 4096 leases. */
 const lineBytesMax = 32 << 20;
 const commandsMax = 1_024;
 
@@ -76,7 +79,7 @@ export class LeaseLink implements LeaseApi {
   readonly #listeners = new Set<() => void>();
   readonly #waiting = new Map<number, Waiting>();
   #socket: Socket | null = null;
-  /** Null until it has greeted us. */
+  /** The connected guard's details, or null until it has sent `hello`. */
   #guard: { pid: number; version: string; leasePort: number } | null = null;
   #status: GuardStatus | null = null;
   #statusKey = '';
@@ -86,7 +89,7 @@ export class LeaseLink implements LeaseApi {
   #isShutdown = false;
   #wish: GuardDesired | null = null;
   #abstainUntilMs = Number.NEGATIVE_INFINITY;
-  /** As it is sent. */
+  /** The desired state in serialized form, ready to send. */
   #desired = '';
   #sent = '';
   #pushTimer: Timer | null = null;
@@ -95,11 +98,13 @@ export class LeaseLink implements LeaseApi {
   #retryMs = retryMsMin;
   #spawnDueMs = Number.NEGATIVE_INFINITY;
   #spawnPauseMs = spawnPauseMsMin;
-  /** The keeper that we started has not ended: its guard answers in a moment. */
+  /** True while the supervisor that this daemon started is still running, so that its guard should respond shortly. */
   #isSpawned = false;
   #nextId = 1;
   #reason = 'it was not asked yet';
-  /** No guard is started any more: one that was told to end may be gone before we are. */
+  /**
+   * Prevents starting a new guard during shutdown, when a guard that was told to exit may be gone before the daemon is.
+   */
   #isStopping = false;
   #isStopped = false;
 
@@ -111,7 +116,7 @@ export class LeaseLink implements LeaseApi {
     this.#connect();
   }
 
-  /** The guard goes on without us. */
+  /** Disconnects from the guard, which keeps running. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     if (this.#guard !== null)
@@ -154,19 +159,25 @@ export class LeaseLink implements LeaseApi {
     return () => this.#listeners.delete(handle);
   }
 
-  // ---- For the daemon ---------------------------------------------------------------------------------------------
+  // ---- Daemon interface -------------------------------------------------------------------------------------------
 
-  /** Gates open here, held by this host. While the guard is not heard, only those of parked leases. */
+  /**
+   * Returns the open gates of the leases that this host holds. While the guard is unreachable, only parked leases are
+   * included.
+   */
   gates(): ReadonlyMap<LeaseName, HeldGate> {
     return this.#gates;
   }
 
-  /** Parked leases whose services run on without a guard. Empty while the guard is heard. */
+  /** Returns the parked leases whose services keep running without a guard. Empty while the guard is connected. */
   unguarded(): readonly LeaseStatus[] {
     return this.#status === null ? this.#parked : [];
   }
 
-  /** Without a guard, only the reports of other hosts show that a parked lease was taken by force. */
+  /**
+   * Drops parked leases for which another host reports a higher epoch. Without a guard, that is the only sign of a
+   * forced takeover.
+   */
   dropSuperseded(): void {
     if (this.unguarded().length === 0) return;
     const held = this.facts().flatMap(({ fact }) => fact.held);
@@ -179,17 +190,17 @@ export class LeaseLink implements LeaseApi {
     this.#changed();
   }
 
-  /** TCP port of the guard; 0: it is not connected. */
+  /** The guard's TCP port, or 0 if it is not connected. */
   get leasePort(): number {
     return this.#status?.leasePort ?? this.#guard?.leasePort ?? 0;
   }
 
-  /** Of the guard that is connected; null: none is. */
+  /** The process id and version of the connected guard, or null if there is none. */
   get guard(): { readonly pid: number; readonly version: string } | null {
     return this.#guard;
   }
 
-  /** Sent when it differs from what was sent; several changes of one turn are one. */
+  /** Sends the desired state if it has changed. Several changes in one event loop tick are sent together. */
   push(desired: GuardDesired): void {
     this.#wish = desired;
     const isAbstaining = this.#options.clock.monotonicMs() < this.#abstainUntilMs;
@@ -233,13 +244,13 @@ export class LeaseLink implements LeaseApi {
       if (this.#socket !== socket) return;
       const pid = this.#guard?.pid;
       this.#lose('it closed the connection');
-      // Every moment without it counts: what it holds runs out. Its keeper starts it again; where that is gone too, we do. A
-      // lock keeps a second one from doing harm.
+      // Restart the guard immediately, because its leases are expiring. This does nothing if its supervisor is still
+      // running, and a lock makes a duplicate start harmless.
       if (pid !== undefined && !isAlive(pid)) this.#spawn();
     });
   }
 
-  /** Only when nobody answers: two guards of one host would be two owners of its gates. */
+  /** Starts a guard. Call only when none responds, because two guards on one host would both control its gates. */
   #spawn(): void {
     const { start, maySpawn, clock, log } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -286,7 +297,7 @@ export class LeaseLink implements LeaseApi {
     try {
       message = JSON.parse(line) as FromGuard;
     } catch {
-      // Not a guard of ours that listens there.
+      // The process that listens on the socket is not a Trellis guard.
       return this.#lose('what it says is not JSON');
     }
     if (message.kind === 'hello') return this.#greet(message);
@@ -301,7 +312,8 @@ export class LeaseLink implements LeaseApi {
 
   #greet({ v, version, pid, leasePort }: FromGuard & { kind: 'hello' }): void {
     const { log } = this.#options;
-    // Neighbouring releases understand each other; a daemon's start does not replace a guard, its operator does.
+    // Adjacent protocol versions are compatible, because restarting the daemon does not replace the guard; an operator
+    // does that.
     if (Math.abs(v - guardApiVersion) > 1)
       return this.#lose(`it speaks version ${v} and we speak ${guardApiVersion}`);
     this.#helloTimer?.cancel();
@@ -328,7 +340,7 @@ export class LeaseLink implements LeaseApi {
     this.#changed();
   }
 
-  /** Gates count from the notice on: the status that says the same comes later. */
+  /** Applies gate changes as soon as the notice arrives, because the matching status update comes later. */
   #takeNotice(notice: GuardNotice): void {
     if (notice.kind === 'resume' && this.#isShutdown) return;
     if (notice.kind === 'open') this.#setGate(notice.name, { epoch: notice.epoch, mayStart: true });
@@ -347,7 +359,7 @@ export class LeaseLink implements LeaseApi {
     for (const listener of this.#listeners) listener();
   }
 
-  // ---- Saying -----------------------------------------------------------------------------------------------------
+  // ---- Sending ----------------------------------------------------------------------------------------------------
 
   #flush(): void {
     if (this.#guard === null || this.#desired === '' || this.#desired === this.#sent) return;
@@ -359,7 +371,7 @@ export class LeaseLink implements LeaseApi {
     this.#socket?.write(`${JSON.stringify(message)}\n`);
   }
 
-  /** The answer is taken for one of the kind that `make` asks for. */
+  /** Sends a request and waits for the reply, which is assumed to have the type that matches the request. */
   async #ask<Answer extends GuardReply | GuardStatus>(
     make: (id: number) => ToGuard,
     limitMs: number,
@@ -373,7 +385,7 @@ export class LeaseLink implements LeaseApi {
         todo: 'try again later',
       });
     const id = this.#nextId++;
-    // The guard is to answer from the newest wish.
+    // Send the latest desired state first, so that the guard's reply is based on it.
     this.#flush();
     const { promise, resolve, reject } = Promise.withResolvers<Answer>();
     this.#waiting.set(id, { settle: (answer) => resolve(answer as Answer), fail: reject });
@@ -413,10 +425,10 @@ function isAlive(pid: number): boolean {
   }
 }
 
-/** A daemon that is told to stop does not wait long for an acknowledgement. */
+/** How long a stopping daemon waits for the guard to acknowledge its shutdown. */
 const stopLimitMs = 500;
 
-/** Commands that stop work, copy the last of its files and start elsewhere, or that wait until an old lease is over. */
+/** The commands that need a long timeout, because they stop and move a workload or wait for an old lease to expire. */
 const slowCommands: ReadonlySet<GuardCommand['kind']> = new Set([
   'switch',
   'release',
@@ -429,7 +441,7 @@ function limitOf(command: GuardCommand): number {
   return slowCommands.has(command.kind) ? moveLimitMs : replyLimitMs;
 }
 
-/** Equal while listeners need not hear of a status: times that run down by themselves are left out. */
+/** Returns a key that changes only when listeners need to be notified. Countdown values are excluded. */
 function keyOf(status: GuardStatus): string {
   return JSON.stringify([
     status.leasePort,

@@ -1,4 +1,7 @@
-/** Asks this host's guard to hand leases to better hosts, and to give up what is wanted no more. The guard may refuse. */
+/**
+ * Asks this host's guard to hand leases over to better hosts and to release leases that are no longer needed. The guard
+ * may refuse.
+ */
 import type { Service } from '../../crdt/objects.ts';
 import type { GuardCommand, GuardStatus } from '../lease/guard-api.ts';
 import { isOfObject } from '../lease/model.ts';
@@ -29,12 +32,12 @@ export class MoveCommands {
     this.#log = parts.log;
   }
 
-  /** See `LeaseMoves.isLeaving`. */
+  /** Whether a handover of the lease was requested and may happen at any time. See `LeaseMoves.isLeaving`. */
   isLeaving(lease: LeaseName): boolean {
     return this.#moves.isLeaving(lease, this.#clock.monotonicMs());
   }
 
-  /** At every look: what came to nothing is asked again after a while. */
+  /** Requests any moves that are due. Called on every refresh, so that failed moves are retried after a delay. */
   look(
     input: LeaseDesiredInput,
     outlooks: readonly LeaseOutlook[],
@@ -68,7 +71,7 @@ export class MoveCommands {
     }
     if (input.inputs === null) return;
     const wanted = new Set(outlooks.map(({ subject }) => subject.lease));
-    // Asked at every look until it is gone; the guard does it once.
+    // Repeat the release on every refresh until the lease is gone. The guard performs it only once.
     for (const name of active) {
       if (isOfObject(name) && !wanted.has(name))
         this.#tell({ kind: 'release', name, reason: 'it was removed' });

@@ -1,7 +1,8 @@
 /**
- * When the holder of a lease should give it to another host although nothing is wrong with it: because operators want it
- * away from here (a drain, a changed role), because nothing is to run under it any more, because nothing of it comes up here
- * while another host would try, or because a better candidate has been there for long enough. Pure. What is decided is asked of the guard, which may refuse.
+ * Decides when a healthy holder should give up a lease: when operators want it moved (a drain or role change), when
+ * nothing should run under it any more, when its workload fails to start here and another host could try, or when a
+ * better candidate has been available for long enough. This has no side effects. The guard carries out the decisions,
+ * and may refuse.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { LeaseOutlook } from './desired.ts';
@@ -14,19 +15,19 @@ export interface MoveInput {
   readonly nowMs: number;
   readonly self: HostId;
   readonly outlooks: readonly LeaseOutlook[];
-  /** Active here, with a gate that is open. */
+  /** The leases that are active on this host, with an open gate. */
   readonly active: ReadonlySet<LeaseName>;
-  /** Hosts that would take a lease if asked, by what they say. */
+  /** Whether the host would accept the lease, according to its status fact. */
   isFit(host: HostId, lease: LeaseName): boolean;
-  /** Leases under which nothing comes up here, and why. */
+  /** The leases whose workload fails to start on this host, with the reason. */
   readonly failing: ReadonlyMap<LeaseName, string>;
-  /** See `movesWithinHour`. */
+  /** Returns the number of automatic moves of the lease in the last hour. See `movesWithinHour`. */
   movesOf(lease: LeaseName): number;
-  /** Nothing moves by itself. */
+  /** Whether automatic moves are disabled because the environment or this host is frozen. */
   readonly isFrozen: boolean;
-  /** Does healthy work under the lease wait for its maintenance window? Absent: no. */
+  /** Whether the lease's healthy workload must wait for its maintenance window before moving. Defaults to false. */
   isWaiting?(subject: LeaseSubject): boolean;
-  /** Is a run of a job under way under the lease, which a handover has to wait for? Absent: no. */
+  /** Whether a job is running under the lease, which a handover must wait for. Defaults to false. */
   isBusy?(lease: LeaseName): boolean;
 }
 
@@ -39,29 +40,32 @@ export type Move =
     }
   | { readonly kind: 'release'; readonly lease: LeaseName; readonly reason: string };
 
-/** Asked again after this when it came to nothing. */
+/** The delay before a move that did not happen is requested again. */
 export const moveRetryMs = 10_000;
-/** Of a lease, after which it moves to no better candidate; tries that came to nothing count as well. */
+/**
+ * Maximum number of moves per lease and hour, after which it no longer moves to a better candidate. Failed attempts
+ * count too.
+ */
 export const movesPerHourMax = 3;
 const hourMs = 3_600_000;
-/** A handover that has not come about by then keeps no job from running. */
+/** A pending handover stops blocking job runs after this long. */
 const handoverMsMax = 20_000;
 
 export class LeaseMoves {
-  /** Since when another host has been the better one. */
+  /** For each lease, the better candidate and the time since which it has been better. */
   readonly #better = new Map<LeaseName, { to: HostId; sinceMs: number }>();
-  /** The last move of each, with its reason. */
+  /** The last requested move of each lease, with its reason and time. */
   readonly #asked = new Map<LeaseName, { readonly what: string; readonly atMs: number }>();
   readonly #moves = new Map<LeaseName, number[]>();
-  /** When a handover was first asked for, of tries that follow each other. */
+  /** For each lease, the time of the first request in the current series of handover attempts. */
   readonly #leavingMs = new Map<LeaseName, number>();
 
-  /** A handover of the lease was asked for, and may come about at any moment. */
+  /** Whether a handover of the lease was requested and may happen at any time. */
   isLeaving(lease: LeaseName, nowMs: number): boolean {
     return nowMs - (this.#leavingMs.get(lease) ?? Number.NEGATIVE_INFINITY) < handoverMsMax;
   }
 
-  /** Returns the moves to ask of the guard now. */
+  /** Returns the moves to request from the guard now. */
   decide(input: MoveInput): readonly Move[] {
     const moves = input.outlooks.flatMap((outlook) => {
       const { lease } = outlook.subject;
@@ -81,7 +85,7 @@ export class LeaseMoves {
     return moves;
   }
 
-  /** Was this move asked for a moment ago? It may still be under way, so nobody asks again yet. */
+  /** Whether the same move was requested recently. It may still be in progress, so it is not repeated yet. */
   #isAsked(lease: LeaseName, what: string, { nowMs }: MoveInput): boolean {
     const asked = this.#asked.get(lease);
     return asked?.what === what && nowMs < asked.atMs + moveRetryMs;
@@ -93,7 +97,8 @@ export class LeaseMoves {
     if (storage === null && services.length > 0 && services.every(({ isEnabled }) => !isEnabled))
       return { kind: 'release', lease, reason: 'it was stopped' };
     if (input.isFrozen || subject.settings.isFrozen) return null;
-    // Not even until another has it: nobody else that may have it answers. What ran has no place in the plan any more.
+    // Release without waiting for a successor, since no eligible host is reachable and the plan no longer places the
+    // workload here.
     if (!candidates.hosts.includes(input.self))
       return { kind: 'release', lease, reason: 'its holder may not have it any more' };
     const others = candidates.hosts.filter((host) => host !== input.self);
@@ -131,7 +136,8 @@ export class LeaseMoves {
     if (nowMs - better.sinceMs < settings.preemptAfterMs) return null;
     if (this.#isAsked(lease, whatOf(move), input)) return null;
     const recent = (this.#moves.get(lease) ?? []).filter((atMs) => nowMs - atMs < hourMs);
-    // Each host counts its own tries: two that send it to and fro would make twice as many moves.
+    // Check the shared history too. If each host counted only its own attempts, two hosts could pass the lease back and
+    // forth twice as often.
     if (Math.max(recent.length, input.movesOf(lease)) >= movesPerHourMax) return null;
     this.#moves.set(lease, [...recent, nowMs]);
     return move;
@@ -142,7 +148,7 @@ function whatOf({ kind, reason }: Move): string {
   return `${kind}: ${reason}`;
 }
 
-/** Changes of host that nobody asked for. */
+/** Counts the lease's automatic moves between hosts in the last hour. */
 export function movesWithinHour(history: readonly LeaseHistory[], wallMs: number): number {
   return ownMoves(history).filter(({ atWallMs }) => atWallMs >= wallMs - hourMs).length;
 }

@@ -1,6 +1,6 @@
 /**
- * The fact by which the others know of this host's leases: the last word of its guard. A guard that is not heard is most likely being
- * restarted, so that its word stands for a moment longer. Leases that it parked stay in the fact until it is back.
+ * Publishes this host's lease fact, based on its guard's latest status. An unreachable guard is most likely restarting,
+ * so its last status stays valid for a grace period. Leases that it parked stay in the fact until it is back.
  */
 import type { GuardStatus } from '../lease/guard-api.ts';
 import type { OwnMember } from '../member/own-member.ts';
@@ -32,12 +32,12 @@ export class OwnLeaseFact {
     this.#startedMs = parts.clock.monotonicMs();
   }
 
-  /** The guard is not heard: time alone changes what is said. */
+  /** Whether the fact can change merely because time passes, as it does while the guard is unreachable. */
   get isWaiting(): boolean {
     return this.#lostAtMs !== null || !this.#isPublished;
   }
 
-  /** The guard said something new, or is not heard any more. */
+  /** Records a new status from the guard, or that the guard has become unreachable. */
   look(): void {
     const status = this.#link.status();
     if (status === null) {

@@ -11,31 +11,34 @@ import { mightHold } from '../plan/candidates.ts';
 import type { LeaseDesiredInput, LeaseOutlook } from './desired.ts';
 import { copiesOf } from './files.ts';
 
-/** For a host that is alive, but has not claimed the storage or reported its data yet. */
+/** How long to wait for a host that is alive but has not claimed the storage or reported its data yet. */
 export const liveHostWaitMs = 60_000;
-/** For a primary that no host has heard from since the outage. */
+/** How long to wait for a primary that no host has heard from since the outage. */
 export const silentPrimaryWaitMs = 20_000;
 
 type Input = Pick<
   LeaseDesiredInput,
   'self' | 'hosts' | 'holders' | 'inputs' | 'storageFacts' | 'storageEpochs'
 > & {
-  /** Hosts whose guard responds. After a boot, the guard is up well before Docker and the daemon. */
+  /** The hosts whose guard responds. After a boot, the guard is up well before Docker and the daemon. */
   readonly reachable: readonly HostId[];
 };
 
 export class PrimaryWait {
-  /** Null while there is no quorum. */
+  /** The time at which the wait started, or null while there is no quorum. */
   #sinceMs: number | null = null;
   readonly #claimed = new Set<LeaseName>();
   #isWaiting = false;
 
-  /** Time alone changes the result of `refusals`. */
+  /** Whether the result of `refusals` can change merely because time passes. */
   get isWaiting(): boolean {
     return this.#isWaiting;
   }
 
-  /** The leases that this host must not take yet, with the reason. `hasHeard`: see `Hearing`. */
+  /**
+   * Returns the leases that this host must not acquire yet, with the reason. `hasHeard` means that it has caught up
+   * after regaining quorum (see `Hearing`).
+   */
   refusals(
     outlooks: readonly LeaseOutlook[],
     input: Input,

@@ -1,7 +1,8 @@
 /**
- * Is this host fit to hold what it holds? Looked at while something is held, and until it is well again: an engine that hangs, or a disk that does not
- * take a write, keeps a holder that is of no use; with a full run directory a workload cannot be told how long it may go on.
- * Nothing is fenced for it; the guard hands over when a candidate is ready.
+ * Health probes that check whether this host can still serve its leases. They run while any lease is held, and until a
+ * failure clears. A holder is useless if its container engine hangs or its disk accepts no writes, and with a full run
+ * directory, workloads cannot be told their deadline. A failure does not cause fencing; the guard hands the lease over
+ * once a candidate is ready.
  */
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,13 +10,19 @@ import type { Clock, Log, Timer } from '../ports.ts';
 import { isAbsent } from '../store/durable.ts';
 
 const probeEveryMs = 1_000;
-/** A write that has not reached the disk after this, while no other one does either, is a failing disk. */
+/** The disk counts as failing if the probe's write is pending and no other I/O completes for this long. */
 const diskLimitMs = 5_000;
-/** A disk that is busy with others' writes for as long as this is of no use either. */
+/** The disk also counts as failing if other I/O delays the probe's write for this long. */
 const busyDiskLimitMs = 60_000;
-/** Of the time between two looks: more of it, this process has not been given. */
+/**
+ * The most time counted between two probes. Any more means that this process was not scheduled, which is not the disk's
+ * fault.
+ */
 const lookMsMax = 2 * probeEveryMs;
-/** An engine that hangs comes back or does not; one that is gone is being restarted most of the time. */
+/**
+ * How long the container engine may be hung or absent. An absent one gets more time, because it is usually just
+ * restarting.
+ */
 const engineHungMs = 5_000;
 const engineAbsentMs = 30_000;
 
@@ -25,9 +32,9 @@ export interface LeaseProbesOptions {
   readonly clock: Clock;
   readonly log: Log;
   engine(): 'ok' | 'absent' | 'hung';
-  /** Nothing is probed while nothing is held, unless something fails. */
+  /** Whether any lease is held. If none is, probes run only while one of them is failing. */
   isNeeded(): boolean;
-  /** See `diskProgress`, of the state directory. */
+  /** Returns the number of completed I/O operations on the state directory's disk. See `diskProgress`. */
   diskProgress(): number | null;
   onChange(): void;
 }
@@ -36,7 +43,7 @@ export class LeaseProbes {
   readonly #options: LeaseProbesOptions;
   #timer: Timer | null = null;
   #isWriting = false;
-  /** How long the write under way has waited, and how long of it the disk has finished nothing at all. */
+  /** How long the current probe write has been pending, and for how much of that time the disk has completed no I/O. */
   #waitedMs = 0;
   #idleMs = 0;
   #progress: number | null = null;
@@ -44,7 +51,7 @@ export class LeaseProbes {
   #lastWriteFailed = false;
   #lastRunWriteFailed = false;
   #engineBadSinceMs: number | null = null;
-  /** One that was gone and does not answer yet is starting. */
+  /** True if the engine was absent and has not responded since, which means that it is starting rather than hung. */
   #wasEngineAbsent = false;
   #failing: readonly string[] = [];
   #isStopped = false;
@@ -65,7 +72,7 @@ export class LeaseProbes {
     this.#timer?.cancel();
   }
 
-  /** Names, sorted: 'disk', 'engine', 'run directory'. */
+  /** Returns the sorted names of the failing probes: 'disk', 'engine' or 'run directory'. */
   failing(): readonly string[] {
     return this.#failing;
   }
@@ -97,7 +104,10 @@ export class LeaseProbes {
     this.#options.onChange();
   }
 
-  /** A host with too much to do is slow in all it does: that is no fault of its disk, and no other host does the same work faster. */
+  /**
+   * Accounts for the time spent waiting on the probe write. An overloaded host is slow at everything, which is not a
+   * disk failure, and moving the load would not help.
+   */
   #wait(nowMs: number): void {
     const passedMs = Math.min(nowMs - (this.#lookedMs ?? nowMs), lookMsMax);
     this.#lookedMs = nowMs;
@@ -109,12 +119,12 @@ export class LeaseProbes {
     this.#idleMs = hasMoved ? 0 : this.#idleMs + passedMs;
   }
 
-  /** One at a time: on a disk that hangs they would pile up. */
+  /** Performs the probe writes. Only one runs at a time, because they would pile up on a hung disk. */
   async #write(nowMs: number): Promise<void> {
     this.#isWriting = true;
     this.#progress = this.#options.diskProgress();
     const { stateDir, runDir } = this.#options;
-    // Of memory: it takes the write at once or not at all.
+    // The run directory is in memory, so a write to it succeeds or fails immediately.
     this.#lastRunWriteFailed = !(await this.#tryWrite(runDir, nowMs, this.#lastRunWriteFailed));
     this.#lastWriteFailed = !(await this.#tryWrite(stateDir, nowMs, this.#lastWriteFailed));
     this.#isWriting = false;
@@ -132,7 +142,7 @@ export class LeaseProbes {
       }
       return true;
     } catch (error) {
-      // Somebody removed it; the guard makes it anew.
+      // The run directory was deleted, and the guard will recreate it.
       if (isAbsent(error) && dir === this.#options.runDir) return true;
       if (!isKnown)
         this.#options.log.warn('lease.disk-probe-failed', { dir, error: String(error) });

@@ -1,8 +1,8 @@
 /**
- * When this host gets ready for work that another one is only just starting. Every host that may take over has images, networks and
- * containers beforehand. Made while the work starts, they would take network, disks and processors from it, above all on the host that
- * hands out the images. So this host waits until the work is up where it runs, or in trouble there, and never for longer than a bounded
- * time. Where the holder is lost, all others get ready at once.
+ * Decides when this host prepares as a standby for a workload that another host is still starting. Every standby
+ * creates its images, networks and containers in advance. Doing so during the start would compete for network, disk and
+ * CPU, especially on the host that serves the images. This host therefore waits, for a limited time, until the workload
+ * is up or failing on the holder. If the holder is lost, all standbys prepare immediately.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
@@ -15,37 +15,40 @@ export interface StandbyInput {
   readonly nowMs: number;
   readonly subjects: readonly Pick<LeaseSubject, 'lease' | 'services'>[];
   readonly holders: ReadonlyMap<LeaseName, Pick<Holder, 'host'>>;
-  /** Work that nobody has held yet and another host is to begin, with the words for people. */
+  /** The leases that have never been held and that another host should start first, each with a reason for display. */
   readonly turnsOfOthers: ReadonlyMap<LeaseName, string>;
-  /** The words of a host that is alive and could hold something; null: the host is dead, or could not. */
+  /** Returns the status of a host that is alive and able to hold leases, and otherwise null. */
   readonly rival: (host: HostId) => Rival | null;
 }
 
 export interface Rival {
   readonly name: string;
-  /** The host's fact 'docker'. */
+  /** The host's 'docker' status fact. */
   readonly docker: unknown;
-  /** The host has taken up the committed plan: its fact is not of before a change. */
+  /** Whether the host has applied the committed plan, so that its status fact is up to date. */
   readonly isOnPlan: boolean;
 }
 
-/** The longest wait while nobody holds the lease: the host that is to begin may turn out not to. */
+/** The longest wait while no host holds the lease, since the preferred host may never start the workload. */
 const unheldMsMax = 10_000;
 const heldMsMax = 60_000;
-/** A program that has ended so often may be better off on this host. */
+/** After this many restarts on the holder, this host prepares, because the workload may run better here. */
 const endsMax = 3;
 
 export class Standbys {
-  /** Since when each is waited for. Kept after the time is over, until the work is up. */
+  /** The start of the wait for each lease. An entry is kept after the timeout, until the workload is up. */
   readonly #sinceMs = new Map<LeaseName, number>();
   #waiting: ReadonlySet<LeaseName> = new Set();
 
-  /** Time alone changes the answer. */
+  /** Whether the result can change merely because time passes. */
   get isWaiting(): boolean {
     return this.#waiting.size > 0;
   }
 
-  /** Of the leases for which something is to be made here: those for which that can wait, with the words for people. */
+  /**
+   * Of the given leases that need preparation on this host, returns those that can wait, each with a reason for
+   * display.
+   */
   later(leases: ReadonlySet<LeaseName>, input: StandbyInput): ReadonlyMap<LeaseName, string> {
     const subjects = new Map(input.subjects.map((subject) => [subject.lease, subject]));
     for (const lease of this.#sinceMs.keys()) if (!subjects.has(lease)) this.#sinceMs.delete(lease);
@@ -66,13 +69,13 @@ export class Standbys {
     return found;
   }
 
-  /** Is it time to get ready for something that could wait? */
+  /** Whether any deferred preparation is now due. */
   isDue(input: StandbyInput): boolean {
     const before = this.#waiting;
     return this.later(before, input).size < before.size;
   }
 
-  /** The lease is about to be handed over to this host. */
+  /** Stops deferring preparation for a lease that is about to be handed over to this host. */
   hurry(lease: LeaseName): void {
     this.#sinceMs.set(lease, Number.NEGATIVE_INFINITY);
   }
@@ -99,7 +102,7 @@ function whyLater(
 }
 
 function hasComeUp({ state, health, isDue, isDone }: InstanceFact): boolean {
-  // The container of a job that is made ready starts only at the job's next time.
+  // A prepared job counts as up, because its container starts only at the next scheduled time.
   if (isDone === true && isDue !== true) return true;
   return isDue !== true && (state === 'running' ? health !== 'starting' : state === 'exited');
 }

@@ -1,14 +1,15 @@
 /**
- * Leases under which nothing came up here. Another host gets its turn, and this one takes them no more for a while, or until what
- * failed was changed. One service that fails beside others that run says nothing about its host.
+ * Tracks the leases whose workload failed to start on this host. To let another host try, this one does not reacquire
+ * them for a while, or until the failed service's spec changes. One service that fails while others run does not count
+ * against the host.
  */
 import type { ReconcileOutcome } from '../../plugins/api.ts';
 import type { Epoch, LeaseName } from '../lease/model.ts';
 
 /**
- * Tried here again after this, then after twice as long, up to the longest: what passes (a database that is not up yet) keeps
- * it away for a moment, what stays does not go round the hosts for ever. The shortest gives the others their turn, and leaves
- * time to raise the alert when nobody takes it.
+ * The bounds of the exponential backoff after a failed start. A transient problem, such as a database that is not up
+ * yet, causes only a short delay, while a permanent one does not cycle through the hosts forever. The minimum lets
+ * other hosts try, and leaves time to raise an alert if none does.
  */
 export const startFailureMsMin = 30_000;
 export const startFailureMsMax = 15 * 60_000;
@@ -17,7 +18,7 @@ const startFailuresMax = 4_096;
 export interface StartFailure {
   readonly epoch: Epoch;
   readonly why: string;
-  /** Instance that failed, and of which description. */
+  /** The instance that failed, and the spec that it had. */
   readonly item: string;
   readonly spec: string;
 }
@@ -27,7 +28,10 @@ interface Kept extends StartFailure {
   readonly untilMs: number;
 }
 
-/** Leases under which nothing runs, from a run of the docker plugin; of several failures the first tells why. */
+/**
+ * Returns the leases under which no container started in a Docker plugin run. The first failure of each provides the
+ * reason.
+ */
 export function startFailuresIn({
   failures,
 }: Pick<ReconcileOutcome, 'failures'>): ReadonlyMap<LeaseName, StartFailure> {
@@ -44,17 +48,17 @@ export function startFailuresIn({
 
 export class StartFailures {
   readonly #failures = new Map<LeaseName, Kept>();
-  /** Of every lease the last one, also when its time is over. */
+  /** The last failure of each lease, kept even after its backoff has ended. */
   readonly #last = new Map<LeaseName, Kept>();
 
   get isEmpty(): boolean {
     return this.#failures.size === 0;
   }
 
-  /** False: known already. */
+  /** Records a failed start. Returns false if it was already known. */
   add(lease: LeaseName, failure: StartFailure, nowMs: number): boolean {
     if (this.#failures.get(lease)?.epoch === failure.epoch) return false;
-    // Beyond it nothing is remembered: what still fails says so again.
+    // Clear everything at the limit. Workloads that still fail will be reported again.
     if (this.#last.size >= startFailuresMax) {
       this.#failures.clear();
       this.#last.clear();
@@ -67,8 +71,9 @@ export class StartFailures {
   }
 
   /**
-   * Why, by lease. `specs`: of the instances as they are wanted now. `isWanted`: is that instance to run under that lease?
-   * What keeps a lease away is not to outlive its removal or its stop.
+   * Returns the leases that are backing off, with the reason. `specs` has the current desired spec of each instance,
+   * and `isWanted` tells whether an instance should still run under the lease. A backoff ends when its instance is
+   * changed, stopped or removed.
    */
   current(
     specs: ReadonlyMap<string, string>,
@@ -83,7 +88,10 @@ export class StartFailures {
   }
 }
 
-/** The pause begins with the shortest again when the work was changed, or gave no trouble for long. */
+/**
+ * Returns the next backoff. It resets to the minimum if the spec has changed or there has been no failure for a long
+ * time.
+ */
 function nextMs({ item, spec }: StartFailure, last: Kept | undefined, nowMs: number): number {
   if (last === undefined || nowMs >= last.untilMs + startFailureMsMax) return startFailureMsMin;
   if (last.item === item && last.spec !== spec) return startFailureMsMin;

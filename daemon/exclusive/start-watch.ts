@@ -1,4 +1,4 @@
-/** Work that did not come up on this host under its lease is told of in the events once, and not tried again too soon. */
+/** Reports each failure to start a workload under its lease as a single event, and delays the retry on this host. */
 import type { ReconcileOutcome } from '../../plugins/api.ts';
 import type { LeaseName } from '../lease/model.ts';
 import type { OwnMember } from '../member/own-member.ts';
@@ -20,24 +20,24 @@ export class StartWatch {
     this.#log = parts.log;
   }
 
-  /** Something is kept from being tried again: time alone changes that. */
+  /** Whether any lease is backing off, which ends merely because time passes. */
   get isWaiting(): boolean {
     return !this.#failures.isEmpty;
   }
 
-  /** Leases under which nothing comes up here now, and why. */
+  /** The leases whose workload currently fails to start on this host, with the reason. */
   get failing(): ReadonlyMap<LeaseName, string> {
     return this.#failing;
   }
 
-  /** Of the docker plugin. */
+  /** Records the start failures from a Docker plugin run. */
   look(outcome: ReconcileOutcome): void {
     const failures = startFailuresIn(outcome);
     this.#failing = new Map([...failures].map(([lease, { why }]) => [lease, why]));
     for (const [lease, failure] of failures) this.#failed(lease, failure);
   }
 
-  /** Leases that are not to be tried here yet, and why. */
+  /** Returns the leases that must not be retried on this host yet, with the reason. */
   refusals(): ReadonlyMap<LeaseName, string> {
     if (this.#failures.isEmpty) return new Map();
     const { node } = this.#member;

@@ -14,7 +14,7 @@ import type { Log } from '../ports.ts';
 
 /** Docker stops containers with a shorter grace period itself, within systemd's default limit of 90 s. */
 const longGraceSeconds = 60;
-/** Only the engine knows the grace periods. This one applies when it does not respond. */
+/** The grace period to use when the container engine, which alone knows the real ones, does not respond. */
 const fallbackGraceMs = 90_000;
 const callTimeoutMs = 10_000;
 const pollMs = 200;
@@ -45,8 +45,8 @@ async function stopByEngine(client: EngineClient, log: Log): Promise<void> {
 }
 
 /**
- * Other containers are left to Docker: after an explicit stop it would not restart them at the next boot, and they would have to
- * wait for the daemon.
+ * Stops containers that are under a lease or have a long grace period. The rest are left to Docker, which would not
+ * restart them at the next boot after an explicit stop, so they would have to wait for the daemon.
  */
 async function stopIfNeeded(docker: Docker, listed: Docker.ContainerInfo, log: Log): Promise<void> {
   const container = docker.getContainer(listed.Id);
@@ -83,8 +83,8 @@ function listGates(log: Log): Gate[] {
 }
 
 /**
- * Processes that have lost their lease must not run again, and frozen processes would block Docker and the shutdown. A gate that is
- * only paused for a snapshot reopens within `pauseMsMax`.
+ * Kills the processes in a gate that stays frozen. They have lost their lease and must not run again, and they would
+ * block Docker and the shutdown. A gate that is only paused for a snapshot reopens within `pauseMsMax`.
  */
 async function killIfFrozen({ name, gates }: Gate, stopped: AbortSignal, log: Log): Promise<void> {
   const isFrozen = (): boolean =>

@@ -1,6 +1,6 @@
 /**
- * Between the storage plugin and the rest of the daemon: streams to other hosts' plugins, their facts, and what leases ask
- * of storage.
+ * Connects the storage plugin to the rest of the daemon: streams to other hosts' plugins, their status facts, and the
+ * storage operations that leases need.
  */
 import type { HostId, NodeId, ObjectId } from '../../crdt/ids.ts';
 import { readStorageFact } from '../../crdt/facts/storage-fact.ts';
@@ -62,7 +62,7 @@ export function storagePorts(
         const host = hostOf(owner);
         const fact = readStorageFact(value);
         if (host === undefined || fact === null) return [];
-        // A fact is sent once, when it changes: a host that is still heard still says the same.
+        // Facts are sent only when they change, so a fact is as fresh as the last contact with its host.
         const heardMs = Math.min(ageMs, seen.get(owner) ?? Infinity);
         return [{ host, ageMs: heardMs, fact: believe(host, fact) }];
       });
@@ -70,7 +70,10 @@ export function storagePorts(
   };
 }
 
-/** By what this host's guard knows of a lease: who votes sees it renewed, the others hear of it. */
+/**
+ * Returns a function that tells how long ago another host last renewed a storage's lease, according to the local guard.
+ * Voters see renewals directly, and other hosts through hints.
+ */
 export function heldAgoBy(
   guard: Pick<LeaseApi, 'status'>,
   env: string,
@@ -82,13 +85,13 @@ export function heldAgoBy(
     if (lease === undefined || lease.holder === null || lease.holder.owner.host === self)
       return null;
     const { state, remainMs } = lease.holder;
-    // Parked work runs on, however long its host is not heard.
+    // A workload with a parked lease keeps running, however long its host is unreachable.
     if (state === 'parked') return 0;
     return remainMs > 0 ? Math.max(0, profileSaid(lease.profile).exclusionMs - remainMs) : null;
   };
 }
 
-/** Has the guard freeze all that runs under a storage's lease, for a copy of one moment. */
+/** Returns a function that has the guard freeze all workloads under a storage's lease, to take a point-in-time copy. */
 export function pauseBy(
   guard: Pick<LeaseApi, 'command'>,
   env: string,
@@ -103,10 +106,10 @@ export function pauseBy(
         const command = kind === 'pause' ? { kind, name, maxMs } : { kind, name };
         const reply = await guard.command(command, signal);
         if (!reply.isOk) log.info('storage.not-paused', { name, kind, ...reply.details });
-        // Later it may be about another pause than the one that was asked for.
+        // A reply that arrives later than this could refer to a different pause.
         return reply.isOk && clock.monotonicMs() - startedMs < pauseEveryMs(maxMs);
       } catch (error) {
-        // The guard is gone; the next one opens what is held.
+        // The guard is down. Its successor will reopen the gates of held leases.
         log.warn('storage.not-paused', { name, kind, error: String(error) });
         return false;
       }
