@@ -107,9 +107,9 @@ export class JobScheduler {
   }
 
   register(job: Job): void {
-    invariant(/^[a-z0-9-]{1,40}$/.test(job.id), 'a job has an id that can name a lease');
-    invariant(job.everyMs >= jobLimits.everyMsMin, 'a job does not come too often');
-    invariant(this.#entries.length < jobLimits.jobsMax, 'jobs are few');
+    invariant(/^[a-z0-9-]{1,40}$/.test(job.id), 'the job id is valid in a lease name');
+    invariant(job.everyMs >= jobLimits.everyMsMin, 'the job interval is at least the minimum');
+    invariant(this.#entries.length < jobLimits.jobsMax, 'the number of jobs is within the limit');
     invariant(!this.#entries.some((entry) => entry.job.id === job.id), 'a job is registered once');
     this.#entries.push({
       job,
@@ -198,7 +198,7 @@ export class JobScheduler {
     const epochMin = tick * epochsPerTick;
     entry.isRunning = true;
     try {
-      invariant(epochMin <= leaseLimits.counterMax, 'a tick can be numbered');
+      invariant(epochMin <= leaseLimits.counterMax, "the tick's epoch is within range");
       await withLease(
         jobLeaseOf(node.env, id),
         { title: `job ${id}`, epochMin, signal: this.#ending.signal },
@@ -237,8 +237,8 @@ export class JobScheduler {
     } catch (error) {
       this.#record({ id, tick, epoch, state: 'failed' });
       const { code, message } = asClusterError(error);
-      const why = code === 'LEASE_LOST' ? 'its lease went before it had ended' : message;
-      const text = `job ${id}, tick ${tick}, failed and is not run again: ${why}`;
+      const why = code === 'LEASE_LOST' ? 'its lease was lost before it finished' : message;
+      const text = `job ${id} failed in tick ${tick} and will not be retried: ${why}`;
       this.#options.node.emit({
         kind: 'job.failed',
         severity: 'warn',
@@ -273,7 +273,7 @@ export class JobScheduler {
     // A host that had finished the run would have published that before releasing the lease.
     if (before.state === 'started') {
       const where = host?.name ?? 'a host';
-      const text = `job ${id}: ${where} began tick ${before.tick} and was not heard to end it; it is not run again`;
+      const text = `job ${id}: ${where} started tick ${before.tick} but never reported finishing it; it will not be run again`;
       node.emit({
         kind: 'job.skipped',
         severity: 'warn',
@@ -283,7 +283,7 @@ export class JobScheduler {
     }
     const count = tick - before.tick - 1;
     if (count <= 0) return;
-    const text = `job ${id}: ${count} ticks before ${tick} were not run, or not heard of; they are not caught up`;
+    const text = `job ${id}: ${count} ticks before tick ${tick} were missed or not reported; they will not be run later`;
     node.emit({ kind: 'job.skipped', severity: 'info', text, details: { id, tick, count } });
   }
 }

@@ -316,11 +316,11 @@ export class Leases implements PlanningLeases {
   /** Returns the reason to record for a job run that is interrupted by stopping the lease's workload. */
   #whyStopped(purpose: 'leave' | 'restart'): string {
     const { node } = this.#options.member;
-    if (purpose === 'restart') return 'everything on its storage was started again';
+    if (purpose === 'restart') return 'all services on its storage were restarted';
     if (this.#wish.isLeaving) return 'its host left the cluster';
     return isHurried(node.envView(), node.self.host)
       ? 'its host was drained with --now'
-      : 'its lease was taken from its host';
+      : 'its host gave up the lease';
   }
 
   #onNotice(notice: GuardNotice): void {

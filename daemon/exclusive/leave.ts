@@ -42,13 +42,15 @@ export interface LeaveOptions extends Omit<YieldOptions, 'reason'> {
  */
 const voteMsMax = 60_000;
 const lookMs = 100;
-const reason = 'this host leaves the cluster';
+const reason = 'this host is leaving the cluster';
 
 /** Hands over or releases all leases except the planner lease. Returns messages about anything that failed. */
 export async function yieldWork(options: YieldOptions): Promise<string[]> {
   const work = heldBy(options).filter((name) => !name.startsWith('planner/'));
   if (work.length > 0)
-    options.progress('handing exclusive work over, or stopping it and giving up its leases');
+    options.progress(
+      'handing over exclusive services, or stopping them and releasing their leases',
+    );
   const outcomes = await Promise.all(work.map((name) => giveAway(name, options)));
   return outcomes.filter((why) => why !== null);
 }
@@ -59,9 +61,11 @@ export async function giveUpLeases(leave: LeaveOptions): Promise<readonly string
   const { planner, hasOthers, progress } = options;
   const left = await yieldWork(options);
   if (isVoter(options) && hasOthers) {
-    progress('handing over its vote');
+    progress("handing this host's vote over to another host");
     if (!(await voteIsGone(options)))
-      left.push('its vote could not be handed over; `trellis env show` says what is lost');
+      left.push(
+        "this host's vote could not be handed over; run `trellis env show` to check the quorum",
+      );
   }
   // Release the planner lease last, because its holder is the one that changes the voters.
   if (heldBy(options).includes(planner)) await release(planner, options);
@@ -93,7 +97,7 @@ async function giveAway(name: LeaseName, options: YieldOptions): Promise<string 
     if (lease?.state === 'parked') {
       // Unpark first, because no other host could acquire a lease parked by a host that never returns.
       const reply = await link.command({ kind: 'unpark', name }, signal);
-      if (!reply.isOk) return isShutdown ? null : `lease ${name} stays parked: ${reply.code}`;
+      if (!reply.isOk) return isShutdown ? null : `cannot unpark lease ${name}: ${reply.code}`;
     }
     if (isShutdown && options.isSoleVoter === true) return null;
     if ((await link.command(what, signal)).isOk) return null;
@@ -109,9 +113,9 @@ async function release(
 ): Promise<string | null> {
   try {
     const reply = await link.command({ kind: 'release', name, reason }, signal);
-    return reply.isOk ? null : `lease ${name}: ${reply.code}`;
+    return reply.isOk ? null : `cannot release lease ${name}: ${reply.code}`;
   } catch (error) {
-    return `lease ${name}: ${error instanceof Error ? error.message : String(error)}`;
+    return `cannot release lease ${name}: ${error instanceof Error ? error.message : String(error)}`;
   }
 }
 

@@ -227,12 +227,12 @@ export class LeaseLink implements LeaseApi {
     socket.on('connect', () => {
       this.#write({ kind: 'hello', v: guardApiVersion, version: this.#options.version });
       this.#helloTimer = this.#options.clock.setTimer(helloLimitMs, () =>
-        this.#lose('it does not say hello'),
+        this.#lose('it did not respond to the handshake'),
       );
     });
     socket.on('data', (chunk) => {
       const lines = splitter.push(chunk);
-      if (lines === null) return this.#lose('it sends a line that is too long');
+      if (lines === null) return this.#lose('it sent a message that is too long');
       for (const line of lines) if (this.#socket === socket) this.#take(line);
     });
     socket.on('error', (error: NodeJS.ErrnoException) => {
@@ -298,7 +298,7 @@ export class LeaseLink implements LeaseApi {
       message = JSON.parse(line) as FromGuard;
     } catch {
       // The process that listens on the socket is not a Trellis guard.
-      return this.#lose('what it says is not JSON');
+      return this.#lose('it sent invalid JSON');
     }
     if (message.kind === 'hello') return this.#greet(message);
     if (this.#guard === null) return;
@@ -315,7 +315,9 @@ export class LeaseLink implements LeaseApi {
     // Adjacent protocol versions are compatible, because restarting the daemon does not replace the guard; an operator
     // does that.
     if (Math.abs(v - guardApiVersion) > 1)
-      return this.#lose(`it speaks version ${v} and we speak ${guardApiVersion}`);
+      return this.#lose(
+        `it uses protocol version ${v}, but the daemon uses version ${guardApiVersion}`,
+      );
     this.#helloTimer?.cancel();
     this.#retryMs = retryMsMin;
     this.#spawnPauseMs = spawnPauseMsMin;
@@ -381,7 +383,7 @@ export class LeaseLink implements LeaseApi {
     if (this.#guard === null) throw this.#unreachable();
     if (this.#waiting.size >= commandsMax)
       throw new ClusterError('CONFLICT', {
-        reason: `${commandsMax} requests to the guard are under way`,
+        reason: `${commandsMax} requests to the guard process are already in progress`,
         todo: 'try again later',
       });
     const id = this.#nextId++;
@@ -390,7 +392,7 @@ export class LeaseLink implements LeaseApi {
     const { promise, resolve, reject } = Promise.withResolvers<Answer>();
     this.#waiting.set(id, { settle: (answer) => resolve(answer as Answer), fail: reject });
     const timer = this.#options.clock.setTimer(limitMs, () =>
-      reject(this.#unreachable(`no answer within ${limitMs} ms`)),
+      reject(this.#unreachable(`no response within ${limitMs} ms`)),
     );
     const onAbort = (): void => reject(signal.reason as Error);
     signal.addEventListener('abort', onAbort, { once: true });
@@ -470,7 +472,7 @@ function keyOf(status: GuardStatus): string {
 }
 
 function abstaining(desired: GuardDesired): GuardDesired {
-  const why = 'this host goes down';
+  const why = 'this host is shutting down';
   const leases = desired.leases.map((lease) => ({ ...lease, mayAcquire: false, why }));
   return { ...desired, leases };
 }

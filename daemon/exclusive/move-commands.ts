@@ -74,7 +74,7 @@ export class MoveCommands {
     // Repeat the release on every refresh until the lease is gone. The guard performs it only once.
     for (const name of active) {
       if (isOfObject(name) && !wanted.has(name))
-        this.#tell({ kind: 'release', name, reason: 'it was removed' });
+        this.#tell({ kind: 'release', name, reason: 'its service or storage was removed' });
     }
   }
 

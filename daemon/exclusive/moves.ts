@@ -95,12 +95,12 @@ export class LeaseMoves {
     const { subject, candidates } = outlook;
     const { lease, services, storage } = subject;
     if (storage === null && services.length > 0 && services.every(({ isEnabled }) => !isEnabled))
-      return { kind: 'release', lease, reason: 'it was stopped' };
+      return { kind: 'release', lease, reason: 'its services were stopped' };
     if (input.isFrozen || subject.settings.isFrozen) return null;
     // Release without waiting for a successor, since no eligible host is reachable and the plan no longer places the
     // workload here.
     if (!candidates.hosts.includes(input.self))
-      return { kind: 'release', lease, reason: 'its holder may not have it any more' };
+      return { kind: 'release', lease, reason: 'its holder is no longer eligible' };
     const others = candidates.hosts.filter((host) => host !== input.self);
     const to = others.find((host) => input.isFit(host, lease));
     if (to === undefined) {
@@ -117,7 +117,12 @@ export class LeaseMoves {
       return { kind: 'switch', lease, to, reason: `its holder ${leaving.reason}` };
     const failure = input.failing.get(lease);
     if (failure !== undefined)
-      return { kind: 'switch', lease, to, reason: `it does not start on its holder: ${failure}` };
+      return {
+        kind: 'switch',
+        lease,
+        to,
+        reason: `its workload fails to start on the holder: ${failure}`,
+      };
     return isWaiting ? null : this.#preemption(outlook, to, input);
   }
 

@@ -98,7 +98,7 @@ function whyLater(
     );
   return isUp || all.some(isInTrouble)
     ? null
-    : `${host.name} starts it, and this host gets ready afterwards`;
+    : `${host.name} is starting it; this host will prepare as a standby afterward`;
 }
 
 function hasComeUp({ state, health, isDue, isDone }: InstanceFact): boolean {

@@ -56,7 +56,7 @@ export class StartWatch {
     this.#member.node.emit({
       kind: 'lease.start-failed',
       severity: 'alarm',
-      text: `${item} did not start here under epoch ${epoch}: ${why}`,
+      text: `${item} did not start on this host (lease epoch ${epoch}): ${why}`,
       details: { lease },
     });
   }

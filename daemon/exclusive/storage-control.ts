@@ -41,7 +41,7 @@ export function storagePorts(
     serve: (handle) =>
       network.onStream(async (from, stream) => {
         const host = hostOf(from);
-        if (host === undefined) throw new Error('no host of this environment');
+        if (host === undefined) throw new Error('the peer is not a host in this environment');
         await handle(host, stream);
       }, 'copies'),
     usedElsewhere: (storage) => {
