@@ -1,9 +1,10 @@
 /**
- * Under which epoch anybody was last active with each storage, and the number of its newest use, as far as any member remembers.
+ * Remembers, for each storage, the newest epoch in which it had a primary and the number of its newest use.
  *
- * What hosts say is gone when all of them were off, or some time after one has gone. An old original that is back before the
- * newest one would pass for it; but a lease takes a majority, and in any majority there is a host that was there when the
- * newest was made. So every member, whatever its roles, writes down what it hears and says it again.
+ * Status facts are lost when all hosts shut down, and some time after a host disappears. An old primary that boots
+ * before the newest one could then be mistaken for it. However, a lease needs a majority, and every majority includes a
+ * host that saw the newest primary. So every member, regardless of its roles, stores these numbers on disk and
+ * republishes them.
  */
 import { join } from 'node:path';
 import { storageMax } from '../../crdt/kinds/storage.ts';
@@ -34,13 +35,16 @@ export class StorageEpochs {
     this.#isSaid = this.#epochs.byId.size + this.#uses.byId.size === 0;
   }
 
-  /** Epochs by identifier of the storage, also those heard since. A claim that the voters deny is left out: it would be remembered for ever. */
+  /**
+   * Returns the newest epoch by storage id, after merging the current status facts. Claims that the voters contradict
+   * are ignored, because they would be remembered permanently.
+   */
   look(): ReadonlyMap<string, number> {
     const { node, log } = this.#options;
     const highest = highestEpochs(node);
     const live = new Set<string>();
     for (const { owner, value } of node.facts(storageTopic)) {
-      // This host knows its own epochs before the voters have said that they granted them.
+      // This host knows its own epochs before the voters have published their grants.
       const isOwn = owner === node.self.node;
       for (const { id, epoch, newest, use = 0 } of readStorageFact(value)?.storage ?? []) {
         live.add(id);
@@ -67,12 +71,12 @@ export class StorageEpochs {
     return this.#epochs.byId;
   }
 
-  /** Numbers of the newest uses, as of the last look. */
+  /** Returns the number of each storage's newest use, as of the last poll. */
   uses(): ReadonlyMap<string, number> {
     return this.#uses.byId;
   }
 
-  /** Others' words: of storages that nobody knows here only as many as there may be. */
+  /** Merges the numbers from another host's fact or from disk. Unknown storages are added only up to the limit. */
   #hear(value: unknown, highest: (id: string) => number = () => Infinity): void {
     const epochs = readStorageNumbers(value, 'epochs', storageMax);
     for (const [numbers, said] of [
@@ -89,7 +93,7 @@ export class StorageEpochs {
   }
 }
 
-/** The highest number of each storage; the one that rose last comes last. */
+/** Tracks the highest number for each storage, ordered by the time of the last increase. */
 class Highest {
   readonly byId = new Map<string, number>();
 
@@ -100,14 +104,14 @@ class Highest {
     return true;
   }
 
-  /** Of storages that nobody has any more, the oldest, when there are too many. */
+  /** Evicts the oldest entries for storages that no host has any more, if there are too many. */
   forget(live: ReadonlySet<string>): void {
     for (const id of this.byId.keys())
       if (this.byId.size > storageMax && !live.has(id)) this.byId.delete(id);
   }
 }
 
-/** Null for a damaged file: the numbers are heard again from other hosts. */
+/** Parses the file, or returns null if it is corrupt. The numbers are then relearned from other hosts. */
 function parsed(text: string | null): unknown {
   try {
     return text === null ? null : (JSON.parse(text) as unknown);

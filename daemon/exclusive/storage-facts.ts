@@ -1,4 +1,7 @@
-/** Storage by what hosts of this environment say, and by what all members remember. */
+/**
+ * Reads the state of storage from the status facts of this environment's hosts and from the epochs that all members
+ * remember.
+ */
 import { storageMax } from '../../crdt/kinds/storage.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
@@ -16,7 +19,10 @@ export const storageEpochsTopic = 'storage-epochs';
 
 type Facts = Pick<NodeApi, 'env' | 'self' | 'hosts' | 'facts' | 'leaseGrants'>;
 
-/** Storage facts by host, without claims that the voters deny. Facts of dead hosts count while they are known; hosts that have left have none. */
+/**
+ * Returns the storage facts by host, without claims that the voters contradict. Dead hosts are included while their
+ * facts are known, but hosts that have left are not.
+ */
 export function storageFactsOf(
   node: Facts,
   members: readonly HostView[] = node.hosts(),
@@ -37,7 +43,10 @@ export function storageFactsOf(
   );
 }
 
-/** Of itself a host knows more than the voters have said yet. */
+/**
+ * Returns a function that removes untrusted claims from a storage fact. The local host's fact is exempt, because it may
+ * be ahead of the voters' reports.
+ */
 export function believer(
   node: Pick<NodeApi, 'env' | 'self' | 'leaseGrants'>,
 ): (host: HostId, fact: StorageFact) => StorageFact {
@@ -45,7 +54,7 @@ export function believer(
   return (host, fact) => (host === node.self.host ? fact : believedStorage(host, fact, known));
 }
 
-/** The storage fact of one host. */
+/** Returns the storage status fact that a host has published, or null if there is none. */
 export function storageFactOf(
   node: Pick<NodeApi, 'fact'>,
   { node: owner }: Pick<HostView, 'node'>,
@@ -53,7 +62,7 @@ export function storageFactOf(
   return readStorageFact(node.fact(storageTopic, owner)?.value);
 }
 
-/** Epochs, or numbers of newest uses, that members remember, by identifier of the storage. */
+/** Returns the highest epoch or use number that any member remembers, by storage id. */
 export function rememberedNumbers(
   node: Pick<NodeApi, 'env' | 'facts' | 'leaseGrants'>,
   field: 'epochs' | 'uses',
@@ -66,7 +75,10 @@ export function rememberedNumbers(
   return found;
 }
 
-/** Under which epoch anybody can have been active with a storage, by the word of the voters; Infinity: they do not speak of it. */
+/**
+ * Returns a function that gives the highest epoch in which a storage can have had a primary according to the voters, or
+ * Infinity if they report none.
+ */
 export function highestEpochs(
   node: Pick<NodeApi, 'env' | 'leaseGrants'>,
 ): (storage: string) => number {

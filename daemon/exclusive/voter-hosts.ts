@@ -1,4 +1,7 @@
-/** The hosts of an environment with all that choosing voters needs. Remembers since when each is dead. */
+/**
+ * Collects the information about an environment's hosts that is needed to choose voters, and tracks how long each has
+ * been dead.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import { leaseFactsOf } from './input.ts';
@@ -13,7 +16,7 @@ export class VoterHosts {
     now: {
       readonly current: readonly HostId[];
       readonly nowMs: number;
-      /** This host gives its vote up. */
+      /** Whether this host is giving up its vote. */
       readonly isLeaving: boolean;
     },
   ): readonly VoterHost[] {
@@ -39,7 +42,7 @@ export class VoterHosts {
       return {
         host: id,
         deadForMs: sinceMs === undefined ? null : now.nowMs - sinceMs,
-        // Not said by hosts yet; the choice then goes by location and hash.
+        // Hosts do not report their uptime yet, so the choice depends on location and hash.
         uptimeMs: 0,
         location: meta['location'] ?? '',
         isWitness: meta['witness'] === 'true',

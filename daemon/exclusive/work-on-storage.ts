@@ -1,11 +1,15 @@
 /**
- * Holds work back while the storage that it needs cannot be used on this host. Work under the lease of its storage asks when that is
- * activated; all else is started by the engine or by a plan, which know nothing of disks that are late.
+ * Holds back workloads while their storage is unusable on this host. Workloads under their storage's lease are checked
+ * when it is activated. All others are started by the container engine or by a plan, neither of which knows about disks
+ * that are mounted late.
  */
 import type { DesiredInstance, DesiredStorage, DesiredView } from '../../plugins/api.ts';
 import type { RunningStorage } from '../../plugins/storage/running-storage.ts';
 
-/** `storage`: null where the plugin is off, which an alarm says; then nothing is known, and nothing held back. */
+/**
+ * Adjusts the desired instances to the state of their storage. `storage` is null if the plugin is disabled, which
+ * raises its own alarm; nothing is held back in that case.
+ */
 export function onStorageAsItIs(
   view: DesiredView,
   storage: Pick<RunningStorage, 'groundOf'> | null,
@@ -19,12 +23,13 @@ export function onStorageAsItIs(
     switch (storage.groundOf(followed.id)) {
       case 'same':
         return [instance];
-      // Crashes are seen to by the engine as ever. After a boot the daemon starts it, which looks at the disk first.
+      // The engine still restarts the container after a crash. After a boot, the daemon starts it instead, once it has
+      // checked the disk.
       case 'own-disk':
         return [{ ...instance, restart: instance.restart === 'no' ? 'no' : 'on-failure' }];
       case 'wrong':
         return [{ ...instance, isEnabled: false }];
-      // Work that runs already may be right, and nothing is started.
+      // Leave a running container alone, since it may be fine, but do not start a new one.
       case 'unknown':
         keep.push(instance.instance);
         return [];

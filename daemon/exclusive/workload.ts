@@ -1,6 +1,6 @@
 /**
- * Follows the guard with this host's containers: they are started when a gate opens, stopped in order for a handover, and made
- * ready beforehand. The guard decides; nothing here can keep a gate open or open one.
+ * Makes this host's containers follow the guard: it prepares them in advance, starts them when a gate opens, and stops
+ * them gracefully for a handover. Only the guard can open a gate or keep it open.
  */
 import type { ExclusiveControl } from '../../plugins/docker/exclusive.ts';
 import type { LeaseApi } from './api.ts';
@@ -10,17 +10,17 @@ import { isOfObject } from '../lease/model.ts';
 import type { Epoch, LeaseName } from '../lease/model.ts';
 import type { Clock, Log } from '../ports.ts';
 
-/** The part of storage in taking and giving up a lease; the storage plugin provides it. */
+/** The storage operations needed to acquire and give up a lease. The storage plugin implements them. */
 export interface StorageControl {
-  /** The lease is held: the copy becomes the active one. Before anything is started under it. */
+  /** Promotes the local replica to primary once the lease is held. Called before any container is started under it. */
   activate(lease: LeaseName, epoch: Epoch, signal: AbortSignal): Promise<void>;
-  /** The holder's workload has stopped: fetch the last of it. Rejects with why it cannot. */
+  /** Fetches the final changes after the holder's workload has stopped. Rejects with the reason if it cannot. */
   settle(lease: LeaseName, from: string, signal: AbortSignal): Promise<void>;
-  /** The lease is held no more, and nothing runs under it. */
+  /** Called when the lease is no longer held and nothing runs under it. */
   ended(lease: LeaseName): void;
-  /** Why nothing can be started on it here; null: something can. */
+  /** Returns the reason why no workload can start on the storage on this host, or null if one can. */
   problemOf(lease: LeaseName): string | null;
-  /** Why this host could not go on with what is here of it, which another one holds; null: it could. */
+  /** Returns the reason why the local replica is not ready to take over from the current holder, or null if it is. */
   behindOf(lease: LeaseName): string | null;
 }
 
@@ -29,19 +29,19 @@ export interface LeaseWorkloadOptions {
   readonly log: Log;
   readonly guard: Pick<LeaseApi, 'command'>;
   gates(): ReadonlyMap<LeaseName, HeldGate>;
-  /** The set of leases under which work may run here has changed, and with it the views of plugins. */
+  /** Called when the set of leases whose workloads may run here has changed, which also changes the plugins' views. */
   onGates(): void;
-  /** Everything under the lease is about to be stopped: because it leaves this host, or to be started again. */
+  /** Called before all containers under the lease are stopped, either to move the lease or to restart them. */
   onStop?(lease: LeaseName, purpose: 'leave' | 'restart'): void;
-  /** Level-triggered: looks at everything. */
+  /** Requests a full, level-triggered reconciliation. */
   requestReconcile(): void;
-  /** See `ExclusiveControl.askLater`. */
+  /** Returns the leases whose preparation can be deferred, with the reason. See `ExclusiveControl.askLater`. */
   later(leases: ReadonlySet<LeaseName>): ReadonlyMap<LeaseName, string>;
 }
 
-/** The longest grace of a stop, and what comes with it. */
+/** The timeout for stopping a workload, which covers the longest grace period plus overhead. */
 const stopLimitMs = 900_000;
-/** A target that is not ready by then says why. */
+/** A handover target that is not ready after this long reports the reason. */
 const prepareLimitMs = 20_000;
 const prepareLookMs = 50;
 
@@ -49,14 +49,14 @@ export class LeaseWorkload {
   readonly #options: LeaseWorkloadOptions;
   #control: ExclusiveControl | null = null;
   #storage: StorageControl | null = null;
-  /** Being stopped for a handover, before the guard's status says so. */
+  /** The leases whose containers are being stopped for a handover, even before the guard's status shows it. */
   readonly #stopping = new Set<LeaseName>();
-  /** Stopped to be started again here, whatever else becomes of the lease meanwhile. */
+  /** The leases whose containers are stopped for a local restart, regardless of what else happens to the lease. */
   readonly #restarting = new Set<LeaseName>();
-  /** Storage under these is being made the active copy: nothing starts before it is. By lease, the epoch. */
+  /** The epoch of each lease whose storage is being promoted to primary. No container starts until that is done. */
   readonly #activating = new Map<LeaseName, Epoch>();
   readonly #activated = new Map<LeaseName, Epoch>();
-  /** Requests of the guard that are being carried out. */
+  /** The guard's requests that are currently being processed. */
   readonly #asked = new Set<string>();
   readonly #ending = new AbortController();
 
@@ -64,7 +64,7 @@ export class LeaseWorkload {
     this.#options = options;
   }
 
-  /** The plugins run from now on. */
+  /** Connects the plugins once they are running. */
   attach(control: ExclusiveControl | null, storage: StorageControl | null): void {
     this.#control = control;
     this.#storage = storage;
@@ -76,18 +76,18 @@ export class LeaseWorkload {
     this.#ending.abort();
   }
 
-  /** Where containers may be started now, with the epoch under which. */
+  /** Returns the leases whose containers may be started now, with their epochs. */
   startable(): ReadonlyMap<LeaseName, Epoch> {
     const open = [...this.#open()].filter(([, { mayStart }]) => mayStart);
     return new Map(open.map(([lease, { epoch }]) => [lease, epoch]));
   }
 
-  /** False while storage is being made active for what the guard holds: until then it looks as if nothing might run here. */
+  /** False while storage is being activated for a held lease, during which it would seem that nothing may run here. */
   get isSettled(): boolean {
     return [...this.#options.gates().keys()].every((lease) => !this.#activating.has(lease));
   }
 
-  /** The guard said something new, or is not heard any more. */
+  /** Updates the plugins after a new status from the guard, or after it has become unreachable. */
   gatesChanged(): void {
     const gates = this.#options.gates();
     for (const [lease, { epoch }] of gates) this.#activate(lease, epoch);
@@ -107,13 +107,19 @@ export class LeaseWorkload {
       : this.#control.unpreparedReason(lease);
   }
 
-  /** See `ExclusiveControl.isReadyButForFaults`. */
+  /**
+   * Whether the workload could run here except for containers that cannot be created. See
+   * `ExclusiveControl.isReadyButForFaults`.
+   */
   isNearlyReady(lease: LeaseName, isSharedFault: boolean): boolean {
     if (this.#storageProblem(lease) !== null) return false;
     return this.#control?.isReadyButForFaults(lease, isSharedFault) === true;
   }
 
-  /** A lease that is taken in vain is not taken again for a while; one that waits for a directory is taken once that is there. */
+  /**
+   * Checks the storage before the lease is acquired. A failed start would cause a backoff, whereas a lease that waits
+   * for a directory is acquired as soon as that exists.
+   */
   #storageProblem(lease: LeaseName): string | null {
     return isStorage(lease) ? (this.#storage?.problemOf(lease) ?? null) : null;
   }
@@ -122,7 +128,7 @@ export class LeaseWorkload {
     return isStorage(lease) ? (this.#storage?.behindOf(lease) ?? null) : null;
   }
 
-  /** Stops all that runs under a lease that is held here, in order, and starts it again. */
+  /** Gracefully restarts all containers under a lease that this host holds. */
   restart(name: LeaseName): void {
     if (!this.#open().get(name)?.mayStart) return;
     this.#once({ kind: 'restart', id: name }, async () => {
@@ -134,7 +140,7 @@ export class LeaseWorkload {
     });
   }
 
-  /** Stops all that runs under a lease that is held here, runs `work`, and starts it again, also if `work` fails. */
+  /** Stops all containers under a lease that this host holds, runs `work`, and restarts them even if `work` fails. */
   async whileStopped<T>(name: LeaseName, work: () => Promise<T>): Promise<T> {
     if (!this.#open().get(name)?.mayStart || this.#control === null)
       throw new Error('its services are being moved or restarted; try again in a moment');
@@ -191,7 +197,7 @@ export class LeaseWorkload {
     }
   }
 
-  /** The guard asks until it is answered: what is being done for an asking is not begun a second time. */
+  /** Deduplicates the guard's requests, which it repeats until it gets a response. */
   #once(notice: { readonly kind: string; readonly id: string }, work: () => Promise<void>): void {
     const key = `${notice.kind} ${notice.id}`;
     if (this.#asked.has(key)) return;
@@ -242,7 +248,7 @@ export class LeaseWorkload {
     const { clock } = this.#options;
     const dueMs = clock.monotonicMs() + prepareLimitMs;
     this.#options.requestReconcile();
-    // The holder stops all that runs as soon as this host says that it is ready.
+    // Check the replica too, because the holder stops its workload as soon as this host reports that it is ready.
     const look = (): string | null => this.unpreparedReason(name) ?? this.#behind(name);
     let why = look();
     while (why !== null && clock.monotonicMs() < dueMs && !this.#ending.signal.aborted) {
@@ -257,7 +263,7 @@ export class LeaseWorkload {
     const signal = AbortSignal.any([limit, this.#ending.signal]);
     let why = '';
     try {
-      // Of a lock or a job nothing runs in the engine: one that hangs need not keep anybody waiting for it.
+      // Locks and job leases have no containers, so a hung container engine must not delay their release.
       if (isOfObject(name)) {
         if (this.#control === null) throw new Error('the container engine is not known yet');
         await this.#control.stopAll(name, signal);
@@ -266,7 +272,7 @@ export class LeaseWorkload {
       why = reasonOf(error);
       this.#options.log.warn('lease.not-stopped', { name, why });
     }
-    // A daemon that is being stopped leaves the question to the next one.
+    // If the daemon is stopping, leave the request for the next daemon to answer.
     if (!this.#ending.signal.aborted)
       this.#tell({ kind: 'stopped', name, id, isStopped: why === '', why });
   }
@@ -282,7 +288,7 @@ export class LeaseWorkload {
       this.#tell({ kind: 'settled', name, id, isSettled: why === '', why });
   }
 
-  /** The guard asks again, or gives a handover up, when it does not hear this. */
+  /** Sends a response to the guard. If it is lost, the guard repeats its request or aborts the handover. */
   #tell(command: GuardCommand): void {
     this.#options.guard.command(command, this.#ending.signal).then(
       (reply) => {
