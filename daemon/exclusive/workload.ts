@@ -103,7 +103,7 @@ export class LeaseWorkload {
     const problem = this.#storageProblem(lease);
     if (problem !== null) return problem;
     return this.#control === null
-      ? 'the container engine is not known yet'
+      ? 'the container engine is not connected yet'
       : this.#control.unpreparedReason(lease);
   }
 
@@ -265,7 +265,7 @@ export class LeaseWorkload {
     try {
       // Locks and job leases have no containers, so a hung container engine must not delay their release.
       if (isOfObject(name)) {
-        if (this.#control === null) throw new Error('the container engine is not known yet');
+        if (this.#control === null) throw new Error('the container engine is not connected yet');
         await this.#control.stopAll(name, signal);
       }
     } catch (error) {
