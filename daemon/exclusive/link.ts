@@ -101,7 +101,7 @@ export class LeaseLink implements LeaseApi {
   /** True while the supervisor that this daemon started is still running, so that its guard should respond shortly. */
   #isSpawned = false;
   #nextId = 1;
-  #reason = 'it was not asked yet';
+  #reason = 'the daemon has not connected to it yet';
   /**
    * Prevents starting a new guard during shutdown, when a guard that was told to exit may be gone before the daemon is.
    */

@@ -37,7 +37,7 @@ uptime() {
 }
 uptime
 last=$now
-# The guard has our stderr; what a shell says of a child that was killed is nobody's.
+# Pass our stderr to the guard, but discard the shell's own messages about killed children.
 exec 3>&2 2>/dev/null
 while :; do
   "$@" 2>&3 3>&-

@@ -17,18 +17,18 @@ export interface Settings {
   readonly isRealtime: boolean;
 }
 
-export const usage = `trellis guard: holds leases and their gates on this host, in the foreground
+export const usage = `trellis guard: Run the guard process, which holds and enforces this host's leases, in the foreground
 
-  --state DIR             what survives a reboot (the daemon's state directory, /lease)
-  --run DIR               what does not: socket, log, leases as containers see them
-  --listen ADDR:PORT      where other guards connect (default 0.0.0.0:${leasePortDefault})
-  --cgroup-root DIR       gates are made here (default: the machine's freezer)
-  --cgroup-driver NAME    cgroupfs or systemd (default: by looking at the machine)
-  --watchdog FILE         hardware timer for leases with fence: watchdog (default /dev/watchdog; none: off)
-  --allow-panic           leases with fence: panic may reboot this host at once
-  --no-traffic            no gate in the packet filter
-  --no-realtime           ordinary scheduling
-  --version               prints the version and exits
+  --state DIR             Directory for state that survives a reboot (lease/ in the daemon's state directory)
+  --run DIR               Directory for runtime files: the socket, the log and the lease files for containers
+  --listen ADDR:PORT      Address to listen on for other guards (default 0.0.0.0:${leasePortDefault})
+  --cgroup-root DIR       Cgroup directory in which to create gates (default: the machine's freezer hierarchy)
+  --cgroup-driver NAME    Cgroup driver, cgroupfs or systemd (default: detected automatically)
+  --watchdog FILE         Watchdog device for leases with fence: watchdog, or "none" (default /dev/watchdog)
+  --allow-panic           Allow leases with fence: panic to reboot this host immediately
+  --no-traffic            Do not use the packet filter to block containers whose lease is not held
+  --no-realtime           Do not use real-time scheduling
+  --version               Print the version and exit
 
 Environment: TRELLIS_BOOT_ID_PATH.`;
 
