@@ -74,7 +74,7 @@ export class Candidacy {
    * by rank.
    */
   allow(isAllowed: boolean, nowMs: number): void {
-    if (isAllowed && !this.#wasAllowed) this.afterTurn(nowMs);
+    if (isAllowed && !this.#wasAllowed) this.deferByRank(nowMs);
     this.#wasAllowed = isAllowed;
   }
 
@@ -87,7 +87,7 @@ export class Candidacy {
   }
 
   /** Postpones the next attempt until at least this host's rank delay has passed. */
-  afterTurn(nowMs: number): void {
+  deferByRank(nowMs: number): void {
     this.dueMs = Math.max(this.dueMs, nowMs + this.#stagger());
   }
 

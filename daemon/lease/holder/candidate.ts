@@ -69,7 +69,7 @@ export class Candidate {
     const { name, proposer, standing } = this.#host;
     if (turn.authorityMs >= standing.nextMs()) {
       standing.endHoldOff();
-      this.candidacy.afterTurn(turn.authorityMs);
+      this.candidacy.deferByRank(turn.authorityMs);
     }
     if (turn.authorityMs >= this.#acquiring.nextMs()) {
       this.#refuse(null, turn);
