@@ -1,6 +1,7 @@
 /**
- * Changes of services on one node: which instances it replaces now, and as the holder of the planner's lease, whose turn it is and
- * whether a change is taken back. What turns are, and why never too many instances are missing: `turns.ts`.
+ * Runs rollouts on one node and decides which local instances to replace now. On the rollout coordinator (the holder of
+ * the planner lease), it also grants rollout steps and decides on rollbacks. `turns.ts` explains rollout steps and why
+ * they never take down too many instances.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
@@ -45,24 +46,27 @@ import { WatchedSlots } from './watched-slots.ts';
 import type { ServingSlot } from './watched-slots.ts';
 import { waitsUntilMs } from './windows.ts';
 
-/** Topic of the fact. */
+/** The topic of the status fact that carries rollout steps. */
 export const turnsTopic = 'turns';
 
-/** A change must have been complete for so long before the plan says so. */
+/** How long a rollout must remain complete before a plan records it as done. */
 const settledMs = 2_000;
-/** After a plan that could not be committed. */
+/** Delay before retrying a plan that could not be committed. */
 const retryMs = 60_000;
-/** Instances that no other host takes over are given up when theirs is dead for longer than any replacement takes. */
+/**
+ * How long a host must be dead before rollouts stop waiting for its instances that did not fail over. Longer than any
+ * replacement takes.
+ */
 const givenUpMs = 300_000;
 const reasonCharsMax = 500;
 
-/** Changes of the plan in force whose state is another one now. */
+/** The rollouts in the active plan whose status has changed, by service. */
 export type Turned = ReadonlyMap<ObjectId, Pick<ServiceChange, 'isBack' | 'isDone' | 'refusal'>>;
 
 interface Look {
   readonly nowMs: number;
   readonly committed: CommittedPlan;
-  /** Where everything runs, see `Planning.effective`. */
+  /** Returns the current placements on all hosts; see `Planning.effective`. */
   readonly places: () => readonly Placement[];
 }
 
@@ -72,17 +76,17 @@ export class Rolling {
   #inputs: PlanInputs | null = null;
   #goals: Goals | null = null;
   #own: Heeding = heedsNobody;
-  /** Turns of the newest term of this host that nobody has answered yet. */
+  /** The rollout steps that this host granted in its latest term and that have not been acknowledged yet. */
   #given: readonly HostTurn[] = [];
   #givenEpoch = -1;
   readonly #watched = new WatchedSlots();
   readonly #failing = new FailingSlots();
-  /** '<service> <revision>' of versions that are known to serve. */
+  /** The versions that are known to work, as '<service> <revision>'. */
   #proven: ReadonlySet<string> = new Set();
-  /** Since when each change is complete. */
+  /** When each rollout became complete. */
   #settledSince = new Map<ObjectId, number>();
   #deadSince = new Map<HostId, number>();
-  /** The plan in force when another one was to be committed last, and when that was. */
+  /** The plan that was active at the last commit attempt, and the time of that attempt. */
   #tried = { plan: '', atMs: Number.NEGATIVE_INFINITY };
   #published = '';
   #lookedMs = 0;
@@ -102,8 +106,9 @@ export class Rolling {
   }
 
   /**
-   * False: a member of an earlier release knows no turns, and every host replaces its instances by itself. One that has said nothing yet, as
-   * after a cut, is waited for.
+   * Whether rollouts are coordinated in steps. If any member runs an older release without rollout steps, each host
+   * replaces its instances independently. A member that has not reported yet, as after a network partition, is waited
+   * for.
    */
   isInTurns(): boolean {
     const members = this.#hosts.members().filter(({ liveness }) => liveness !== 'dead');
@@ -117,7 +122,10 @@ export class Rolling {
     );
   }
 
-  /** Takes turns, and gives them where this host holds the planner's lease. True: this host replaces other instances than before. */
+  /**
+   * Accepts rollout steps, and grants them if this host holds the planner lease. Returns true if the set of instances
+   * that this host should replace has changed.
+   */
   evaluate(look: Look): boolean {
     this.dueMs = Number.POSITIVE_INFINITY;
     if (!this.isInTurns()) return false;
@@ -149,7 +157,7 @@ export class Rolling {
     );
   }
 
-  /** Versions that serve somewhere, and that their host does not watch any more. */
+  /** Returns the versions that are ready on some host and have passed that host's monitoring period. */
   #provenIn(
     hosts: ReadonlyMap<HostId, HeedingHost>,
     own: ReadonlyMap<string, OwnSlot>,
@@ -167,14 +175,17 @@ export class Rolling {
         : known?.busy.has(key) === true;
       const isTurned = this.#given.some((one) => one.host === host.id && one.turn[0] === key);
       const version = `${serviceId} ${revision}`;
-      // A host's word on its instances may overtake the one that calls them busy.
+      // A host's instance report may arrive before the report that marks those instances as busy.
       const isSaid = !tried.has(version) || known?.passed?.includes(version) !== false;
       if ((isOwn || known?.isHeard === true) && !isBusy && !isTurned && isSaid) proven.add(version);
     }
     return proven;
   }
 
-  /** See `TurnsFact.passed`. Slots that are watched are busy. */
+  /**
+   * Returns the new versions that have passed monitoring on this host; see `TurnsFact.passed`. A slot counts as busy
+   * while it is monitored.
+   */
   #passedHere(tried: ReadonlySet<string>): readonly string[] {
     if (tried.size === 0) return [];
     const passed = new Set<string>();
@@ -187,7 +198,10 @@ export class Rolling {
     return [...passed].toSorted(compareText);
   }
 
-  /** For the view of this host: how its instances are described and replaced. Null: at once, as their service is now. */
+  /**
+   * Returns a lookup of the rollout state of each local placement. Null means that the instance gets its service's
+   * current spec immediately.
+   */
   changing(committed: CommittedPlan): (placement: Placement) => Changing | null {
     const goals = this.goals(committed);
     const isInTurns = this.isInTurns();
@@ -223,7 +237,9 @@ export class Rolling {
     };
   }
 
-  /** Changes that are to be taken back, or are complete; only where this host holds the planner's lease. */
+  /**
+   * Returns the rollouts that should be rolled back or marked complete. Empty unless this host holds the planner lease.
+   */
   turned({ nowMs, committed, places }: Look): Turned {
     const out = new Map<ObjectId, Pick<ServiceChange, 'isBack' | 'isDone' | 'refusal'>>();
     if (!this.isInTurns() || this.#epoch() === null) return out;
@@ -249,7 +265,7 @@ export class Rolling {
           out.set(id, { isBack: true, ...this.#refusalOf(goal, failed) });
         continue;
       }
-      // Where the former version fails too, the way back has done what it can.
+      // If the previous version also fails in a slot, the rollback can do nothing more there, so ignore that slot.
       const left = slots.filter((slot) => !failed.some((one) => isAt(one, slot)));
       if (goal.wanted.service.isEnabled && !isComplete({ ...service, slots: left }, goal)) continue;
       const sinceMs = this.#settledSince.get(id) ?? nowMs;
@@ -262,14 +278,17 @@ export class Rolling {
     return out;
   }
 
-  /** Is the change of this service complete, which the plan says a moment later? */
+  /** Whether the service's rollout is complete. The plan records completion slightly later. */
   isComplete(service: ObjectId, { committed, places }: Omit<Look, 'nowMs'>): boolean {
     const look = { committed, places, nowMs: this.#lookedMs };
     const goal = this.goals(look.committed).of(service);
     return goal !== null && this.#services([goal], look).every((one) => isComplete(one, goal));
   }
 
-  /** Hosts forget it when they make the former instance again. */
+  /**
+   * Returns why the new version failed so that the plan can record it. Hosts discard the reason when they recreate the
+   * previous instance.
+   */
   #refusalOf(goal: Goal, [failed]: readonly ReportedInstance[]): Pick<ServiceChange, 'refusal'> {
     const refusing = this.#hosts
       .instances()
@@ -284,7 +303,10 @@ export class Rolling {
     return { refusal: { host: host.name, reason: reason.slice(0, reasonCharsMax) } };
   }
 
-  /** An environment of one host needs no votes: nobody else can have a later epoch than the last one that was heard of here. */
+  /**
+   * Returns the epoch in which this host may grant rollout steps, or null. A single-host environment needs no votes,
+   * because no other host can have a later epoch than the last one seen here.
+   */
   #epoch(): number | null {
     const epoch = this.#options.leases.plannerLease();
     return epoch ?? (this.#hosts.members().length === 1 ? this.#own.heeds[0] : null);
@@ -296,7 +318,7 @@ export class Rolling {
     if (epoch !== this.#givenEpoch) [this.#givenEpoch, this.#given] = [epoch, []];
     const due = this.#options.envView().isFrozen ? [] : this.#due(look);
     const term: Term = [epoch, this.#run()];
-    // This host obeys itself at once.
+    // The coordinator follows its own term immediately.
     const self: HeedingHost = {
       heeds: this.#own.heeds[0] > epoch ? this.#own.heeds : term,
       ticket: this.#ticket(),
@@ -310,7 +332,8 @@ export class Rolling {
       hosts: new Map([...others, [this.#options.self, self]]),
       given: this.#given.filter(({ host }) => members.has(host)),
     });
-    // A host whose daemon has started anew says nothing of its slots until it has heard of a term.
+    // Announce the term while any rollout is open, because a restarted daemon does not report its slots until it learns
+    // of a term.
     const isOpen = this.goals(look.committed).open().next().done !== true;
     if (due.length === 0 && this.#given.length === 0 && !isOpen) return null;
     return { term, turns: this.#given.map(({ turn }) => turn) };
@@ -320,12 +343,12 @@ export class Rolling {
     return this.#options.turns?.run ?? 0;
   }
 
-  /** Nobody has had it before, on any host. */
+  /** Returns this host's current ticket, which is unique across all hosts and daemon runs. */
   #ticket(): string {
     return `${this.#options.self.slice(0, 8)}.${this.#run()}.${this.#own.tickets}`;
   }
 
-  /** Services with a running instance that is not as it is to be. */
+  /** Returns the services that have an outdated instance. */
   #due({ committed }: Look): readonly Goal[] {
     const goals = this.goals(committed);
     const found = new Map<ObjectId, Goal>();
@@ -355,13 +378,14 @@ export class Rolling {
       const key = slotKey(service, slot);
       const report = reports.get(`${key}@${host}`);
       const isLive = report?.host.liveness === 'alive' || host === this.#options.self;
-      // Failover has had its time by then; a service with nothing else that could serve is not changed without its host.
+      // Give up on a long-dead host only if the service has other instances; by then failover has had time to act. A
+      // service with a single instance waits for its host.
       const { perRole } = goal.wanted.service.count;
       const hasOthers = perRole === undefined || perRole.min > 1;
       slots.get(service)?.push({
         key,
         host,
-        // The change itself may have ended a host to which it had come.
+        // Keep waiting if the slot had a rollout step, because the rollout itself may have crashed the host.
         isGivenUp: hasOthers && this.#isGone(host, nowMs) && !this.#isTurned(key, host),
         ...stateOf(isLive ? report?.instance : undefined, goal),
       });
@@ -380,7 +404,10 @@ export class Rolling {
     });
   }
 
-  /** Only a replacement that costs an outage waits for its window. A version that does not serve goes back at any time. */
+  /**
+   * Whether the rollout must wait for its maintenance window. Only replacements that cause downtime wait, and rollbacks
+   * never do.
+   */
   #isOutsideWindow({ wanted: { service }, change }: Goal): boolean {
     const time = this.#options.wallTime?.();
     const inputs = this.#options.committed()?.inputs;
@@ -425,13 +452,16 @@ export class Rolling {
     return { key, revision, watchMs, isNewFirst };
   }
 
-  /** A container that waits for its lease serves nobody, and follows once the one of the holder does. */
+  /**
+   * Whether the service is active on this host. A standby container handles no traffic, and is updated after the lease
+   * holder's container.
+   */
   #isHere({ wanted }: Goal, { inputs }: CommittedPlan): boolean {
     const lease = leaseNameOfService(wanted.service.id, inputs);
     return lease === null || this.#options.leases.held().has(lease);
   }
 
-  /** Had the slot a turn, by the last word of its host? */
+  /** Whether the slot was granted a rollout step, or its host last reported it as busy. */
   #isTurned(key: string, host: HostId): boolean {
     return (
       this.#given.some((one) => one.host === host && one.turn[0] === key) ||
@@ -439,7 +469,7 @@ export class Rolling {
     );
   }
 
-  /** The last word of other hosts, also of those that do not answer now. */
+  /** Returns the latest rollout facts of the other hosts, including unreachable ones. */
   #facts(): readonly {
     readonly host: HostId;
     readonly fact: TurnsFact;
@@ -452,7 +482,7 @@ export class Rolling {
       const host = members.get(owner);
       if (host === undefined || host.id === this.#options.self || value === null) return [];
       const isAlive = host.liveness === 'alive';
-      // After a start of its daemon one of the two may be of the run before.
+      // After a daemon restart, either the rollout fact or the instance fact may still be from the previous run.
       const isWhole = runs.get(owner) === run;
       return [{ host: host.id, fact: value as TurnsFact, isAlive, isWhole }];
     });
@@ -485,7 +515,10 @@ export class Rolling {
       if (nowMs <= sinceMs + givenUpMs) this.dueMs = Math.min(this.dueMs, sinceMs + givenUpMs + 1);
   }
 
-  /** Said before anything is replaced: this runs in one turn with the view that follows from it. */
+  /**
+   * Publishes this host's rollout fact. It runs in the same tick that computes the desired state, so the fact is
+   * published before any instance is replaced.
+   */
   #publish(gives: GivenTurns | null, passed: readonly string[]): void {
     if (this.#own.heeds[1] === 0 && gives === null) return;
     const fact: TurnsFact = {
@@ -503,7 +536,7 @@ export class Rolling {
   }
 }
 
-/** New versions of changes under way, as '<service> <revision>'. */
+/** Returns the new versions of the rollouts in progress, as '<service> <revision>'. */
 function triedIn(goals: Goals): ReadonlySet<string> {
   return new Set(
     [...goals.open()].flatMap(({ wanted, other }) =>

@@ -1,16 +1,16 @@
-/** How much fits on one host, and what cannot be there twice. Pure. */
+/** Helpers for host capacity and per-host instance limits. Pure. */
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanHost } from '../../crdt/plan.ts';
 import { joinedServices } from '../../crdt/containers/shared-namespaces.ts';
 
-/** Share of a host's memory that is never promised to services: the kernel, the engine and we need some. */
+/** The share of a host's memory that services cannot reserve, left for the kernel, the container engine and Trellis. */
 const memoryReserveShare = 0.05;
 
 export function usableMemory({ memoryBytes }: Pick<PlanHost, 'memoryBytes'>): number {
   return memoryBytes * (1 - memoryReserveShare);
 }
 
-/** Room that these services reserve together. */
+/** Returns the total CPU and memory that the services reserve. */
 export function promisedBy(services: readonly Pick<Service, 'resources'>[]): {
   readonly cpu: number;
   readonly memoryBytes: number;
@@ -20,7 +20,10 @@ export function promisedBy(services: readonly Pick<Service, 'resources'>[]): {
   return { cpu: sum('cpu'), memoryBytes: sum('memoryBytes') };
 }
 
-/** Instances of one service on one host. In the network of its host two would want the same ports, whatever these are. */
+/**
+ * Returns the maximum number of instances of the service per host. With host networking the limit is one, because two
+ * would use the same ports.
+ */
 export function mostPerHost({ count, networkMode }: Service): number {
   if (networkMode === 'host') return 1;
   return count.perRole === undefined
@@ -28,12 +31,12 @@ export function mostPerHost({ count, networkMode }: Service): number {
     : (count.perHost?.max ?? Number.POSITIVE_INFINITY);
 }
 
-/** Does it share something with its host or with other containers? */
+/** Whether the service shares a namespace with its host or with other containers. */
 export function sharesMore(service: Service): boolean {
   return service.networkMode === 'host' || joinedServices(service).length > 0;
 }
 
-/** A service that shares the network or processes of others is placed after those. */
+/** Sorts services that join another service's network or PID namespace after all others. */
 export function byOthers(a: Service, b: Service): number {
   return Number(joinedServices(a).length > 0) - Number(joinedServices(b).length > 0);
 }

@@ -1,4 +1,4 @@
-/** Would two plans have the same run in the same places? */
+/** Checks whether two plans would run the same instances on the same hosts. */
 import { compareText } from '../../crdt/codec.ts';
 import { isSamePlaces } from '../../crdt/decided.ts';
 import type { CommittedPlan } from '../node-api.ts';
@@ -8,12 +8,18 @@ import { committedInputs, leaseSubjects } from './leases.ts';
 
 type Outcome = Pick<CommittedPlan, 'inputs' | 'plan'>;
 
-/** An exclusive service has one placement and many hosts that may hold its lease: these are compared, too. */
+/**
+ * Compares the placements of two plans, and also the hosts that may hold each lease, since an exclusive service has
+ * only one placement.
+ */
 export function isSameOutcome(a: Outcome, b: Outcome): boolean {
   return isSamePlaces(a.plan.placements, b.plan.placements) && mayHoldKey(a) === mayHoldKey(b);
 }
 
-/** Hosts that may hold each lease. Their order is left out, because it follows the moment. */
+/**
+ * Returns a key that identifies the eligible hosts of each lease. Their ranking is ignored because it depends on
+ * runtime state.
+ */
 function mayHoldKey({ inputs, plan: { placements } }: Outcome): string {
   const seen = committedInputs(inputs, placements);
   const subjects = [...leaseSubjects(seen).values()];

@@ -1,24 +1,27 @@
 /**
- * The moments of a schedule. Pure.
+ * Computes the run times of a schedule. Pure.
  *
- * When clocks change: a time that the clocks skip comes right after, once for all that they skipped; a time that they show twice comes
- * the first time only. Schedules for every hour go by elapsed time instead: a job that runs every ten minutes neither pauses for an hour
- * nor runs six times at once.
+ * Around daylight saving changes, all skipped times trigger a single run right after the change, and a repeated time
+ * triggers only the first time. Schedules that run every hour use elapsed time instead, so a job that runs every ten
+ * minutes neither pauses for an hour nor runs six times at once.
  */
 import type { Schedule } from '../../crdt/schedule/schedule.ts';
 
 const minuteMs = 60_000;
 const dayMs = 24 * 60 * minuteMs;
-/** 29 February on a certain day of the week may be 40 years away, and 1900 is no leap year. */
+/**
+ * How far ahead to search. February 29 on a given weekday can be 40 years away when a century year such as 1900 skips
+ * its leap day.
+ */
 const daysMax = 366 * 41;
 
-/** Milliseconds by which the clocks of the schedule are ahead of UTC. */
+/** Returns the UTC offset of the schedule's time zone at the given time, in milliseconds. */
 type Offset = (wallMs: number) => number;
 
-/** The first moment after this one; null: there is none in 40 years. */
+/** Returns the first scheduled time after `afterMs`, or null if there is none within 40 years. */
 export function nextTime(schedule: Schedule, afterMs: number, offsetAt: Offset): number | null {
   const today = Math.floor((afterMs + offsetAt(afterMs)) / dayMs);
-  // A time that clocks skipped yesterday may come today.
+  // Start from yesterday, because a time skipped by a clock change may be due today.
   for (let day = today - 1; day <= today + daysMax; day += 1) {
     if (!isDay(schedule, day)) continue;
     const found = firstOf(schedule, day * dayMs, afterMs, offsetAt);
@@ -31,12 +34,14 @@ function isDay(schedule: Schedule, day: number): boolean {
   const { month, dayOfMonth } = dateOf(day);
   if (!schedule.months.has(month)) return false;
   const isOfMonth = schedule.days.has(dayOfMonth);
-  // 1 January 1970 was a Thursday.
+  // January 1, 1970 was a Thursday.
   const isOfWeek = schedule.weekdays.has((((day + 4) % 7) + 7) % 7);
   return schedule.isEitherDay ? isOfMonth || isOfWeek : isOfMonth && isOfWeek;
 }
 
-/** Of a day since 1970. Years begin in March here, so that a leap day is their last one. */
+/**
+ * Converts days since 1970 to a month and day. The calculation starts years in March, so that a leap day comes last.
+ */
 function dateOf(day: number): { readonly month: number; readonly dayOfMonth: number } {
   const days = day + 719_468;
   const inEra = days - Math.floor(days / 146_097) * 146_097;
@@ -52,14 +57,17 @@ function dateOf(day: number): { readonly month: number; readonly dayOfMonth: num
   };
 }
 
-/** One change of clocks; none: both offsets are the same. */
+/** A change of UTC offset. If there is no change, `before` equals `after`. */
 interface ClockChange {
   readonly atMs: number;
   readonly before: number;
   readonly after: number;
 }
 
-/** `localMs`: when the day begins, read as if it were UTC, as for all local times here. */
+/**
+ * Returns the first scheduled time after `afterMs` on one day. `localMs` is the start of that day in local time,
+ * expressed as if it were UTC.
+ */
 function firstOf(
   schedule: Schedule,
   localMs: number,
@@ -81,7 +89,9 @@ function firstOf(
   return first;
 }
 
-/** Clocks change at full minutes, and once in three days at most. */
+/**
+ * Finds the offset change in a time range, assuming that clocks change on whole minutes and at most once in three days.
+ */
 function changeIn(fromMs: number, toMs: number, offsetAt: Offset): ClockChange {
   const [before, after] = [offsetAt(fromMs), offsetAt(toMs)];
   let [early, late] = [fromMs, toMs];
@@ -93,7 +103,7 @@ function changeIn(fromMs: number, toMs: number, offsetAt: Offset): ClockChange {
   return { atMs: late, before, after };
 }
 
-/** Moments at which clocks show this time. */
+/** Returns the timestamps at which a job scheduled for the given local time should run. */
 function momentsOf(
   wantedMs: number,
   { atMs, before, after }: ClockChange,

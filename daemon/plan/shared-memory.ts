@@ -1,10 +1,13 @@
-/** Services that may put more into shared memory than they have memory in all: the kernel ends them before that is full. */
+/**
+ * Warns about services whose shared memory size exceeds their memory limit. The kernel would kill them before shared
+ * memory is full.
+ */
 import { isOfCompose } from '../../crdt/compose/project-name.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { inMiB } from '../../crdt/mebibytes.ts';
 
-/** Services that were so in the plan before are not named again. */
+/** Returns the warnings that did not already apply to the previous plan. */
 export function sharedMemoryWarnings(
   { services }: Pick<PlanInputs, 'services'>,
   before: Pick<PlanInputs, 'services'> | null,

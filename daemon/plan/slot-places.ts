@@ -1,4 +1,7 @@
-/** Places for the instances of services that may run twice: first the former ones that may stay, then new ones. */
+/**
+ * Places the instances of non-exclusive services, first keeping previous placements where possible and then placing the
+ * rest.
+ */
 import { hash32 } from '../../crdt/hash32.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { Slot, Unplaceable } from '../../crdt/plan.ts';
@@ -12,7 +15,7 @@ import type { PlanOutcome } from './plan-outcome.ts';
 
 const roundsMax = 4;
 
-/** Why an instance without files stays on a host that is drained or too small. */
+/** Explains why an instance without local data stays on a drained or overcommitted host. */
 function whyUnmoved({ relocatable, count }: Service): string {
   if (relocatable === 'no') return 'it may not be moved';
   if (count.perRole === undefined) return 'every host of its role runs it';
@@ -34,7 +37,7 @@ export class SlotPlaces {
     this.#rooms = rooms;
   }
 
-  /** Keeps what may stay and returns the slots that need a place. */
+  /** Keeps the placements that are still valid and returns the slots that need a host. */
   keep(service: Service): OpenSlot[] {
     return service.count.perRole === undefined
       ? this.#keepPerHost(service)
@@ -67,7 +70,7 @@ export class SlotPlaces {
       if (load === undefined || !eligible.has(load) || this.#isNamedElsewhere(service, load)) {
         open.push({ service, slot, host: null, from: null });
       } else if (this.#mustGo(service, load)) {
-        // An instance that may not be moved has this host or none.
+        // An instance that cannot move is placed on this host or not at all.
         const host = this.#isBound(service, load) ? load.host.id : null;
         open.push({ service, slot, host, from });
       } else {
@@ -77,22 +80,22 @@ export class SlotPlaces {
     return open;
   }
 
-  /** Must the service stay on this host, by its own word or because its files are there? */
+  /** Whether the service must stay on this host, because it is not relocatable or its files are there. */
   #isBound(service: Service, { host }: Load): boolean {
     if (service.relocatable === 'no') return true;
     const files = this.#hosts.files.of(service);
     return files !== null && (files.storage !== null || files.keepers.hosts?.has(host.id) === true);
   }
 
-  /** Has an operator said that the service's files are on another host? */
+  /** Whether the service's files are explicitly assigned to another host. */
   #isNamedElsewhere(service: Service, { host }: Load): boolean {
     const { isNamed, hosts } = this.#hosts.files.of(service)?.keepers ?? {};
     return isNamed === true && hosts?.has(host.id) === false;
   }
 
   /**
-   * Two services that cannot be together always part; a drain moves every service that may move, lack of room only a service
-   * that is `relocatable: yes`.
+   * Whether the instance must leave its host. Conflicts always force a move, a drain moves every movable service, and
+   * missing capacity moves only services that are `relocatable: yes`.
    */
   #mustGo(service: Service, load: Load): boolean {
     if (this.#hosts.clash(service, load) !== null) return true;
@@ -105,7 +108,7 @@ export class SlotPlaces {
     );
   }
 
-  /** An instance that runs here goes on; where that is against the rules, a warning says so. */
+  /** Keeps an instance on its host, with a warning if the host is drained or short of capacity. */
   #stay(service: Service, slot: Slot, load: Load): void {
     const lack = isKnown(load.host) ? this.#hosts.lackOf(service, load) : null;
     const why = load.host.isDrained ? 'the host is drained' : lack === null ? null : `it ${lack}`;
@@ -129,13 +132,13 @@ export class SlotPlaces {
       this.#hosts.put(open.service, open.slot, load);
       return;
     }
-    // New instances wait until all others have a place: then it shows what is free.
+    // Defer new instances that do not fit until all others are placed and the free capacity is known.
     if (open.from === null) {
       this.#homeless.push(open);
       return;
     }
     if (open.host === null && this.#rooms.makeFor(open)) return;
-    // Better where it was than nowhere: a drained or full host keeps what nobody else can take.
+    // A drained or full host keeps an instance that no other host can take, which is better than not running it.
     const from = this.#hosts.get(open.from);
     if (from !== undefined && this.#hosts.clash(open.service, from) === null) {
       const lack = from.host.isDrained ? null : this.#hosts.lackOf(open.service, from);
@@ -148,10 +151,13 @@ export class SlotPlaces {
     this.#homeless.push(open);
   }
 
-  /** New instances for which there was no room, once everything else has its place. */
+  /**
+   * Once everything else is placed, tries to free capacity for the new instances that did not fit, and reports the rest
+   * as unplaceable.
+   */
   end(): void {
     let left: readonly OpenSlot[] = this.#homeless;
-    // One that found room may have left some for another.
+    // Repeat, because the moves for one instance may have freed capacity for another.
     for (let round = 0; round < roundsMax; round++) {
       const still = left.filter((open) => !this.#rooms.makeFor(open));
       const isOver = still.length === left.length;
@@ -189,7 +195,10 @@ export class SlotPlaces {
     });
   }
 
-  /** Hosts that could carry it by name first, then the others. One list serves all slots of a service that has none. */
+  /**
+   * Returns each host's reason for rejecting the slot, eligible hosts first and sorted by name. The list is shared by
+   * all unplaced slots of a service.
+   */
   #reasons({ service, host }: OpenSlot): Unplaceable['perHost'] {
     const known = host === null ? this.#reasonsOf.get(service.id) : undefined;
     if (known !== undefined) return known;

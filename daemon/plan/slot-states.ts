@@ -1,4 +1,4 @@
-/** How far a slot has come in a change, by what its host says of the instance. Pure. */
+/** Derives a slot's rollout progress from what its host reports about the instance. Pure. */
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import { takesTurns } from './changes.ts';
 import { hasRefusedIt } from './goals.ts';
@@ -9,12 +9,12 @@ export function isInTurn({ wanted, change }: Goal): boolean {
   return takesTurns(wanted.service, change);
 }
 
-/** Has the instance a container? */
+/** Whether the instance has a container. */
 export function isThere({ containerId }: InstanceFact): boolean {
   return containerId !== '';
 }
 
-/** Nobody loses anything when it is replaced. */
+/** Whether the instance is stopped or unhealthy, so that replacing it causes no downtime. */
 export function isBroken({ state, health }: InstanceFact): boolean {
   return (state !== 'running' && state !== 'unknown') || health === 'unhealthy';
 }
@@ -38,13 +38,16 @@ export function stateOf(
   };
 }
 
-/** A program that may end has served when it has ended well. */
+/** Whether the instance is ready. A process that is allowed to exit also counts once it has exited successfully. */
 export function isServing({ state, health, isLeaving, isDone }: InstanceFact): boolean {
   if (isDone === true) return true;
   return state === 'running' && isLeaving !== true && (health === 'none' || health === 'healthy');
 }
 
-/** The last instance may be the first one, and still be watched. */
+/**
+ * Whether a rollout is complete. It is not complete during the monitoring period, even if the first updated instance is
+ * also the last.
+ */
 export function isComplete({ slots, isProven }: RollingService, goal: Goal): boolean {
   const isWatched = !isProven && isInTurn(goal);
   return slots.every((slot) => slot.isGivenUp || (slot.fits && slot.isServing && !isWatched));

@@ -1,6 +1,6 @@
 /**
- * By default only one of two hosts votes on leases. Exclusive work on that voter needs one host, as it did before the second one joined.
- * On the other host it needs both. The planner therefore prefers the voter.
+ * Handles two-host clusters, in which by default only one host votes on leases. An exclusive service on the voter
+ * depends on that host alone, while on the other host it depends on both. The planner therefore prefers the voter.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import { firstLevel, soleVoterLevel } from '../../crdt/levels.ts';
@@ -8,7 +8,10 @@ import type { Placement, PlanHost, PlanInputs } from '../../crdt/plan.ts';
 import { leaseSubjects } from './leases.ts';
 import type { LeaseSubject } from './leases.ts';
 
-/** Null unless there are two hosts, one of them votes alone, and the releases of both know this rule. */
+/**
+ * Returns the only voter of a two-host cluster. Returns null for any other setup, or if either host's release does not
+ * support this preference.
+ */
 export function soleVoterOf({
   hosts,
   voters,
@@ -18,7 +21,7 @@ export function soleVoterOf({
   return hosts.find(({ id }) => id === voters[0]) ?? null;
 }
 
-/** Says which host failures the exclusive work survives that this plan creates or moves. */
+/** Warns which host failures would stop the exclusive services that this plan creates or moves. */
 export function twoHostWarnings(
   inputs: PlanInputs,
   placements: readonly Placement[],

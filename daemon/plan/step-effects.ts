@@ -1,6 +1,6 @@
 /**
- * Steps as people notice them. Two plans may place an instance alike, and it stops all the same: the path of its storage is another one, a
- * service whose address it has moves, or its lease goes to another host. Pure.
+ * Adds indirect effects to the steps of a plan. An instance with an unchanged placement can still be interrupted,
+ * because its storage path changes, a service whose address it uses moves, or its lease moves to another host. Pure.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { PlanStep } from '../../crdt/plan.ts';
@@ -14,26 +14,26 @@ interface Around {
   readonly before: Planned | null;
   readonly after: Planned;
   readonly judge: Judge;
-  /** Host that holds the lease; null: none is known to. */
+  /** Returns the host that holds the lease, or null if no holder is known. */
   readonly holderOf: (lease: LeaseName) => HostId | null;
 }
 
-/** An instance where it is by the plan before, or where its lease is held. */
+/** An instance located on its host in the previous plan, or on its lease holder if it has one. */
 interface Placed extends PlacedInstance {
-  /** Title of its lease; null: the plan decides where it runs. */
+  /** The display name of the instance's lease, or null if the plan decides where it runs. */
   readonly lease: string | null;
-  /** Nobody holds that lease. */
+  /** Whether the instance has a lease that no host holds. */
   readonly isNowhere: boolean;
 }
 
-/** `steps`: the differences of the two plans. */
+/** Extends `steps`, the differences between the two plans, with their indirect effects. */
 export function completeSteps(steps: readonly PlanStep[], around: Around): readonly PlanStep[] {
   const judged = new Map(
     [...around.judge.verdicts(placedBefore(around)).values()]
       .flat()
       .map((one) => [keyOf(one.instance), one] as const),
   );
-  // A holder may be gone from the plan after.
+  // Include the previous plan's hosts, because a lease holder may be missing from the new plan.
   const hosts = [...(around.before?.inputs.hosts ?? []), ...around.after.inputs.hosts];
   const names = new Map(hosts.map(({ id, name }) => [id, name]));
   const known = new Set(steps.flatMap((step) => (step.object === undefined ? [keyOf(step)] : [])));
@@ -76,7 +76,7 @@ function withEffect(step: PlanStep, { fate, instance }: Judged<Placed>): PlanSte
   return { ...step, kind: 'move', effect: 'move', from: step.host, host: '' };
 }
 
-/** The step that people see for an instance; null: it just goes on. */
+/** Returns the step to display for an instance, or null if it keeps running unchanged. */
 function stepOf(
   { fate, why: reason, instance }: Judged<Placed>,
   names: ReadonlyMap<HostId, string>,

@@ -1,10 +1,10 @@
 /**
- * Hosts that may start work on a storage, by the files that they have: a pure function of facts of hosts, so that the planner
- * and every guard say the same.
+ * Determines which hosts may start services on a storage, based on the files that they have. It is a pure function of
+ * status facts, so the planner and every guard agree.
  *
- * A directory of one host is not there on another. Work stays with the host that ran on it last, dead or alive. Work that never
- * ran begins on the host that has files; where several have some, it waits until an operator names one. An operator's word
- * counts as if that host had run on the files last.
+ * Local storage exists on only one host. A service stays with the host that used the files last, dead or alive. A
+ * service that has never run starts on the host that has files; if several do, it waits until an operator chooses one.
+ * The chosen host is then treated as the last to have used the files.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
@@ -13,32 +13,36 @@ import type { PlanHost } from '../../crdt/plan.ts';
 import type { StorageFiles } from '../../crdt/facts/storage-files.ts';
 
 export interface Keepers {
-  /** Null: nobody has files, and anybody may begin. */
+  /** The hosts that may start the service, or null if no host has files and any may start it. */
   readonly hosts: ReadonlySet<HostId> | null;
-  /** Why the others may not, for people; completes 'h2 …'. */
+  /** Why other hosts may not start the service, as a phrase that follows a host name. */
   readonly why: string;
-  /** An operator has named the host, and nobody has run on the files since: work leaves any other host. Absent: no. */
+  /**
+   * Whether an operator chose the host and the files have not been used since, in which case the service leaves any
+   * other host. Defaults to false.
+   */
   readonly isNamed?: boolean;
 }
 
 const anybody: Keepers = Object.freeze({ hosts: null, why: '' });
 
-/** Does each host have a directory of its own, with files that are on no other? */
+/** Whether the storage is local and not shared, so that each host has its own separate files. */
 export function isOfOneHost({ driver, isShared }: Pick<Storage, 'driver' | 'isShared'>): boolean {
   return driver === 'local' && isShared !== true;
 }
 
 export interface KeepersInput {
   readonly storage: Pick<Storage, 'id' | 'name' | 'path' | 'begin'>;
-  /** Files as hosts have reported them; undefined: none has said anything. */
+  /** The files that hosts have reported, or undefined if there are no reports. */
   readonly files: StorageFiles | undefined;
-  /** All hosts, for their names. */
+  /** All hosts, used to look up names. */
   readonly hosts: readonly Pick<PlanHost, 'id' | 'name'>[];
   /**
-   * Hosts that may have the storage: work waits for those that live and have not said what files they have. Absent: for none.
+   * Returns the hosts that may have the storage. Services wait until all live ones have reported their files. If
+   * omitted, no host is waited for.
    */
   readonly awaited?: () => readonly Pick<PlanHost, 'id' | 'name' | 'isAlive'>[];
-  /** Number of instances that follow the storage: each has files of its own. */
+  /** The number of instances that follow the storage. Each has its own files. */
   readonly count: number;
 }
 
@@ -51,13 +55,13 @@ export function keepersOf(input: KeepersInput): Keepers {
   const newest = Math.max(files?.use ?? 0, begin?.use ?? 0, ...said.map(({ use }) => use));
   if (newest === 0) return beginnersOf(input, said);
   const last = said.filter(({ use }) => use === newest).map(({ host }) => host);
-  // The operator's word ends with the first run: from then on the host itself says that it has used the files.
+  // The operator's choice applies only until the first run, after which the host itself reports that it used the files.
   if (begin?.use === newest && last.length === 0)
     return { ...chosen([begin.host], input, ''), isNamed: true };
   return chosen(last, input, 'ran on files of their own');
 }
 
-/** Hosts on which work that never ran may begin. */
+/** Returns the hosts on which a service that has never run may start. */
 function beginnersOf(input: KeepersInput, said: readonly Said[]): Keepers {
   const { storage, awaited = () => [] } = input;
   const hasSaid = (id: HostId): boolean => said.some(({ host }) => host === id);
@@ -85,7 +89,7 @@ function chosen(
       .join(' and ');
   const names = namesOf(found);
   const todo = `name one with \`trellis storage begin ${name} --on HOST\``;
-  // Files on other hosts may be old, or of a host that has forgotten that it ran on them.
+  // Files on other hosts may be outdated, or their host may have lost its record of using them.
   const others = (files?.hosts ?? []).flatMap(({ host, hasFiles }) =>
     hasFiles && !found.includes(host) ? [host] : [],
   );
@@ -100,7 +104,10 @@ function chosen(
   return { hosts: new Set(found), why: `${lack} of ${name}: they are on ${names}` };
 }
 
-/** Facts of hosts, gathered per storage; sorted. `uses`: newest uses that members remember. */
+/**
+ * Groups the hosts' storage facts by storage, sorted. `uses` contains the latest use number that members remember for
+ * each storage.
+ */
 export function filesOf(
   storage: readonly Pick<Storage, 'id'>[],
   facts: Iterable<readonly [HostId, StorageFact]>,
@@ -109,7 +116,8 @@ export function filesOf(
   const said = new Map<string, Said[]>();
   for (const [host, fact] of facts)
     for (const { id, use, hasFiles } of fact.storage) {
-      // A host of an earlier release does not say: work waits for it as for a silent one.
+      // Hosts on older releases do not report these fields, and are waited for like hosts that have not reported at
+      // all.
       if (use === undefined || hasFiles === undefined) continue;
       said.set(id, [...(said.get(id) ?? []), { host, use, hasFiles }]);
     }

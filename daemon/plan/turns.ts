@@ -1,52 +1,60 @@
 /**
- * Turns: a running instance is replaced only when its slot has one. Pure.
+ * The rollout step protocol: a running instance is replaced only after its slot is granted a step (a `Turn`). Pure.
  *
- * The holder of the planner's lease gives turns in a *term*: the epoch of that lease, and the run of its daemon. A host obeys the highest
- * term that it has heard of, says which one, and lists a slot as busy before it begins to replace it, until the slot serves again.
+ * The rollout coordinator, which holds the planner lease, grants steps in a *term* made of the lease epoch and its
+ * daemon's run number. Each host follows the highest term that it has seen and reports that term. It also reports a
+ * slot as busy from before it starts the replacement until the slot is ready again.
  *
- * Never more than `maxUnavailable` slots of a service are missing because of a change, whoever gives the turns and whenever that host
- * dies. Take two slots x and y that are replaced now, by turns of terms t ≤ t'. A majority grants each epoch to one host. If t = t', the
- * giver had counted x when it gave y its turn. If t < t', then at that moment the host of x did not heed t' yet, so that x did not count
- * as up; or it did and listed x as busy, with the same result; or it did and had not begun, and then it can never begin under t. So
- * whoever gave the last turn had counted all the others.
+ * A rollout never makes more than `maxUnavailable` slots of a service unavailable, no matter which host coordinates or
+ * when it dies. Proof: take two slots x and y that are being replaced under terms t ≤ t'. A quorum grants each epoch to
+ * one host. If t = t', the coordinator counted x when it granted y. If t < t', then when y was granted, x's host either
+ * did not follow t' yet, so x counted as unavailable; or followed it and reported x as busy, with the same result; or
+ * followed it and had not started, and so can never start under t. Thus the coordinator that granted the last step had
+ * counted all the others.
  *
- * The giver counts a turn until it knows what became of it, also when nobody wants that any more. For this each turn names a *ticket* of
- * its host, which is used up with the first turn that is taken or taken back: a turn that was heard late, twice, or by an earlier run of
- * the host's daemon is void.
+ * The coordinator counts a step until it learns the outcome, even if the step is no longer wanted. To make that
+ * possible, each step names its host's current *ticket*, which is consumed by the first step that is accepted or
+ * revoked. A step that arrives late, twice, or from before a daemon restart is therefore invalid.
  */
 import type { GivenTurns, Term, Turn } from '../../crdt/facts/turns-fact.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import { slotKey } from './failover-input.ts';
 
-/** Of one holder of the planner's lease; more wait. */
+/** The maximum number of rollout steps that one coordinator grants at a time. Further slots wait. */
 export const turnsMax = 1_000;
-/** Work on a slot may have begun a moment before its turn was void, and shows only when the instance ends. */
+/**
+ * How long a slot stays busy after its step is invalidated. The replacement may have just started, which becomes
+ * visible only when the instance stops.
+ */
 const lingerMs = 3_000;
 
 export interface RollingSlot {
-  /** See `slotKey`. */
+  /** The slot's key; see `slotKey`. */
   readonly key: string;
   readonly host: HostId;
-  /** By the word of its host, which answers. */
+  /** Whether the slot's host is reachable and reports the instance as ready. */
   readonly isServing: boolean;
-  /** The slot's container is as it is to be. */
+  /** Whether the slot's container matches the target spec. */
   readonly fits: boolean;
-  /** Something runs there that does not fit. What does not run needs no turn. */
+  /** Whether the slot has an outdated container. A slot without a container needs no rollout step. */
   readonly isDue: boolean;
-  /** The revision was tried here and did not serve. */
+  /** Whether the target revision was tried in this slot and did not become ready. */
   readonly hasRefused: boolean;
-  /** Nobody waits for the slot: it belongs to a host that is gone for longer than any replacement takes. */
+  /**
+   * Whether the rollout has stopped waiting for the slot, because its host has been dead for longer than any
+   * replacement takes.
+   */
   readonly isGivenUp: boolean;
 }
 
 export interface RollingService {
   readonly id: ObjectId;
-  /** The revision that all slots are to have. */
+  /** The target revision for all slots. */
   readonly revision: string;
   readonly maxUnavailable: number;
-  /** The revision serves somewhere for long enough that others may follow. */
+  /** Whether the revision has been ready somewhere for long enough that other slots may be updated. */
   readonly isProven: boolean;
-  /** No slot gets a turn now: frozen, outside its window, or after another service. */
+  /** Whether the rollout is paused by a freeze, a closed maintenance window or a dependency's rollout. */
   readonly isHeld: boolean;
   readonly slots: readonly RollingSlot[];
 }
@@ -54,13 +62,13 @@ export interface RollingService {
 export interface HeedingHost {
   readonly heeds: Term;
   readonly ticket: string;
-  /** Slots that it replaces, with the revisions that they are to have. */
+  /** The slots that the host is replacing, with their target revisions. */
   readonly busy: ReadonlyMap<string, string>;
-  /** See `TurnsFact`. */
+  /** The new versions that passed monitoring on the host; see `TurnsFact`. */
   readonly passed?: readonly string[] | undefined;
-  /** The host answers, and all that is known of it was said in one run of its daemon. */
+  /** Whether the host is reachable and all its known facts come from the same daemon run. */
   readonly isHeard: boolean;
-  /** The host is dead for longer than any replacement takes. Absent: no. */
+  /** Whether the host has been dead for longer than any replacement takes. Defaults to false. */
   readonly isGone?: boolean;
 }
 
@@ -72,11 +80,13 @@ export interface HostTurn {
 interface Situation {
   readonly term: Term;
   readonly hosts: ReadonlyMap<HostId, HeedingHost>;
-  /** Turns of this term of which nobody knows yet whether they were taken. */
+  /** The steps granted in this term whose outcome is not known yet. */
   readonly open: ReadonlyMap<string, HostTurn>;
 }
 
-/** Turns that stand from now on. `given`: those that stood before, of the same term. */
+/**
+ * Returns the rollout steps that are granted from now on. `given` contains the steps granted earlier in the same term.
+ */
 export function nextTurns(now: {
   readonly term: Term;
   readonly services: readonly RollingService[];
@@ -104,7 +114,10 @@ function placeOf(host: HostId, slot: string): string {
   return `${slot}@${host}`;
 }
 
-/** Slots that have a turn, each with whether it is a free one: see `Turn`. */
+/**
+ * Returns the slots that are granted a step, each with whether the step is free (exempt from `maxUnavailable`); see
+ * `Turn`.
+ */
 function turnsOf(
   service: RollingService,
   { term, hosts, open }: Situation,
@@ -129,7 +142,7 @@ function turnsOf(
     turnOf(slot) !== undefined || busyWith(slot) !== undefined || !heeds(slot) || !slot.isServing;
   const missing = new Set(slots.filter((slot) => !slot.isGivenUp && isMissing(slot)));
   const isTaken = (slot: RollingSlot): boolean => turned.has(slot) || busyWith(slot) === revision;
-  // A host that stood in for another may be trying it in a slot that it has no more, and so may a host that is not heard of.
+  // The revision may already be on trial on a failover host that no longer has the slot, or on an unreachable host.
   const isTriedByStandIn = (): boolean =>
     [...hosts.values()].some(
       ({ busy, isHeard }) =>
@@ -150,7 +163,8 @@ function turnsOf(
     if (slots.some((other) => other !== slot && other.host === slot.host && isTaken(other)))
       continue;
     const others = unplanned + missing.size - Number(missing.has(slot));
-    // One that does not serve may try a new version at no cost, and needs no turn for a known one. It may serve again at any moment.
+    // A slot that is not ready can try an unproven version at no cost, and needs no step for a proven one. It may
+    // become ready again at any time.
     if ((slot.isServing || isProven) && others >= maxUnavailable) continue;
     turned.set(slot, others >= maxUnavailable);
     missing.add(slot);
@@ -159,8 +173,8 @@ function turnsOf(
 }
 
 /**
- * Slots that are being replaced though the giver's plan has them no more: a later plan may have them again, and so may one that a host
- * beyond a cut has made side by side.
+ * Counts slots that are being replaced but are not in the coordinator's plan. They may reappear in a later plan, or in
+ * a concurrent plan from the other side of a network partition.
  */
 function unplannedOf(
   { id, slots }: RollingService,
@@ -181,33 +195,36 @@ function isSameTerm(a: Term, b: Term): boolean {
   return a[0] === b[0] && a[1] === b[1];
 }
 
-/** Slots of this host, as its own engine has them. */
+/** The state of a local slot, as reported by this host's container engine. */
 export interface OwnSlot {
-  /** The revision that it is to have. */
+  /** The slot's target revision. */
   readonly revision: string;
   readonly isServing: boolean;
   readonly isDue: boolean;
-  /** The slot has a new version, which has not served for long enough yet. */
+  /** Whether the slot runs a new version that is still in its monitoring period. */
   readonly isWatched: boolean;
 }
 
 export interface BusySlot {
-  /** The revision that it is to have by its turn. */
+  /** The target revision of the slot's rollout step. */
   readonly revision: string;
-  /** Since when another one is wanted; null: it is wanted still. */
+  /** When the target changed to a different revision, or null if it is still current. */
   readonly isVoidSinceMs: number | null;
 }
 
 export interface Heeding {
   readonly heeds: Term;
-  /** Tickets that were used up. */
+  /** The number of tickets consumed so far. */
   readonly tickets: number;
   readonly busy: ReadonlyMap<string, BusySlot>;
 }
 
 export const heedsNobody: Heeding = { heeds: [0, 0], tickets: 0, busy: new Map() };
 
-/** Turns that this host takes from now on. `heard`: all that anybody gives, as far as it is known here. `ticket`: the present one. */
+/**
+ * Updates the rollout steps that this host has accepted. `heard` contains all known grants from any coordinator, and
+ * `ticket` is the host's current ticket.
+ */
 export function heed(
   before: Heeding,
   now: {
@@ -227,17 +244,17 @@ export function heed(
       return left === null ? [] : [[key, left] as const];
     }),
   );
-  // Also after a start of the daemon, which has forgotten that the slot had a turn.
+  // Monitored slots are busy even after a daemon restart, which loses the record of their rollout step.
   for (const [key, { isWatched, revision }] of now.own)
     if (isWatched && !busy.has(key)) busy.set(key, { revision, isVoidSinceMs: null });
-  // Turns of a holder that another one has followed are void.
+  // Ignore steps from a coordinator that has been superseded.
   if (newest === null || newest.term[0] < before.heeds[0]) return { ...before, busy };
   let isUsedUp = false;
   for (const [key, revision, ticket, isFree] of newest.turns) {
     if (ticket !== now.ticket) continue;
     const slot = now.own.get(key);
     const isTaken = slot?.revision === revision && slot.isDue;
-    // The giver went by an older word of this host.
+    // Decline a free step if the slot is ready, because the coordinator acted on an outdated report.
     const isDeclined = isFree === true && slot?.isServing === true;
     if (isTaken && !isDeclined) busy.set(key, { revision, isVoidSinceMs: null });
     isUsedUp ||= isTaken || revision === '';
@@ -257,7 +274,7 @@ function stillBusy(
   return own.isServing && nowMs - sinceMs >= lingerMs ? null : { revision, isVoidSinceMs: sinceMs };
 }
 
-/** When a void turn is over, unless something happens before. */
+/** Returns the next time at which a slot with an invalidated step can stop being busy. */
 export function lingersUntilMs({ busy }: Heeding): number {
   const ends = [...busy.values()].flatMap(({ isVoidSinceMs }) =>
     isVoidSinceMs === null ? [] : isVoidSinceMs + lingerMs,

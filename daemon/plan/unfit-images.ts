@@ -1,4 +1,7 @@
-/** Hosts that have just got a role and cannot run its images, because the cluster has them for other processors. */
+/**
+ * Warns about hosts that have just received a role but cannot run its images, because the cluster stores them for a
+ * different CPU architecture.
+ */
 import { isFor, processorIn } from '../../crdt/containers/platforms.ts';
 import type { PlanHost, PlanInputs } from '../../crdt/plan.ts';
 
@@ -7,7 +10,7 @@ export function unfitWarnings(inputs: PlanInputs, before: PlanInputs | null): re
   const isFit = ({ processors }: PlanHost): boolean =>
     processors === undefined || platforms.every((platform) => isFor(platform, processors));
   if (inputs.hosts.every(isFit)) return [];
-  // New services are left out: the answer to the command that applies them says it already.
+  // Skip new services, because the command that applies them already reports this.
   const former = new Map(before?.services.map(({ id, image }) => [id, image]));
   const unfitBefore = before === null ? () => [] : unfitFor(before);
   const hostsBefore = new Map(before?.hosts.map((host) => [host.id, host]));
@@ -27,13 +30,16 @@ export function unfitWarnings(inputs: PlanInputs, before: PlanInputs | null): re
   });
 }
 
-/** 'x:1, which is for amd64', for each host. Of images that services of its roles run, which are few, whatever the number of services. */
+/**
+ * Returns a function that lists the images that a host's roles need but that it cannot run, such as 'x:1, which is
+ * built for amd64'. It iterates over images, of which there are far fewer than services.
+ */
 function unfitFor({
   services,
   images = [],
 }: Pick<PlanInputs, 'services' | 'images'>): (host: PlanHost) => readonly string[] {
   const platforms = new Map(images.map(({ reference, platform }) => [reference, platform]));
-  /** Roles that run an image, by the platform of the image. */
+  /** The roles that use each image, grouped by the image's platform. */
   const used = new Map<string, Map<string, Set<string>>>();
   for (const { role, image, platform: chosen } of services) {
     const platform = platforms.get(image);

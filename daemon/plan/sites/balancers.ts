@@ -1,8 +1,11 @@
-/** The hosts that carry a site. Pure. */
+/** Finds the hosts that act as load balancers for a site. Pure. */
 import { compareText } from '../../../crdt/codec.ts';
 import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
 
-/** Sorted by name. A drained host goes on carrying its sites, because DNS still leads there. */
+/**
+ * Returns a site's load balancers, sorted by name. A drained host keeps serving its sites because DNS still points to
+ * it.
+ */
 export function balancersOf<
   Host extends { readonly name: string; readonly roles: readonly string[] },
 >({ role }: Pick<ResolvedSite, 'role'>, hosts: readonly Host[]): readonly Host[] {

@@ -1,4 +1,4 @@
-/** Sites in a plan as people read it: one line for each that comes, goes or changes. Pure. */
+/** Describes the sites in a plan for display, with one line for each that is added, removed or changed. Pure. */
 import { compareText } from '../../../crdt/codec.ts';
 import { fieldWords } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
@@ -22,7 +22,7 @@ export function plannedSites(
 }
 
 interface Carried extends ResolvedSite {
-  /** Names of its balancers. */
+  /** The names of the site's load balancer hosts. */
   readonly hosts: readonly string[];
 }
 

@@ -1,4 +1,4 @@
-/** The sites that one host carries, with every host that may run their services. Pure. */
+/** Generates one host's load balancer configuration: its sites, and every host that may run their services. Pure. */
 import { compareText } from '../../../crdt/codec.ts';
 import { readLeads } from '../../../crdt/facts/leads-fact.ts';
 import type { HostId } from '../../../crdt/ids.ts';
@@ -20,7 +20,10 @@ import { siteRequests, withSiteRequests } from './site-requests.ts';
 import type { SiteRequests } from './site-requests.ts';
 import { siteNames } from './site-names.ts';
 
-/** Paths that stand in a configuration as they are. A service with another one is checked by connecting. */
+/**
+ * Matches health check paths that are safe to write into the configuration unescaped. Services with other paths get a
+ * TCP check instead.
+ */
 const plainPath = /^\/[\w./~?=&%:,+-]{0,200}$/;
 
 export function renderBalancer(
@@ -102,7 +105,7 @@ function poolsOf(
   return [...pools.values()].toSorted((a, b) => compareText(a.key, b.key));
 }
 
-/** Also hosts that may not run it any more, for as long as they still do. */
+/** Returns the eligible hosts of a service, plus hosts that are no longer eligible but still run it. */
 function hostsOf(
   service: Service,
   instances: readonly LiveInstance[],
@@ -117,7 +120,10 @@ function hostsOf(
     .toSorted((a, b) => compareText(a.name, b.name) || compareText(a.id, b.id));
 }
 
-/** Visitors go where callers inside the cluster go, see `render-routes.ts`. */
+/**
+ * Counts the instances on a host that should receive site traffic. Sites use the same routes as traffic inside the
+ * cluster; see `render-routes.ts`.
+ */
 function servingOn(
   host: { readonly id: HostId; readonly address: string },
   route: RoutePort,
@@ -130,7 +136,10 @@ function servingOn(
   return Math.max(1, instances.filter(isServing).length);
 }
 
-/** While two versions run that are checked in different ways, the check of one would fail on all instances of the other. */
+/**
+ * Returns the pool's HTTP health check, or null. It is disabled while two versions with different check paths are
+ * running, because either path would fail on the other version.
+ */
 function checkOf(service: Service, port: ServicePort, inputs: PlanInputs): DesiredPool['check'] {
   const { kind, port: name, path = '/', timeoutMs = 0 } = service.health ?? {};
   if (kind !== 'http' || name !== port.name || !plainPath.test(path)) return null;

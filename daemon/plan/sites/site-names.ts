@@ -1,4 +1,7 @@
-/** Inside the cluster a site's domain leads to the nearest balancer: many routers do not turn requests for their own address round. Pure. */
+/**
+ * Resolves a site's domain to the nearest load balancer inside the cluster, because many routers do not support hairpin
+ * NAT. Pure.
+ */
 import { hash32 } from '../../../crdt/hash32.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { domainsOf } from '../../../crdt/sites/resolve.ts';
@@ -15,7 +18,8 @@ export function siteNames(
   const addresses = new Map<string, string | null>();
   return sites.flatMap((one) => {
     const { place, tls, role } = one;
-    // Of a domain with paths alone the rest may be served elsewhere, and a proxy in front may be what speaks HTTPS.
+    // Skip sites with a path, since the rest of the domain may be served elsewhere, and plain HTTP sites behind a
+    // proxy, which may be what provides HTTPS.
     if (place.kind === 'tcp' || place.path !== '' || (tls === 'off' && hasProxy)) return [];
     const address = addresses.get(role) ?? nearest(role, around);
     addresses.set(role, address);
@@ -24,7 +28,10 @@ export function siteNames(
   });
 }
 
-/** This host, else one that lives and has most of its metadata in common with it. */
+/**
+ * Returns the address of the nearest load balancer: this host, or otherwise the live host that shares the most metadata
+ * with it.
+ */
 function nearest(role: string, { self, committed, hosts, view }: HostSurroundings): string | null {
   const carriers = committed.inputs.hosts.filter(({ roles }) => roles.includes(role));
   const ids = new Set(carriers.map(({ id }) => id));

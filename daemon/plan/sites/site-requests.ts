@@ -1,13 +1,16 @@
-/** Health checks of a port behind a site carry that site's headers, because many frameworks reject any other host name. Pure. */
+/**
+ * Adds a site's headers to the health checks of its backend port, because many frameworks reject other host names.
+ * Pure.
+ */
 import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
 import { isWildcard } from '../../../crdt/sites/site-name.ts';
 import type { DesiredInstance } from '../../../plugins/api.ts';
 import type { SiteRequest } from '../../../plugins/balancer-api.ts';
 
-/** By service name and container port. */
+/** The site settings to use in health checks, by service name and container port. */
 export type SiteRequests = ReadonlyMap<string, Readonly<Record<number, SiteRequest>>>;
 
-/** Of several sites for one port the first by name counts, and a wildcard only if there is no other. */
+/** If several sites use one port, the first by name is chosen, and a wildcard site only if there is no other. */
 export function siteRequests(sites: readonly ResolvedSite[]): SiteRequests {
   const requests = new Map<string, Record<number, SiteRequest>>();
   const rank = ({ site }: ResolvedSite): number => Number(isWildcard(site.name));

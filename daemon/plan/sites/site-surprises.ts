@@ -1,4 +1,7 @@
-/** Effects of a plan on visitors that its command does not name: hosts that stop answering, and paths that open. Pure. */
+/**
+ * Warns about side effects of a plan on site clients: hosts that stop serving a site, and paths that lose their access
+ * restrictions. Pure.
+ */
 import { listed } from '../../../crdt/listed.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { resolveSites } from '../../../crdt/sites/resolve.ts';
@@ -19,7 +22,10 @@ function sitesOf(inputs: PlanInputs | null): Sites {
   return new Map((inputs === null ? [] : resolveSites(inputs)).map((one) => [one.site.name, one]));
 }
 
-/** Only sites that follow a role by themselves: the first host of role lb takes them from all others. */
+/**
+ * Warns about hosts that stop serving a site although its `lb` setting is unchanged. For example, the first host with
+ * the role lb takes sites over from all other hosts.
+ */
 function hostsLeft(
   { before, was }: { readonly before: PlanInputs; readonly was: Sites },
   { after, is }: { readonly after: PlanInputs; readonly is: Sites },
@@ -43,7 +49,10 @@ function hostsLeft(
   );
 }
 
-/** Each site has its own list: a path that comes or goes takes its requests from, or leaves them to, the site above it. */
+/**
+ * Warns about paths that become unrestricted. Access rules are per site, so adding or removing a path site shifts
+ * requests from or to its parent site, whose rules may differ.
+ */
 function opened(was: Sites, is: Sites): readonly string[] {
   const come = [...is.values()].flatMap(({ site }) => {
     const above = was.has(site.name) ? undefined : siteAbove(site.name, is);

@@ -1,4 +1,4 @@
-/** Sites that will not work as somebody expects, by the hosts and services of a plan. Pure. */
+/** Warns about sites that will not work as expected with the hosts and services in a plan. Pure. */
 import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
 import { formatDuration } from '../../../crdt/durations.ts';
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
@@ -25,7 +25,10 @@ export function siteWarnings(inputs: PlanInputs): readonly string[] {
   return [...own, ...resolveSites(inputs).flatMap(shortDrain), ...portClashes(inputs)];
 }
 
-/** The defaults alone raise no warning: then nothing says that requests take long. */
+/**
+ * Warns if a service drains for less time than its site's timeout. The defaults alone cause no warning, since nothing
+ * then suggests long requests.
+ */
 function shortDrain({ site, place, service }: ResolvedSite): readonly string[] {
   const given = service?.update?.drainMs;
   if (place.kind === 'tcp' || (given ?? site.timeoutMs) === undefined) return [];
@@ -44,7 +47,10 @@ function isStickyInVain({ site, service }: ResolvedSite, hosts: readonly PlanHos
   return (perRole?.max ?? 1) > Math.max(1, hosts.filter((one) => isEligible(service, one)).length);
 }
 
-/** A service with a fixed port on a balancer gets the visitors of that port before the balancer sees them. */
+/**
+ * Warns about services with a fixed port that a load balancer on the same host needs. The service would receive that
+ * traffic instead of the load balancer.
+ */
 export function portClashes(inputs: PlanInputs): readonly string[] {
   const wanted = new Map<string, { readonly port: number; readonly one: ResolvedSite }>();
   for (const one of resolveSites(inputs).toReversed())
@@ -73,7 +79,7 @@ export function hostTakenBy(
   const fixed = service.ports.find(({ host, protocol }) => host === port && protocol === 'tcp');
   if (fixed === undefined) return undefined;
   const reach = service.publish?.[fixed.name];
-  // At one address alone the port is taken from the balancer on purpose.
+  // Publishing the port on one specific address is a deliberate override, so it is not a conflict.
   if (isHostAddress(reach)) return undefined;
   return balancers.find((host) => reach === 'cluster' || isEligible(service, host));
 }
