@@ -298,7 +298,7 @@ export class Rolling {
       );
     const { host, instance } = refusing ?? failed ?? {};
     if (host === undefined || instance === undefined) return {};
-    const later = instance.healthAnswer ?? instance.reason ?? 'it failed after it had served';
+    const later = instance.healthAnswer ?? instance.reason ?? 'it failed after it had been ready';
     const reason = refusing?.instance.refused?.reason ?? later;
     return { refusal: { host: host.name, reason: reason.slice(0, reasonCharsMax) } };
   }

@@ -23,5 +23,5 @@ function wordsFor(service: Service): string | null {
   const [shared, all] = isOfCompose(service)
     ? ['shm_size', 'mem_limit']
     : ['shmSize', 'resources.memory'];
-  return `${name} may write ${inMiB(shmSize, Math.round)} to /dev/shm, and has ${inMiB(memoryBytes, Math.round)} of memory in all: it is killed before that is full; raise \`${all}\` or lower \`${shared}\``;
+  return `${name} can write ${inMiB(shmSize, Math.round)} to /dev/shm but has a memory limit of ${inMiB(memoryBytes, Math.round)}: it will be killed before /dev/shm is full; raise \`${all}\` or lower \`${shared}\``;
 }

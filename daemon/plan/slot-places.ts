@@ -17,11 +17,11 @@ const roundsMax = 4;
 
 /** Explains why an instance without local data stays on a drained or overcommitted host. */
 function whyUnmoved({ relocatable, count }: Service): string {
-  if (relocatable === 'no') return 'it may not be moved';
-  if (count.perRole === undefined) return 'every host of its role runs it';
+  if (relocatable === 'no') return 'it is not relocatable';
+  if (count.perRole === undefined) return 'it runs on every host with its role';
   return relocatable === 'yes'
     ? 'no other host can take it'
-    : 'it moves only when asked, see `trellis plan advise`';
+    : 'it is only moved on request, see `trellis plan advise`';
 }
 
 export class SlotPlaces {
@@ -111,13 +111,17 @@ export class SlotPlaces {
   /** Keeps an instance on its host, with a warning if the host is drained or short of capacity. */
   #stay(service: Service, slot: Slot, load: Load): void {
     const lack = isKnown(load.host) ? this.#hosts.lackOf(service, load) : null;
-    const why = load.host.isDrained ? 'the host is drained' : lack === null ? null : `it ${lack}`;
+    const why = load.host.isDrained
+      ? 'the host is drained'
+      : lack === null
+        ? null
+        : `that host ${lack}`;
     const files = this.#hosts.files.of(service);
     const mayNot =
       files !== null
         ? files.storage === null
-          ? `its data is there (${files.path}, a volume of its image)`
-          : `its files are there (storage ${files.storage.name} is local)`
+          ? `its data is on that host (${files.path}, a volume declared by its image)`
+          : `its files are on that host (storage ${files.storage.name} is local)`
         : whyUnmoved(service);
     if (why !== null)
       this.#outcome.warnings.push(
@@ -143,7 +147,7 @@ export class SlotPlaces {
     if (from !== undefined && this.#hosts.clash(open.service, from) === null) {
       const lack = from.host.isDrained ? null : this.#hosts.lackOf(open.service, from);
       this.#outcome.warnings.push(
-        `${open.service.name} stays on ${from.host.name}${lack === null ? '' : ` although it ${lack}`}: no other host can take it`,
+        `${open.service.name} stays on ${from.host.name}${lack === null ? '' : ` although that host ${lack}`}: no other host can take it`,
       );
       this.#hosts.put(open.service, open.slot, from);
       return;

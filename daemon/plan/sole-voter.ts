@@ -36,7 +36,7 @@ export function twoHostWarnings(
       host === voter.id
         ? `survives a failure of ${other.name}, but not of ${voter.name}`
         : `runs on ${other.name}, but also stops if ${voter.name} fails`;
-    return `${subject.title} ${outcome}, the only voter of two hosts; to survive the failure of any host, add a third one`;
+    return `${subject.title} ${outcome}, the only voter of the two hosts; add a third host to survive the failure of any host`;
   });
 }
 

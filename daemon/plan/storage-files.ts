@@ -58,7 +58,7 @@ export function keepersOf(input: KeepersInput): Keepers {
   // The operator's choice applies only until the first run, after which the host itself reports that it used the files.
   if (begin?.use === newest && last.length === 0)
     return { ...chosen([begin.host], input, ''), isNamed: true };
-  return chosen(last, input, 'ran on files of their own');
+  return chosen(last, input, 'have each used their own files');
 }
 
 /** Returns the hosts on which a service that has never run may start. */
@@ -67,7 +67,7 @@ function beginnersOf(input: KeepersInput, said: readonly Said[]): Keepers {
   const hasSaid = (id: HostId): boolean => said.some(({ host }) => host === id);
   const silent = awaited().find(({ id, isAlive }) => isAlive && !hasSaid(id));
   if (silent !== undefined) {
-    const why = `waits: ${silent.name} has not said yet what it has in ${storage.path}`;
+    const why = `is waiting for ${silent.name} to report its files in ${storage.path}`;
     return { hosts: new Set(), why };
   }
   const full = said.filter(({ hasFiles }) => hasFiles).map(({ host }) => host);
@@ -82,25 +82,28 @@ function chosen(
   const namesOf = (ids: readonly HostId[]): string =>
     ids
       .map(
-        (id) =>
-          hosts.find((host) => host.id === id)?.name ?? `a host that is gone (${id.slice(0, 8)})`,
+        (id) => hosts.find((host) => host.id === id)?.name ?? `a removed host (${id.slice(0, 8)})`,
       )
       .toSorted()
       .join(' and ');
   const names = namesOf(found);
-  const todo = `name one with \`trellis storage begin ${name} --on HOST\``;
+  const todo = `choose a host with \`trellis storage init ${name} --on HOST\``;
   // Files on other hosts may be outdated, or their host may have lost its record of using them.
   const others = (files?.hosts ?? []).flatMap(({ host, hasFiles }) =>
     hasFiles && !found.includes(host) ? [host] : [],
   );
-  const lack = others.length === 0 ? 'has no files' : 'is not known to have the newest files';
+  const lack =
+    others.length === 0 ? 'does not have the files' : 'is not known to have the latest files';
   if (found.length === 0) {
     const left = others.length === 0 ? '' : `; ${namesOf(others)} has files in ${path}`;
-    const why = `${lack} of ${name}, and the host that ran on them is gone${left}: ${todo}`;
+    const why = `${lack} of ${name}, and the host that last used them is gone${left}: ${todo}`;
     return { hosts: new Set(), why };
   }
   if (found.length > count)
-    return { hosts: new Set(), why: `may not begin: ${names} ${words} in ${path}; ${todo}` };
+    return {
+      hosts: new Set(),
+      why: `cannot start the service: ${names} ${words} in ${path}; ${todo}`,
+    };
   return { hosts: new Set(found), why: `${lack} of ${name}: they are on ${names}` };
 }
 

@@ -25,7 +25,7 @@ export function unfitWarnings(inputs: PlanInputs, before: PlanInputs | null): re
     return fresh.length === 0
       ? []
       : [
-          `${host.name} is ${host.processors?.[0]} and cannot run ${fresh.join(', ')}: \`trellis apply --pull\` asks registries for what it can run`,
+          `${host.name} is ${host.processors?.[0]} and cannot run ${fresh.join(', ')}: run \`trellis apply --pull\` to fetch compatible images from their registries`,
         ];
   });
 }
@@ -52,7 +52,7 @@ function unfitFor({
     return [...used].flatMap(([platform, images]) => {
       if (isFor(platform, processors)) return [];
       const wanted = [...images].filter(([, running]) => roles.some((role) => running.has(role)));
-      return wanted.map(([image]) => `${image}, which is for ${processorIn(platform)}`);
+      return wanted.map(([image]) => `${image}, which is built for ${processorIn(platform)}`);
     });
   };
 }

@@ -40,7 +40,7 @@ function lineOf(
   was: Carried | undefined,
   is: Carried | undefined,
 ): Omit<PlannedService, 'name'> | null {
-  if (is === undefined) return { what: 'is removed', how: 'its service goes on' };
+  if (is === undefined) return { what: 'is removed', how: 'its service keeps running' };
   if (was === undefined)
     return { what: `${targetOf(is)}, through ${hostWords(is.hosts)}`, how: tlsWords(is) };
   const fields = changedFields(was.site, is.site).filter(
@@ -51,16 +51,16 @@ function lineOf(
     ...(targetOf(was) === targetOf(is) ? [] : [targetOf(is)]),
     ...(fields.length === 0 ? [] : [fieldWords('site', fields)]),
     ...listNews('aliases', [was.site.aliases, is.site.aliases], 'none'),
-    ...listNews('lets in', [was.site.allow, is.site.allow], 'everybody'),
-    ...(isMoved ? [`balancers ${hostWords(was.hosts)} → ${hostWords(is.hosts)}`] : []),
+    ...listNews('allows', [was.site.allow, is.site.allow], 'everybody'),
+    ...(isMoved ? [`load balancers ${hostWords(was.hosts)} → ${hostWords(is.hosts)}`] : []),
   ];
   if (news.length === 0) return null;
   const left = was.hosts.filter((host) => !is.hosts.includes(host));
   const how = [
     ...(was.tls === is.tls ? [] : [tlsWords(is)]),
     left.length === 0
-      ? 'without a stop'
-      : `visitors whom DNS still sends to ${listed(left)} get no answer`,
+      ? 'without downtime'
+      : `clients that DNS still sends to ${listed(left)} will get no response`,
   ];
   return { what: news.join(', '), how: how.join('; ') };
 }
@@ -78,7 +78,7 @@ function listNews(
 }
 
 function targetOf({ site, port }: ResolvedSite): string {
-  return port === null ? 'leads nowhere' : `leads to ${site.service}:${port.container}`;
+  return port === null ? 'has no backend' : `routes to ${site.service}:${port.container}`;
 }
 
 function hostWords(names: readonly string[]): string {
@@ -89,6 +89,6 @@ function tlsWords({ place, tls }: ResolvedSite): string {
   if (place.kind === 'tcp') return 'plain TCP';
   if (tls === 'off') return 'plain HTTP';
   return tls === 'acme'
-    ? 'HTTPS once its certificate is ordered, which accepts the terms of the authority'
+    ? "HTTPS once its certificate is issued; ordering it accepts the certificate authority's terms"
     : `HTTPS with certificate ${tls}`;
 }

@@ -39,7 +39,7 @@ function hostsLeft(
       now.includes(host.name) ? [] : host.name,
     );
     if (left.length === 0 || now.length === 0) continue;
-    const words = `no longer answered by ${listed(left)}: DNS must lead to ${listed(now)}, of role ${one.role}`;
+    const words = `no longer served by ${listed(left)}: DNS must point to ${listed(now)} (role ${one.role})`;
     const names = moves.get(words) ?? [];
     names.push(name);
     moves.set(words, names);
@@ -58,7 +58,7 @@ function opened(was: Sites, is: Sites): readonly string[] {
     const above = was.has(site.name) ? undefined : siteAbove(site.name, is);
     if (above === undefined) return [];
     if (site.allow === undefined && above.allow !== undefined)
-      return `site ${site.name} lets everybody in: the allow list of ${above.name} does not hold for it`;
+      return `site ${site.name} is open to everyone: the allow list of ${above.name} does not apply to it`;
     return site.basicAuth === undefined && above.basicAuth !== undefined
       ? `site ${site.name} requires no password: the basicAuth of ${above.name} does not apply to it`
       : [];
@@ -67,9 +67,9 @@ function opened(was: Sites, is: Sites): readonly string[] {
     const above = is.has(site.name) ? undefined : siteAbove(site.name, is);
     if (above === undefined) return [];
     if (site.allow !== undefined && above.allow === undefined)
-      return `${site.name} is then answered by site ${above.name}, which lets everybody in`;
+      return `${site.name} will be served by site ${above.name}, which is open to everyone`;
     return site.basicAuth !== undefined && above.basicAuth === undefined
-      ? `${site.name} is then answered by site ${above.name}, which requires no password`
+      ? `${site.name} will be served by site ${above.name}, which requires no password`
       : [];
   });
   return [...come, ...gone];

@@ -14,11 +14,11 @@ export function siteWarnings(inputs: PlanInputs): readonly string[] {
   const own = resolveSites(inputs).flatMap((one) => {
     const { site, fault, role } = one;
     if (balancersOf(one, inputs.hosts).length === 0)
-      return [`site ${site.name} is served nowhere, because no host has role ${role}`];
-    if (fault !== null) return [`site ${site.name} leads nowhere: ${fault}`];
+      return [`site ${site.name} is not served because no host has the role ${role}`];
+    if (fault !== null) return [`site ${site.name} has no backend: ${fault}`];
     return isStickyInVain(one, inputs.hosts)
       ? [
-          `site ${site.name} is sticky by host, and a host runs several instances of ${site.service}: give it \`count: { perHost: 1 }\``,
+          `site ${site.name} uses sticky sessions, which work per host, but a host runs several instances of ${site.service}: set \`count: { perHost: 1 }\` on the service`,
         ]
       : [];
   });
@@ -36,7 +36,7 @@ function shortDrain({ site, place, service }: ResolvedSite): readonly string[] {
   const { timeoutMs = siteTimeoutMsDefault } = site;
   if (drainMs >= timeoutMs) return [];
   return [
-    `site ${site.name} has a timeout of ${formatDuration(timeoutMs)}, but ${site.service} drains for only ${formatDuration(drainMs)}: a rollout ends longer requests with 502; raise \`update.drain\` of the service, or lower \`timeout\``,
+    `site ${site.name} has a timeout of ${formatDuration(timeoutMs)}, but ${site.service} drains for only ${formatDuration(drainMs)}: during a rollout, longer requests fail with 502; raise the service's \`update.drain\`, or lower \`timeout\``,
   ];
 }
 
@@ -63,9 +63,9 @@ export function portClashes(inputs: PlanInputs): readonly string[] {
       const way =
         service === one.service
           ? `remove the fixed port ${port} from the service, or add the site with \`trellis site add\`, which takes the port over`
-          : `take the fixed port ${port} from the service, which a site does not need`;
+          : `remove the fixed port ${port} from the service; a site does not need it`;
       return [
-        `site ${one.site.name} needs port ${port} on ${host.name}, where service ${service.name} has it; ${way}`,
+        `site ${one.site.name} needs port ${port} on ${host.name}, but service ${service.name} uses it; ${way}`,
       ];
     });
   });
