@@ -1,4 +1,7 @@
-/** Differences between two descriptions of a service, in a few words for people: 'image demo/site:1 → :2', 'env LOG_LEVEL'. Pure. */
+/**
+ * Summarizes the differences between two specs of a service for display, such as 'image demo/site:1 → :2' or 'env
+ * LOG_LEVEL'. Pure.
+ */
 import { compareText } from '../../crdt/codec.ts';
 import { imageWithoutTag } from '../../crdt/containers/image-name.ts';
 import { fieldWords } from '../../crdt/kinds/object.ts';
@@ -8,24 +11,24 @@ import type { Service } from '../../crdt/objects.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { givenNews } from './files/given-words.ts';
 
-/** A description, with the image as the cluster holds it. */
+/** A service spec together with the image that the cluster stores for it. */
 export interface Version {
   readonly service: Service;
-  /** Null: every host has its own, or gets it from a registry. */
+  /** The stored image, or null if each host uses a local image or pulls it from a registry. */
   readonly image: Pick<ImageEntry, 'manifest'> | null;
 }
 
 const variablesNamedMax = 3;
 const digestChars = 12;
 
-/** Fields that say how much there is of a service, and where: changes of them replace no instance. */
+/** Fields that control a service's scale, placement and scheduling. Changing them does not replace any instance. */
 const aroundIt: ReadonlySet<string> = new Set(
   'id name source role needs count placement relocatable isEnabled lease update window onIsolation runSince runAsked'.split(
     ' ',
   ),
 );
 
-/** Each completes 'site: '. Empty: both are made of the same. */
+/** Lists the differences between two versions as short phrases. Empty if both produce the same containers. */
 export function versionNews(before: Version, after: Version): readonly string[] {
   const fields = changedFields(before.service, after.service).filter(
     (field) => !aroundIt.has(field) && !['image', 'env', 'restarts', 'given'].includes(field),
@@ -47,12 +50,18 @@ function imageNews({ service: was, image: held }: Version, { service, image }: V
   return isAnew ? [`image ${service.image} built anew`] : [];
 }
 
-/** ':2', 'demo/shop:2' where the former image has another name. */
+/**
+ * Abbreviates an image to its tag (':2'), or keeps the full name ('demo/shop:2') if the previous image had a different
+ * name.
+ */
 function imageAfter(before: string, image: string): string {
   return imageWithoutTag(before) === imageWithoutTag(image) ? tagOf(image) : shortImage(image);
 }
 
-/** ':2' of 'demo/site:2', '@sha256:0123456789ab' of one that is named by its digest, and ':latest' of 'demo/site'. */
+/**
+ * Returns an image's tag (':2' for 'demo/site:2'), its shortened digest ('@sha256:0123456789ab'), or ':latest' if it
+ * has neither.
+ */
 function tagOf(image: string): string {
   return shortImage(image).slice(imageWithoutTag(image).length) || ':latest';
 }
@@ -65,17 +74,17 @@ function shortImage(image: string): string {
     : `${image.slice(0, -digest.length)}${algorithm}:${digits.slice(0, digestChars)}`;
 }
 
-/** The version of a service before a change: its tag, where that tells the two apart. */
+/** Names the version before a rollout, using its image tag if the image changed. */
 export function formerName(former: Service, now: Service): string {
   return former.image === now.image ? 'the former version' : imageAfter(now.image, former.image);
 }
 
-/** The version after a change, likewise. */
+/** Names the version after a rollout, using its image tag if the image changed. */
 export function laterName(former: Service, now: Service): string {
   return former.image === now.image ? 'the new version' : imageAfter(former.image, now.image);
 }
 
-/** Names of what differs, sorted. */
+/** Returns the sorted names of the fields that differ between two objects. */
 export function changedFields(before: object, after: object): string[] {
   const [was, is] = [before, after] as Readonly<Record<string, unknown>>[];
   return [...new Set([...Object.keys(before), ...Object.keys(after)])]

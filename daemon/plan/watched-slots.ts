@@ -1,12 +1,12 @@
 /**
- * New versions that serve on this host, and have not done so for as long as a new one must until others follow. Where the new instance comes
- * first, the engine has watched it before it got any traffic.
+ * Tracks the monitoring period of new versions on this host, during which they must stay ready before other instances
+ * are updated. In start-first rollouts, the new instance was already monitored before it received traffic.
  */
 export interface ServingSlot {
-  /** See `slotKey`. */
+  /** The slot's key; see `slotKey`. */
   readonly key: string;
   readonly revision: string;
-  /** 0: others have watched it. */
+  /** The length of the monitoring period, or 0 if the version has already passed it elsewhere. */
   readonly watchMs: number;
   readonly isNewFirst: boolean;
 }
@@ -18,10 +18,10 @@ interface Served {
 
 export class WatchedSlots {
   #served: ReadonlyMap<string, Served> = new Map();
-  /** When the next one has served for long enough. */
+  /** When the next monitoring period ends. */
   dueMs = Number.POSITIVE_INFINITY;
 
-  /** `serving`: all slots of this host that serve now. Those that are still watched. */
+  /** Returns the keys of the slots that are still being monitored. `serving` lists all local slots that are ready. */
   look(serving: readonly ServingSlot[], nowMs: number): ReadonlySet<string> {
     const served = new Map<string, Served>();
     const watched = new Set<string>();

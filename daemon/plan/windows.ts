@@ -1,9 +1,9 @@
 /**
- * Maintenance windows: when steps that cost an outage may be taken. Everything else goes on at any time. The window of a service
- * counts before that of its environment; where neither has one, nothing waits. Pure.
+ * Maintenance windows, which restrict when steps that cause downtime may run. All other steps run at any time. A
+ * service's window overrides its environment's, and if neither has one, nothing waits. Pure.
  *
- * Clock changes follow the clocks of the window's zone: a window that a change skips opens right after the change for as long as it
- * lasts, and one that a change repeats opens once.
+ * Windows follow the local time of their zone. A window that a daylight saving change skips opens right after the
+ * change for its full duration, and one that is repeated opens only once.
  */
 import { formatDayTime, parseWindows, zonesOf } from '../../crdt/window-text.ts';
 import type { WindowSpan } from '../../crdt/window-text.ts';
@@ -11,13 +11,13 @@ import type { Service } from '../../crdt/objects.ts';
 import { localMsOf, momentOf } from './local-time.ts';
 import type { ZoneOffset } from './local-time.ts';
 
-/** Time of day as this host has it. */
+/** This host's wall clock time and time zone data. */
 export interface WallTime {
   readonly wallMs: number;
   readonly offsetOf: ZoneOffset;
 }
 
-/** A span of time in which a window stays as it is. */
+/** A period during which a window is continuously open or closed. */
 interface Phase {
   readonly isOpen: boolean;
   readonly fromMs: number;
@@ -26,7 +26,7 @@ interface Phase {
 
 const minuteMs = 60_000;
 const dayMs = 86_400_000;
-/** A window may last two days, and the next one begins within a week. */
+/** The range of days to search. A window can last two days, and the next one starts within a week. */
 const daysBefore = 2;
 const daysAfter = 8;
 
@@ -34,13 +34,13 @@ export function isOpen(window: string, now: WallTime): boolean {
   return phaseAt(window, now).isOpen;
 }
 
-/** When it opens next; the present moment while it is open. */
+/** Returns when the window next opens, or the current time if it is open. */
 export function nextOpenMs(window: string, now: WallTime): number {
   const phase = phaseAt(window, now);
   return phase.isOpen ? now.wallMs : phase.untilMs;
 }
 
-/** Steps of one service that cost an outage wait until this moment, by the wall clock; null: they may be taken now. */
+/** Returns the wall clock time until which the service's disruptive steps must wait, or null if they may run now. */
 export function waitsUntilMs(
   service: Pick<Service, 'window'>,
   environment: { readonly window?: string },
@@ -52,7 +52,10 @@ export function waitsUntilMs(
   return phase.isOpen ? null : phase.untilMs;
 }
 
-/** The same in words, by the clocks of the window: 'Sun 02:00 Europe/Berlin'. */
+/**
+ * Formats when the service's window next opens in the window's time zone, such as 'Sun 02:00 Europe/Berlin'. Returns
+ * null if nothing has to wait.
+ */
 export function waitWords(
   service: Pick<Service, 'window'>,
   environment: { readonly window?: string },
@@ -67,7 +70,7 @@ export function waitWords(
   return `${formatDayTime(weekdayOf(day), minutes)} ${zone}`;
 }
 
-/** The same for services that move together. */
+/** Like `waitsUntilMs`, but returns the latest time for a group of services that move together. */
 export function waitTogetherUntilMs(
   services: readonly Pick<Service, 'window'>[],
   environment: { readonly window?: string },
@@ -77,7 +80,7 @@ export function waitTogetherUntilMs(
   return waits.length === 0 ? null : Math.max(...waits);
 }
 
-/** Asked for every instance at every look, and the same for hours. */
+/** Caches window phases, which are queried for every instance on every evaluation but stay the same for hours. */
 const phases = new WeakMap<ZoneOffset, Map<string, Phase>>();
 const phasesMax = 1_000;
 
@@ -95,7 +98,7 @@ function phaseAt(window: string, now: WallTime): Phase {
 function makePhase(window: string, now: WallTime): Phase {
   const { wallMs } = now;
   const spans = parseWindows(window);
-  // Text that a later release understands keeps nothing waiting for ever.
+  // Treat an unparsable window as open, so that syntax from a newer release does not block rollouts forever.
   if ('fault' in spans) return { isOpen: true, fromMs: wallMs, untilMs: wallMs + dayMs };
   const times = spans.flatMap((span) => timesOf(span, now));
   const open = times.find(({ fromMs, untilMs }) => fromMs <= wallMs && wallMs < untilMs);
@@ -104,7 +107,7 @@ function makePhase(window: string, now: WallTime): Phase {
   return { isOpen: false, fromMs: wallMs, untilMs: Math.min(...next) };
 }
 
-/** All times around now in which the window is open. */
+/** Returns the periods around the current time during which the window is open. */
 function timesOf(
   { days, from, to, zone }: WindowSpan,
   { wallMs, offsetOf }: WallTime,
@@ -120,7 +123,7 @@ function timesOf(
   return times;
 }
 
-/** 0 is Sunday. `day`: days since 1970 began, which was a Thursday. */
+/** Converts days since January 1, 1970, a Thursday, to a weekday, where 0 is Sunday. */
 function weekdayOf(day: number): number {
   return (((day + 4) % 7) + 7) % 7;
 }

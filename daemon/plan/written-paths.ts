@@ -1,4 +1,4 @@
-/** Where services write: directories of a host, by the places at which their containers have them. */
+/** Finds the host directories that services write to, keyed by their mount paths inside the container. */
 import type { EnvView } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
 import { parseStoragePart } from '../../crdt/containers/mount-text.ts';
@@ -19,22 +19,22 @@ export function writtenPaths(view: EnvView, name: string): ReadonlyMap<string, s
   );
 }
 
-/** The directories of `writtenPaths`, and the NFS and CIFS shares that the service may write to. */
+/** Returns the directories from `writtenPaths`, plus the NFS and CIFS shares that the service can write to. */
 export function writtenData(view: EnvView, name: string): readonly string[] {
   const shares = networkVolumesOf(view.services.get(name)).filter(({ isReadOnly }) => !isReadOnly);
   return [...writtenPaths(view, name).values(), ...shares.map(shareName)];
 }
 
-/** A directory of a storage on this host that somebody writes to. */
+/** A storage directory on this host that is written to. */
 export interface WrittenPlace {
   readonly path: string;
-  /** Services that write there, or the storage itself where this host only keeps a copy of it. */
+  /** The services that write to the directory, or the storage's name if this host only keeps a replica. */
   readonly writers: readonly string[];
 }
 
 /**
- * Directories that are only read are left out: they need no room, and may lie on a disk that nobody can write to. `storage`:
- * names of the storages that this host has.
+ * Returns the writable storage directories on this host. Read-only directories are omitted because they need no free
+ * space and may be on a read-only disk. `storage` contains the names of this host's storage.
  */
 export function writtenPlaces(view: EnvView, storage: ReadonlySet<string>): WrittenPlace[] {
   const writers = new Map<string, Set<string>>();
