@@ -47,7 +47,7 @@ function imageNews({ service: was, image: held }: Version, { service, image }: V
   if (was.image !== service.image)
     return [`image ${shortImage(was.image)} → ${imageAfter(was.image, service.image)}`];
   const isAnew = image !== null && held !== null && image.manifest !== held.manifest;
-  return isAnew ? [`image ${service.image} built anew`] : [];
+  return isAnew ? [`image ${service.image} rebuilt`] : [];
 }
 
 /**
@@ -76,7 +76,7 @@ function shortImage(image: string): string {
 
 /** Names the version before a rollout, using its image tag if the image changed. */
 export function formerName(former: Service, now: Service): string {
-  return former.image === now.image ? 'the former version' : imageAfter(now.image, former.image);
+  return former.image === now.image ? 'the previous version' : imageAfter(now.image, former.image);
 }
 
 /** Names the version after a rollout, using its image tag if the image changed. */
