@@ -1,6 +1,7 @@
 /**
- * Plugins run side by side, so a new port could be open to everybody before its rule is loaded. Those that open ports wait until the
- * firewall has been through the rules for them, but not for ever: one that hangs must not keep work from running.
+ * Makes plugins that open ports wait until the firewall has processed the rules for them. Plugins run concurrently, so
+ * a new port could otherwise be briefly open to everyone. The wait is limited, so that a hung firewall cannot keep
+ * services from running.
  */
 import type { DesiredView, RunningPlugin } from '../../plugins/api.ts';
 import type { DesiredRule } from '../../plugins/firewall-api.ts';
@@ -12,12 +13,15 @@ const waitMsMax = 10_000;
 export class FirewallFirst {
   readonly #clock: Clock;
   readonly #onPassed: () => void;
-  /** Ports that are not for everybody, of the last view that the firewall has been through. Null: no firewall runs. */
+  /**
+   * The restricted ports in the last desired state that the firewall processed, or null if no firewall plugin is
+   * running.
+   */
   #passed: ReadonlySet<string> | null = null;
   #limit: Timer | null = null;
   #isOverdue = false;
 
-  /** `onPassed`: those that have waited may run now. */
+  /** `onPassed` is called when the waiting plugins may run. */
   constructor(clock: Clock, onPassed: () => void) {
     this.#clock = clock;
     this.#onPassed = onPassed;
@@ -34,7 +38,7 @@ export class FirewallFirst {
     });
   }
 
-  /** `kinds`: of the ports that this plugin opens. */
+  /** Wraps a plugin so that it waits for the firewall. `kinds` lists the kinds of ports that the plugin opens. */
   opener(running: RunningPlugin, kinds: readonly DesiredRule['kind'][]): RunningPlugin {
     return withReconcile(running, async (view, signal) => {
       const isAhead = closedIn(view).some(

@@ -1,6 +1,6 @@
 /**
- * Starts plugins in the order of what they require and stops them in reverse. The node goes on without a plugin that fails to start or
- * takes its time, says so, and takes it in as soon as it has started: after a failure it is tried again, after growing pauses.
+ * Starts plugins in dependency order and stops them in reverse. If a plugin fails or is slow to start, the node reports
+ * it and continues, then adds the plugin once it has started. Failed starts are retried with exponential backoff.
  */
 import type { Blobs, Plugin, PluginContext, RunningPlugin } from '../../plugins/api.ts';
 import { pluginApiVersion } from '../../plugins/api.ts';
@@ -8,7 +8,7 @@ import { compareText } from '../../crdt/codec.ts';
 import { ClusterError, reasonOf } from '../errors.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 
-/** Nobody waits longer for a plugin; it may still start. */
+/** How long to wait for a plugin to start. It may still finish starting afterward. */
 const startLimitMs = 10_000;
 const stopLimitMs = 5_000;
 const retryMsMin = 5_000;
@@ -32,9 +32,9 @@ export interface PluginHostOptions {
   stateDir(plugin: string): string;
   requestReconcile(plugin: string, reason: string): void;
   publish(topic: string, value: unknown): void;
-  /** See `PluginContext`. */
+  /** See `PluginContext.once`. */
   readonly once?: PluginContext['once'];
-  /** A plugin has started after `start` had returned without it. */
+  /** Called when a plugin finishes starting after `start` has already returned. */
   onLateStart(started: Started): void;
 }
 
@@ -42,17 +42,20 @@ export class PluginHost {
   readonly #options: PluginHostOptions;
   readonly #started: Started[] = [];
   readonly #retries = new Map<string, Timer>();
-  /** `start` has returned. */
+  /** Whether `start` has returned. */
   #isUp = false;
   #isOver = false;
-  /** Name to the reason why it is not running yet. */
+  /** Maps the name of each plugin that is not running yet to the reason. */
   readonly disabled = new Map<string, string>();
 
   constructor(options: PluginHostOptions) {
     this.#options = options;
   }
 
-  /** Throws PLUGIN_CONFIG_INVALID for a wrong version, an unmet requirement or a bad configuration: all are faults of the release. */
+  /**
+   * Starts the plugins. Throws PLUGIN_CONFIG_INVALID for a wrong API version, an unmet requirement or an invalid
+   * configuration, all of which are bugs in the release.
+   */
   async start(installed: readonly Installed[]): Promise<readonly Started[]> {
     for (const { plugin, config } of inOrder(installed))
       await this.#begin(plugin, parse(plugin, config), 0);
@@ -60,7 +63,7 @@ export class PluginHost {
     return [...this.#started];
   }
 
-  /** Resolves when it runs, has failed, or is late. Never rejects. */
+  /** Starts one plugin. Resolves when it has started, failed or timed out, and never rejects. */
   async #begin(plugin: Plugin, config: unknown, failures: number): Promise<void> {
     const { name } = plugin;
     const begin = async (): Promise<void> => {
@@ -78,7 +81,7 @@ export class PluginHost {
     try {
       await within(this.#options.clock, startLimitMs, beginning);
     } catch {
-      // Only the limit rejects: the plugin goes on starting.
+      // Only the timeout can reject here. The plugin keeps starting in the background.
       this.#disable(name, `it has not started within ${startLimitMs / 1_000} s`);
     }
   }
@@ -113,7 +116,7 @@ export class PluginHost {
     this.#retries.set(plugin.name, timer);
   }
 
-  /** No plugin is tried again, and one that is still starting is stopped as soon as it runs. */
+  /** Cancels all retries. A plugin that is still starting is stopped as soon as it has started. */
   #giveUp(): void {
     this.#isOver = true;
     for (const timer of this.#retries.values()) timer.cancel();
@@ -132,7 +135,10 @@ export class PluginHost {
     this.#started.length = 0;
   }
 
-  /** Removes what the plugins own on this host, the last started first. Collects what could not be removed. */
+  /**
+   * Removes everything that the plugins manage on this host, in reverse start order. Returns a message for each plugin
+   * whose cleanup failed.
+   */
   async purge(signal: AbortSignal): Promise<readonly string[]> {
     this.#giveUp();
     const left: string[] = [];
@@ -170,7 +176,7 @@ export class PluginHost {
   }
 }
 
-/** Providers before those who require them; otherwise as given. */
+/** Sorts plugins so that each comes after those that provide what it requires, and otherwise keeps their order. */
 export function inOrder(installed: readonly Installed[]): readonly Installed[] {
   const waiting = [...installed];
   const twin = installed.find(({ plugin }, at) =>

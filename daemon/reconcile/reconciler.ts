@@ -1,9 +1,10 @@
 /**
- * Runs the plugins of this host, each in a loop of its own: level-triggered, coalesced, never concurrent with itself,
- * with a time limit and a backoff with jitter. One that fails or hangs holds up no other.
+ * Runs each of this host's plugins in its own reconcile loop, so that a failing or hung plugin does not block the
+ * others. Runs are level-triggered, coalesced and never overlap, with a timeout and jittered backoff.
  *
- * A request during a run is remembered and served right after it. Failures that may pass are tried again soon and then
- * ever more rarely; those that will not (a foreign container on our name) wait for a change or the slow interval.
+ * A request made during a run triggers another run right after it. Transient failures are retried with increasing
+ * delays. Permanent ones, such as an unmanaged container that uses a name Trellis needs, wait for a change or the next
+ * periodic run.
  */
 import type {
   DesiredView,
@@ -15,15 +16,15 @@ import type { Config } from '../config.ts';
 import type { Clock, Log, Random, Timer } from '../ports.ts';
 import { reasonOf } from '../errors.ts';
 
-/** A run may pull images; past this it is aborted and tried again. */
+/** The timeout after which a run is aborted and retried. It is long because a run may pull images. */
 const runLimitMs = 15 * 60_000;
 /**
- * A run on a busy host that takes longer than this is followed by a rest, of twice the time that it took beyond it: each of thirty
- * containers that start makes all hosts look at their rules again, and the engine waits for those as well.
+ * A run that takes longer than this is followed by a delay of twice the excess. This throttles busy hosts, where each
+ * of many starting containers makes every host recheck its rules and also slows down the container engine.
  */
 const quickMsMax = 150;
 const restMsMax = 1_000;
-/** How long a stop waits for a run that was told to end: everything keeps running without us. */
+/** How long shutdown waits for an aborted run. Services keep running without the daemon, so it need not wait longer. */
 const stopLimitMs = 5_000;
 
 export interface ReconcilerOptions {
@@ -31,11 +32,14 @@ export interface ReconcilerOptions {
   readonly random: Random;
   readonly log: Log;
   readonly config: Config;
-  /** Null: nothing is known of what this host should do, so nothing is touched. */
+  /** Returns this host's desired state, or null if it is unknown, in which case nothing is changed. */
   view(): DesiredView | null;
-  /** Names what the view is made from; a run counts for the name that was current when it began. */
+  /**
+   * Returns a key that identifies the plan behind the desired state. A run is attributed to the key that was current
+   * when it started.
+   */
   planKey(): string | null;
-  /** After each run, also one that changed nothing, when nothing is under way any more. */
+  /** Called after each run has finished, even if it changed nothing. */
   onOutcome(plugin: string, outcome: ReconcileOutcome): void;
 }
 
@@ -51,55 +55,57 @@ export class Reconciler {
     this.#loops = plugins.map(({ name, running }) => new PluginLoop(name, running, options));
   }
 
-  /** One that has started late; the others run already. */
+  /** Adds a plugin that started after the others. */
   add({ name, running }: { readonly name: string; readonly running: RunningPlugin }): void {
     const loop = new PluginLoop(name, running, this.#options);
     this.#loops.push(loop);
     loop.request();
   }
 
-  /** Something that the view is made of may have changed; `plugin` alone when it asked itself. */
+  /**
+   * Requests a run of all plugins because the desired state may have changed, or only of `plugin` if it asked for one.
+   */
   request(plugin?: string): void {
     for (const loop of this.#loops)
       if (plugin === undefined || loop.name === plugin) loop.request();
   }
 
-  /** Asks all plugins but this one, which the change does not concern. */
+  /** Requests a run of all plugins except the given one, which the change does not affect. */
   requestOthers(plugin: string): void {
     for (const loop of this.#loops) if (loop.name !== plugin) loop.request();
   }
 
-  /** Failures of the newest run of each plugin. */
+  /** Returns the failures from each plugin's most recent run. */
   failures(): readonly (ItemFailure & { readonly plugin: string })[] {
     return this.#loops.flatMap((loop) =>
       loop.failures.map((failure) => ({ ...failure, plugin: loop.name })),
     );
   }
 
-  /** The newest plan that every plugin has been through; null while they differ. */
+  /** Returns the key of the plan that all plugins last processed, or null if they are on different plans. */
   settledPlan(): string | null {
     const keys = new Set(this.#loops.map((loop) => loop.settledPlan));
     const [first] = keys;
     return keys.size === 1 ? (first ?? null) : null;
   }
 
-  /** True while work goes on in the background or a passing failure is still to be tried again. */
+  /** Whether any plugin has background work in progress or a transient failure to retry. */
   isBusy(): boolean {
     return this.#loops.some((loop) => loop.isBusy());
   }
 
-  /** True once every plugin has run at least once. */
+  /** Whether every plugin has run at least once. */
   hasRun(): boolean {
     return this.#loops.every((loop) => loop.runs > 0);
   }
 
-  /** Aborts what is under way and waits for it, but not for ever. */
+  /** Aborts the runs in progress and waits a limited time for them to finish. */
   async stop(): Promise<void> {
     await Promise.all(this.#loops.map((loop) => loop.stop()));
   }
 }
 
-/** The same plugin, as far as the reconciler sees it. */
+/** Wraps a running plugin with a different `reconcile` function. */
 export function withReconcile(
   running: RunningPlugin,
   reconcile: RunningPlugin['reconcile'],
@@ -139,7 +145,10 @@ class PluginLoop {
     this.#pump();
   }
 
-  /** A run under way does not count: it is over in a moment, and saying so would make every host look again. */
+  /**
+   * A run in progress does not count as busy. It finishes quickly, and reporting it would trigger a reevaluation on
+   * every host.
+   */
   isBusy(): boolean {
     return this.#hasPending || this.failures.some((failure) => failure.isTransient);
   }
@@ -189,9 +198,9 @@ class PluginLoop {
     this.failures = outcome.failures;
     this.#hasPending = (outcome.pending?.length ?? 0) > 0;
     this.#attempt = outcome.failures.some((failure) => failure.isTransient) ? this.#attempt + 1 : 0;
-    // Must be set before the outcome is told: its listener asks whether this loop is still busy.
+    // Clear this before reporting the outcome, because the listener checks whether this loop is still busy.
     this.#current = null;
-    // A run that the daemon's own stop has aborted did not fail.
+    // A run that was aborted by daemon shutdown is not a failure.
     this.#options.onOutcome(this.name, this.#isStopped ? { ...outcome, failures: [] } : outcome);
     if (this.#current !== null) return;
     this.#scheduleNext();

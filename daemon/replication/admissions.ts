@@ -1,10 +1,10 @@
 /**
- * Tells which of the hosts that were ever admitted are members: neither removed, nor beyond the uses of their invitation, nor
- * with the id of another host, and admitted by somebody who might do so. A function of the records alone, the same on every
- * host.
+ * Determines which of the hosts that were ever admitted are current members. A member has not been removed, is within
+ * its invitation's use limit, has a unique host ID, and was admitted by an authorized host. The result depends only on
+ * the roster records, so every host agrees.
  *
- * Where one invitation has admitted too many hosts, the last ones go. A host whose admission a majority of voters had counted
- * stays before one that a single member admitted by itself.
+ * If an invitation admitted too many hosts, the latest are excluded. A host whose admission was confirmed by a quorum
+ * of voters takes precedence over one admitted by a single member.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -22,7 +22,7 @@ export interface MemberEntry {
 }
 
 export interface AdmissionRecords {
-  /** Every admission of each key. There may be several when a host joined through two members at once. */
+  /** All admissions of each node key. There can be several if a host joined through two members at once. */
   readonly members: ReadonlyMap<NodeId, readonly MemberEntry[]>;
   readonly invites: ReadonlyMap<string, Named<InviteRecord>>;
   readonly standing: Standing;
@@ -30,9 +30,9 @@ export interface AdmissionRecords {
 }
 
 export interface Admitted {
-  /** Sorted by node. */
+  /** The current members, sorted by node ID. */
   readonly active: ReadonlyMap<NodeId, MemberEntry>;
-  /** Kept out until an operator removes or invites them again. */
+  /** Hosts that are excluded until an operator removes them or invites them again. */
   readonly quarantined: readonly MemberEntry[];
 }
 
@@ -47,7 +47,7 @@ export function admitted(records: AdmissionRecords): Admitted {
     const { invite } = entry.record;
     const counts = judge.counts(entry);
     const used = invite === undefined ? 0 : (uses.get(invite) ?? 0) + 1;
-    // A removed host has used its place on the invitation; one that was never let in has not.
+    // A removed host still counts as a use of its invitation, but a host whose admission is invalid does not.
     if (invite !== undefined && counts) uses.set(invite, used);
     const allowed =
       invite === undefined ? Infinity : (records.invites.get(invite)?.record.uses ?? 0);
@@ -65,7 +65,7 @@ export function admitted(records: AdmissionRecords): Admitted {
   };
 }
 
-/** Founders first, then hosts whose admission voters counted, then in order of admission. */
+/** Sorts founders first, then hosts whose admission the voters confirmed, then by admission time. */
 export function byRank(a: MemberEntry, b: MemberEntry): number {
   return (
     Number(b.record.invite === undefined) - Number(a.record.invite === undefined) ||
@@ -76,7 +76,8 @@ export function byRank(a: MemberEntry, b: MemberEntry): number {
 }
 
 /**
- * Tells whether an admission was made by somebody who might. Remembers its answers: many hosts were admitted by the same few.
+ * Checks whether an admission was authorized. Results are cached because many hosts are admitted by the same few
+ * members.
  */
 class Judge {
   readonly #records: AdmissionRecords;
@@ -94,7 +95,7 @@ class Judge {
   counts(entry: MemberEntry): boolean {
     const known = this.#verdicts.get(entry.hash);
     if (known !== undefined) return known;
-    // Counts as void while it is being judged: two hosts that admitted each other have admitted nobody.
+    // Treat the admission as invalid while it is being checked, so that two hosts cannot authorize each other.
     this.#verdicts.set(entry.hash, false);
     const verdict = this.#isEntitled(entry);
     this.#verdicts.set(entry.hash, verdict);
@@ -116,7 +117,7 @@ class Judge {
   }
 }
 
-/** For people. */
+/** Builds the event text and details that report excluded hosts. */
 export function keptOut(entries: readonly MemberEntry[]): {
   readonly text: string;
   readonly details: Readonly<Record<string, unknown>>;

@@ -1,4 +1,4 @@
-/** Brings envelopes that were found ready into their document. */
+/** Applies validated envelopes to their document. */
 import type { ApplyOutcome, Container, LeafRef } from '../../crdt/document/document.ts';
 import type { Log } from '../ports.ts';
 import { entryOf, indexOf } from './chain-entry.ts';
@@ -34,7 +34,10 @@ export function applyEnvelopes(
   return { added, touched };
 }
 
-/** All at once (four times faster), or one by one when one of them is poison: that one is left out, the rest goes on. */
+/**
+ * Applies all envelopes in one batch, which is four times faster. If that fails, applies them one at a time and skips
+ * those that cannot be applied.
+ */
 function* batches(
   state: DocState,
   ready: readonly Ready[],

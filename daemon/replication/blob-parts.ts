@@ -1,7 +1,7 @@
-/** Contents of plans on their way here, in parts that come in order. */
+/** Reassembles plan blobs that are downloaded in sequential chunks. */
 import type { Hash } from '../../crdt/ids.ts';
 
-/** Parts of a blob fetched at once. */
+/** The size of one downloaded chunk of a plan blob. */
 export const planPartBytes = 256 << 10;
 
 export interface BlobPart {
@@ -14,7 +14,7 @@ export interface BlobPart {
 export class BlobParts {
   readonly #parts = new Map<Hash, Uint8Array[]>();
 
-  /** Bytes that are here: where to go on. */
+  /** Returns the number of bytes received so far, which is the offset of the next chunk. */
   length(hash: Hash): number {
     return (this.#parts.get(hash) ?? []).reduce((sum, part) => sum + part.length, 0);
   }
@@ -23,7 +23,7 @@ export class BlobParts {
     for (const known of this.#parts.keys()) if (!wanted.has(known)) this.#parts.delete(known);
   }
 
-  /** The next part of a blob: its whole contents once this was the last, null while more are to come. */
+  /** Adds the next chunk. Returns the complete blob after the last chunk, or null if more are expected. */
   add({ hash, offset, total, bytes }: BlobPart): Uint8Array | 'rejected' | null {
     const length = offset + bytes.length;
     if (length > total || (bytes.length === 0 && length < total)) {

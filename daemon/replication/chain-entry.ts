@@ -1,13 +1,13 @@
 /**
- * One accepted envelope, and how far chains of them go. Code that compares, stores or spreads edits needs no more than this:
- * neither Automerge nor the documents.
+ * Types for accepted envelopes and the heads of their chains. Code that compares, stores or sends edits needs only this
+ * module, not Automerge or the documents.
  */
 import type { DecodedChange } from '../../crdt/document/document.ts';
 import type { Hash, SessionId } from '../../crdt/ids.ts';
 import type { Opened, SignedBytes } from '../../crdt/records.ts';
 import type { DocName } from '../node-api.ts';
 
-/** The change itself is not kept beside `signed`: it is decoded again when somebody looks into it. */
+/** An accepted envelope. The decoded change is not stored; it is decoded from `signed` when needed. */
 export interface Entry {
   readonly doc: DocName;
   readonly hash: Hash;
@@ -23,10 +23,12 @@ export interface Entry {
   readonly atWallMs: number;
 }
 
-/** Session to (seq, hash) of its newest envelope: what anti-entropy compares. */
+/**
+ * Maps each session to the sequence number and hash of its latest envelope. Anti-entropy compares these between hosts.
+ */
 export type ChainHeads = Record<string, readonly [number, Hash]>;
 
-/** The part of an entry that only a decoded change can tell. */
+/** The fields of an entry that require decoding the change. */
 type ChangeIndex = Pick<Entry, 'changeHash' | 'deps' | 'startOp' | 'opCount'>;
 
 export function entryOf(opened: Opened<'envelope'>, hash: Hash, index: ChangeIndex): Entry {
@@ -51,7 +53,7 @@ export function indexOf({ hash, deps, startOp, ops }: DecodedChange): ChangeInde
   return { changeHash: hash, deps, startOp, opCount: ops.length };
 }
 
-/** How many edits these chains have. */
+/** Returns the total number of edits in these chains. */
 export function countOf(heads: ChainHeads): number {
   return Object.values(heads).reduce((sum, [seq]) => sum + seq, 0);
 }

@@ -1,4 +1,4 @@
-/** Fields that some edits have changed and no other edit has since: the value now, and the one before them. */
+/** Finds the fields that were last changed by a given set of edits, with their current and previous values. */
 import type { DecodedChange, LeafRef } from '../../crdt/document/document.ts';
 import type { LeafValue } from '../../crdt/document/leaves.ts';
 import type { ChangeBy, DocName } from '../node-api.ts';
@@ -12,13 +12,13 @@ interface Write {
   readonly entry: Entry;
 }
 
-/** Writes of one leaf, by op id. */
+/** All writes to one field, by operation ID. */
 interface Leaf {
   readonly ref: LeafRef;
   readonly writes: Map<string, Write>;
 }
 
-/** Reads every edit of the documents: for commands, not for every look. */
+/** Scans every edit of every document, so it is suitable for commands but too slow for periodic checks. */
 export function changesBy(
   documents: Documents,
   isTheirs: (entry: Entry) => boolean,
@@ -36,7 +36,7 @@ export function changesBy(
   );
 }
 
-/** Leaves that these edits have written, with everybody's writes to them. */
+/** Returns the fields that the selected edits wrote, each with all writes to it by any author. */
 function leavesOf(
   documents: Documents,
   doc: DocName,
@@ -58,7 +58,7 @@ function leavesOf(
   return [...leaves].filter(([name]) => touched.has(name)).map(([, leaf]) => leaf);
 }
 
-/** The write in force: of several that nobody has written over, the one with the value that the document shows. */
+/** Returns the winning write: among those that were not overwritten, the one whose value the document shows. */
 function inForce(writes: Leaf['writes'], now: LeafValue): Write | undefined {
   const over = new Set([...writes.values()].flatMap(({ op }) => op.pred));
   const last = [...writes.values()].filter(({ op }) => !over.has(op.id));

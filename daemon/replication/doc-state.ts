@@ -1,4 +1,7 @@
-/** One document of `documents.ts`: its accepted edits, as chains, and the parked ones. */
+/**
+ * The state of one document in `documents.ts`: its chains of accepted edits, and the parked edits that cannot be
+ * applied yet.
+ */
 import type { ConflictIndex } from '../../crdt/document/conflicts.ts';
 import { genesisHash } from '../../crdt/document/document.ts';
 import type { DecodedChange, LeafRef, TrellisDocument } from '../../crdt/document/document.ts';
@@ -8,13 +11,16 @@ import { invariant } from '../errors.ts';
 import type { ChainHeads, Entry } from './chain-entry.ts';
 import type { EditPlace } from './standing.ts';
 
-/** Nobody has vouched for parked edits. Counted over all documents; beyond it the oldest are dropped and fetched again. */
+/**
+ * Limits the total size of parked edits across all documents, since they are not yet trusted. Above the limit, the
+ * oldest are dropped and fetched again later.
+ */
 const parkedBytesMax = 64 << 20;
 
-/** Edits of a session that a peer is told again when it has others under their numbers. */
+/** How many of a session's edits are resent to a peer that has different edits under the same sequence numbers. */
 const branchMax = 16;
 
-/** Size of the parked edits of all documents together. */
+/** The total size of the parked edits of all documents. */
 export class ParkedBytes {
   count = 0;
 }
@@ -23,13 +29,13 @@ export interface Parked {
   readonly opened: Opened<'envelope'>;
   change: DecodedChange | null;
   isVerified: boolean;
-  /** A person has been told that the edit does not count: once is enough. */
+  /** Whether the edit has already been reported as invalid, so that it is reported only once. */
   isTold: boolean;
-  /** Grants privileges, and its author was no admin when it was judged. */
+  /** Whether the edit grants privileges although its author was not an admin when it was checked. */
   isForbidden?: boolean;
 }
 
-/** An envelope that may be applied now. */
+/** An envelope that is ready to be applied. */
 export interface Ready extends EditPlace {
   readonly opened: Opened<'envelope'>;
   readonly change: DecodedChange;
@@ -46,7 +52,7 @@ export class DocState {
   readonly parked = new Map<Hash, Parked>();
   readonly #parkedBytes: ParkedBytes;
 
-  /** `parkedBytes`: shared by all documents. */
+  /** The `parkedBytes` counter is shared by all documents. */
   constructor(document: TrellisDocument, conflicts: ConflictIndex, parkedBytes: ParkedBytes) {
     this.document = document;
     this.conflicts = conflicts;
@@ -92,13 +98,15 @@ export class DocState {
     this.conflicts.noteChange(change, (obj) => this.document.containerOfOp(obj));
   }
 
-  /** Looks at these leaves, and again at those that had several values: one may have been picked since. */
+  /**
+   * Checks these fields for conflicts, and rechecks previously conflicting fields because they may have been resolved.
+   */
   noteConflicts(refs: readonly LeafRef[]): void {
     for (const ref of [...refs, ...this.conflicts.watched()])
       this.conflicts.noteCurrent(ref, this.document.concurrentOps(ref));
   }
 
-  /** The envelope that holds an op; null when it is not here. */
+  /** Returns the envelope that contains an operation, or null if this host does not have it. */
   entryOfOp(id: string): Entry | null {
     const [counter, actor] = id.split('@') as [string, SessionId];
     const chain = this.chains.get(actor) ?? [];
@@ -111,10 +119,10 @@ export class DocState {
     return chain[from - 1] ?? null;
   }
 
-  /** The envelope itself, those after it in its chain, and all that were built on any of them. */
+  /** Returns the envelope, its successors in the chain, and all envelopes that depend on any of them. */
   restingOn(entry: Entry): readonly Entry[] {
     const found = new Set<Hash>([entry.changeHash]);
-    // In order of acceptance: causes come before what builds on them.
+    // Entries are in acceptance order, so dependencies come before their dependents.
     return [...this.byHash.values()].filter((other) => {
       const isNext = other.session === entry.session && other.seq >= entry.seq;
       const isFound = isNext || other.deps.some((dep) => found.has(dep));
@@ -123,14 +131,17 @@ export class DocState {
     });
   }
 
-  /** Envelopes that a peer with these heads lacks, or has others for, in chain order, at most `max`. */
+  /**
+   * Returns up to `max` envelopes, in chain order, that a peer with these heads is missing or has different versions
+   * of.
+   */
   missingFrom(theirs: ChainHeads, max: number): readonly Entry[] {
     const out: Entry[] = [];
     for (const entry of this.byHash.values()) {
       if (out.length >= max) break;
       const [seq, hash] = theirs[entry.session] ?? [0, ''];
       const known = this.chains.get(entry.session)?.[seq - 1];
-      // The peer has other edits in this chain, and where they begin is not known: the last few before its end are told again.
+      // The peer's chain has diverged at an unknown point, so resend the last few edits before its head.
       const isOther = known !== undefined && known.hash !== hash;
       if (entry.seq > (isOther ? seq - branchMax : seq)) out.push(entry);
     }
@@ -141,7 +152,10 @@ export class DocState {
     return change === genesisHash || this.byChange.has(change);
   }
 
-  /** Is `change` a cause of `of`? Walks back along dependencies; conflicts are rare, so this is too. */
+  /**
+   * Whether `change` is an ancestor of `of`. Walking the dependencies is acceptable because it is needed only for
+   * conflicts, which are rare.
+   */
   isInPast(change: Hash, of: Hash): boolean {
     const seen = new Set<Hash>();
     const queue = [...(this.byChange.get(of)?.deps ?? [])];

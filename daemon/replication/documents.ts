@@ -1,12 +1,12 @@
 /**
- * The configuration documents of this node, as chains of signed envelopes.
+ * Stores this node's configuration documents as chains of signed envelopes.
  *
- * An envelope carries one Automerge change. It is parked (bounded) until `envelope-judge.ts` finds that it counts, and looked
- * at again whenever something arrives. Automerge sees nothing before that: it does not check a change's own checksum, and a
- * damaged one would block the genuine one for ever.
+ * An envelope contains one Automerge change. It is parked in a bounded buffer until `envelope-judge.ts` validates it,
+ * and is rechecked whenever something new arrives. Automerge sees only validated changes, because it does not verify a
+ * change's checksum and a corrupt copy would permanently block the genuine one.
  *
- * Chains are per (session, document), so that the envelope's seq is Automerge's own seq. The envelopes are the truth;
- * a saved document is only a faster way to the same state.
+ * There is one chain per session and document, so an envelope's sequence number equals Automerge's. The envelopes are
+ * the source of truth; a saved document is only a faster way to load the same state.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { ConflictIndex } from '../../crdt/document/conflicts.ts';
@@ -36,34 +36,38 @@ export interface DocumentsOptions extends JudgeOptions {
   readonly config: Config;
   readonly log: Log;
   /**
-   * Does the document belong to an environment that the roster knows? Peers could otherwise make this host keep any number of
-   * documents.
+   * Whether the document belongs to an environment in the roster. Without this check, peers could make this host store
+   * any number of documents.
    */
   isDocument(doc: DocName): boolean;
-  /** New envelopes of others, to be made durable. Fires after they were applied. */
+  /** Called after envelopes from other hosts have been applied, so that they can be persisted. */
   onAdded(entries: readonly Entry[], touched: ReadonlyMap<DocName, ReadonlySet<Container>>): void;
-  /** Was the session made on this host? */
+  /** Whether the session was created on this host. */
   isOwn(session: SessionId): boolean;
-  /** A second envelope came for one (session, seq), which proves two writers under one key. `mine`: the one that is here. */
+  /**
+   * Called when a second envelope arrives for the same session and sequence number, which proves that two writers share
+   * one key. `mine` is the envelope that this host already has.
+   */
   onEquivocation(mine: Entry, isFirst: boolean): void;
   /**
-   * Edits of this host, and all that were built on them, were taken back: other hosts have different ones under their numbers.
+   * Called when local edits and their dependents were reverted because other hosts have different edits under the same
+   * sequence numbers.
    */
   onSetBack(gone: readonly Entry[]): void;
 }
 
-/** Documents that a daemon will hold: `cluster` and its environments. */
+/** The maximum number of documents that a daemon stores, counting `cluster` and one per environment. */
 const documentsMax = 64;
 
 export class Documents {
   readonly #options: DocumentsOptions;
   readonly #docs = new Map<DocName, DocState>();
   readonly #suspended = new Set<SessionId>();
-  /** Number of the earliest edit that was taken back, by document and session. */
+  /** The sequence number of the earliest reverted edit, by document and session. */
   readonly #setBackTo = new Map<string, number>();
   readonly #parkedBytes = new ParkedBytes();
   readonly #judge: EnvelopeJudge;
-  /** Counted, for metrics and tests. */
+  /** The number of rejected envelopes, for metrics and tests. */
   rejected = 0;
 
   constructor(options: DocumentsOptions) {
@@ -79,7 +83,7 @@ export class Documents {
     return [...this.#docs.keys()].toSorted(compareText);
   }
 
-  /** Creates an empty document of that name on first use. */
+  /** Returns the named document, creating an empty one on first use. */
   document(doc: DocName): TrellisDocument {
     return this.#state(doc).document;
   }
@@ -88,7 +92,7 @@ export class Documents {
     return this.#docs.get(doc)?.byChange.get(change) ?? null;
   }
 
-  /** By the name under which the edit was acknowledged. */
+  /** Looks up an envelope by the hash that was returned when the edit was acknowledged. */
   entryByHash(hash: Hash): Entry | null {
     for (const state of this.#docs.values()) {
       const entry = state.byHash.get(hash);
@@ -97,7 +101,7 @@ export class Documents {
     return null;
   }
 
-  /** All envelopes of a document in order of arrival here. */
+  /** Returns all envelopes of a document in the order in which this host received them. */
   entries(doc: DocName): readonly Entry[] {
     const state = this.#docs.get(doc);
     return state === undefined ? [] : [...state.byHash.values()];
@@ -114,8 +118,8 @@ export class Documents {
   }
 
   /**
-   * Makes and applies an own envelope; null when nothing differs. The caller makes it durable before anybody sees it, and calls
-   * `rollBack` if that fails.
+   * Creates and applies a local envelope, or returns null if the edit changes nothing. The caller must persist it
+   * before exposing it, and call `rollBack` if that fails.
    */
   create(options: {
     readonly doc: DocName;
@@ -152,14 +156,14 @@ export class Documents {
     state.add(entry);
     state.noteChange(change);
     const touched = new Set(options.edit.puts.map((put) => put.object));
-    // A leaf that was just written here has one value; only those that had several are looked at again.
+    // A field that was just written locally has a single value, so only previously conflicting fields need rechecking.
     state.noteConflicts([]);
     return { entry, changed: made.changed, touched };
   }
 
   /**
-   * Takes back an own envelope that could not be made durable, or that no other host takes, and all that were built on it: only
-   * this host has those. Returns the envelopes that are gone; their sessions must not be used again.
+   * Reverts a local envelope that could not be persisted or that no other host accepts, along with its dependents,
+   * which exist only on this host. Returns the removed envelopes; their sessions must not be used again.
    */
   rollBack(entry: Entry): readonly Entry[] {
     const taken = this.#state(entry.doc).restingOn(entry);
@@ -172,18 +176,18 @@ export class Documents {
     return taken;
   }
 
-  /** Takes envelopes of others in any order; returns what became of each. */
+  /** Accepts envelopes from other hosts in any order, and returns the outcome for each. */
   accept(envelopes: readonly SignedBytes[]): readonly EnvelopeOutcome[] {
     const outcomes = envelopes.map((signed) => this.#take(signed));
     this.retry();
     return outcomes;
   }
 
-  /** Looks at everything parked again: after a grant, a session or a dependency arrived. */
+  /** Rechecks all parked envelopes. Call this after a grant, a session or a dependency arrives. */
   retry(): void {
     const added: Entry[] = [];
     const touched = new Map<DocName, ReadonlySet<Container>>();
-    // The cluster document first: rights for the others come from it.
+    // The cluster document sorts first, which matters because it defines the permissions for the others.
     for (const doc of this.names()) {
       const state = this.#state(doc);
       const ready = this.#judge.ready(state, doc);
@@ -200,11 +204,11 @@ export class Documents {
     this.retry();
   }
 
-  /** After an end has arrived: takes back edits of these sessions that count no longer. Returns the documents that changed. */
+  /** Reverts edits that a newly received revocation has invalidated. Returns the documents that changed. */
   review(isEnded: (session: SessionId) => boolean): readonly DocName[] {
     return this.names().filter((doc) => {
       const state = this.#state(doc);
-      // An end knows the beginning of a chain, so the last edit tells whether there is anything to look for.
+      // A revocation keeps a prefix of each chain valid, so checking the last edit shows whether any are affected.
       const isDoubtful = [...state.chains].some(([session, chain]) => {
         const last = chain.at(-1);
         return last !== undefined && isEnded(session) && !this.#judge.counts(last);
@@ -235,12 +239,15 @@ export class Documents {
     return heads;
   }
 
-  /** Envelopes that a peer with these heads lacks, or has others for, in chain order, at most `max`. */
+  /**
+   * Returns up to `max` envelopes, in chain order, that a peer with these heads is missing or has different versions
+   * of.
+   */
   missingFrom(doc: DocName, theirs: ChainHeads, max: number): readonly Entry[] {
     return this.#docs.get(doc)?.missingFrom(theirs, max) ?? [];
   }
 
-  /** State that the newest edit with this source left. */
+  /** Returns a reader for the document as it was after the latest edit from this source. */
   lastApply(doc: DocName, source: string): LeafReader | null {
     const entry = this.entries(doc).findLast((candidate) => candidate.source === source);
     return entry === undefined ? null : this.document(doc).readerAt(entry.changeHash);
@@ -266,7 +273,7 @@ export class Documents {
     return this.#docs.get(doc)?.entryOfOp(id) ?? null;
   }
 
-  /** The envelope and decoded op behind an op id; null when it is not here. */
+  /** Returns the envelope and decoded operation for an operation ID, or null if this host does not have it. */
   op(doc: DocName, id: string): { entry: Entry; op: DecodedChange['ops'][number] } | null {
     const entry = this.entryOfOp(doc, id);
     const change = entry === null ? null : this.change(entry);
@@ -279,7 +286,7 @@ export class Documents {
     return opened === null ? null : decodeChange(opened.record.change);
   }
 
-  /** Leaf that an op writes, null for the creation of an object. */
+  /** Returns the field that an operation writes, or null if the operation creates an object. */
   leafOf(doc: DocName, op: DecodedChange['ops'][number]): LeafRef | null {
     const container = op.action === 'set' ? this.document(doc).containerOfOp(op.obj) : null;
     return container === null ? null : { container, pointer: op.key };
@@ -287,13 +294,16 @@ export class Documents {
 
   // ---- Snapshots ----------------------------------------------------------------------------------------------
 
-  /** Plain value that `restore` understands, beside the log. */
+  /** Returns a snapshot of the document that is stored next to the log and can be passed to `restore`. */
   snapshot(doc: DocName): { saved: Uint8Array; conflicts: unknown } {
     const state = this.#state(doc);
     return { saved: state.document.save(), conflicts: state.conflicts.save() };
   }
 
-  /** At start, from this host's own log (already verified once) and, when intact, its snapshot. */
+  /**
+   * Rebuilds a document from this host's log, whose entries are already verified, and from its snapshot if that is
+   * intact.
+   */
   restore(
     doc: DocName,
     entries: readonly Entry[],
@@ -318,13 +328,16 @@ export class Documents {
       if (change !== null) state.noteChange(change);
     }
     state.noteConflicts(outcome.conflicted);
-    // Set last: after a throw the caller tries again without the snapshot.
+    // Register the document last, so that if anything above throws, the caller can retry without the snapshot.
     this.#docs.set(doc, state);
   }
 
   // ---- Acceptance ---------------------------------------------------------------------------------------------
 
-  /** Judges shape, cluster and duplicates; `EnvelopeJudge` decides the rest as soon as it can be decided. */
+  /**
+   * Checks an envelope's format and cluster ID, and detects duplicates. `EnvelopeJudge` performs the remaining checks
+   * once it has the data for them.
+   */
   #take(signed: SignedBytes): EnvelopeOutcome {
     const opened = openAs('envelope', signed);
     if (opened === null || opened.record.clusterId !== this.#options.clusterId)
@@ -346,16 +359,16 @@ export class Documents {
   }
 
   /**
-   * Decides between two envelopes under one number. A host that was set back with its memory (a snapshot of a virtual machine)
-   * gives numbers out again. Other hosts have had the first edits for long, so the second ones go. Only ever earlier numbers
-   * are taken back, so that this comes to an end even when somebody else has the key.
+   * Resolves two different envelopes with the same sequence number. This happens when a host is restored from a virtual
+   * machine snapshot and reuses numbers. Other hosts have long had the original edits, so the new local ones are
+   * reverted. Each revert must go further back than the last, which guarantees termination even if the key was stolen.
    */
   #equivocation(opened: Opened<'envelope'>, mine: Entry): EnvelopeOutcome {
     const { session, doc, seq } = mine;
     if (this.#judge.isSigned(opened) !== true) return this.#reject('signature');
     const chain = `${doc} ${session}`;
     const isEarlier = seq < (this.#setBackTo.get(chain) ?? Infinity);
-    // An edit that other hosts have built on cannot be taken back by this host alone.
+    // This host cannot revert an edit on its own once other hosts' edits depend on it.
     const isAlone = (one: Entry): boolean => this.#options.isOwn(one.session);
     if (isEarlier && this.#state(doc).restingOn(mine).every(isAlone)) {
       this.#setBackTo.set(chain, seq);

@@ -1,4 +1,4 @@
-/** Reasons to refuse an edit, asked before anything of it is written. */
+/** Validates an edit before any of it is written. */
 import type { Edit } from '../../crdt/document/leaves.ts';
 import { privilegesOfPuts } from '../../crdt/privileges/edits.ts';
 import { isDeclaredSetting } from '../../crdt/privileges/settings.ts';
@@ -22,7 +22,7 @@ export function refusalBefore(
     return new ClusterError('FORBIDDEN', { operator: session.operator, action: `edit ${doc}` });
   if (roster.quietSession(session.id) !== null && roster.isFull()) return rosterFull();
   try {
-    // Signing is tried first: a refusal after the change was made would leave it without an envelope.
+    // Test signing first, because a failure after the change is applied would leave it without an envelope.
     signer.sign(session.id, new Uint8Array());
   } catch (error) {
     return asClusterError(error);
@@ -34,7 +34,7 @@ export function refusalBefore(
   );
 }
 
-/** Privileges on hosts need the admin right, whichever command grants them. */
+/** Granting privileges on hosts requires the admin permission, regardless of the command used. */
 function refusalOfPrivileges(
   { roster, documents }: { readonly roster: Roster; readonly documents: Documents },
   { session, doc, edit }: { session: EditSession; doc: DocName; edit: Edit },

@@ -1,4 +1,4 @@
-/** The typed view of each environment's document, rebuilt only where the document was touched. */
+/** Caches the typed view of each environment's document, rebuilding only the parts that changed. */
 import type { Container, TrellisDocument } from '../../crdt/document/document.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import { EnvViewCache } from '../../crdt/view.ts';
@@ -7,7 +7,7 @@ import type { DocName } from '../node-api.ts';
 export class EnvViews {
   readonly #documentOf: (doc: DocName) => TrellisDocument;
   readonly #caches = new Map<string, EnvViewCache>();
-  /** Touched since the view was last asked for; 'all' after a rebuild. */
+  /** The objects that changed since each view was last requested, or 'all' if the whole view must be rebuilt. */
   readonly #touched = new Map<string, Set<Container> | 'all'>();
   readonly #views = new Map<string, EnvView>();
 
@@ -15,7 +15,10 @@ export class EnvViews {
     this.#documentOf = documentOf;
   }
 
-  /** `touched` null: anything. Other documents than environments are none of ours. */
+  /**
+   * Marks objects as changed, or the whole document if `touched` is null. Documents other than environments are
+   * ignored.
+   */
   invalidate(doc: DocName, touched: ReadonlySet<Container> | null): void {
     if (!doc.startsWith('env/')) return;
     const env = doc.slice('env/'.length);

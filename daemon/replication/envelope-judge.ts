@@ -1,9 +1,9 @@
 /**
- * When a parked envelope may enter its document.
+ * Decides when a parked envelope may be applied to its document.
  *
- * It counts only when its session is in the roster, its signature covers the exact bytes, the decoded change agrees with it
- * (actor, seq), it continues its chain, everything it builds on is here, and its author has the right. An envelope that is
- * merely early stays parked; a false one is dropped and counted.
+ * An envelope is valid only if its session is in the roster, its signature covers the exact bytes, the decoded change
+ * has the same actor and sequence number, it continues its chain, all its dependencies are present, and its author has
+ * permission. An envelope that merely arrived early stays parked; an invalid one is dropped and counted.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { decodeChange } from '../../crdt/document/document.ts';
@@ -22,23 +22,23 @@ import { withoutVoid } from './void-edits.ts';
 
 export interface JudgeOptions extends PrivilegeRules {
   readonly crypto: Crypto;
-  /** Public key of a session in the roster, null while unknown. */
+  /** Returns the public key of a session, or null if the session is not in the roster yet. */
   sessionKey(session: SessionId): Uint8Array | null;
-  /** Does this edit count? Null while the right of its author is not here yet. */
+  /** Whether the edit is authorized, or null if its author's permissions have not been received yet. */
   counts(edit: EditPlace): boolean | null;
-  /** Edits that do not count, once each. */
+  /** Called once for each edit that turns out to be unauthorized. */
   onVoid(edits: readonly EditPlace[]): void;
 }
 
-/** The other documents, as far as a verdict about one depends on them. */
+/** The state outside a document that is needed to validate its envelopes. */
 interface Surroundings {
-  /** Sessions that two write with. */
+  /** Sessions that are suspended because two writers used the same key. */
   readonly suspended: ReadonlySet<SessionId>;
   cluster(): DocState;
   reject(reason: string): void;
 }
 
-/** Envelopes of one round that were found ready: others of the same round may build on them. */
+/** The envelopes found ready so far in one validation round. Later envelopes in the round may depend on them. */
 interface Round {
   readonly changes: Set<Hash>;
   readonly chainEnds: Map<string, { readonly seq: number; readonly hash: string }>;
@@ -53,7 +53,7 @@ export class EnvelopeJudge {
     this.#around = around;
   }
 
-  /** Parked envelopes that can be applied now, in an order in which they can. */
+  /** Returns the parked envelopes that can be applied now, in dependency order. */
   ready(state: DocState, doc: DocName): readonly Ready[] {
     const ready: Ready[] = [];
     const coming = new Set<Hash>();
@@ -85,19 +85,25 @@ export class EnvelopeJudge {
     return isChecked ? withoutForbidden(state, kept, this.#options) : kept;
   }
 
-  /** An author whose right is not here yet is believed: the envelope may be as good as any other. */
+  /**
+   * Whether the edit is not known to be unauthorized. An author whose permissions have not been received yet gets the
+   * benefit of the doubt.
+   */
   counts(edit: EditPlace): boolean {
     return this.#options.counts(edit) !== false;
   }
 
-  /** Null while the session is unknown. */
+  /** Verifies the envelope's signature. Returns null if the session is not known yet. */
   isSigned(opened: Opened<'envelope'>): boolean | null {
     const key = this.#options.sessionKey(opened.record.session as SessionId);
     if (key === null) return null;
     return this.#options.crypto.verify(key, signedBytes(opened.payload), opened.signature);
   }
 
-  /** The decoded change when the envelope may be applied now; null when it waits. False ones are dropped here. */
+  /**
+   * Returns the decoded change if the envelope can be applied now, or null if it must wait. Invalid envelopes are
+   * dropped.
+   */
   #judge(
     state: DocState,
     { doc, hash, parked }: { doc: DocName; hash: Hash; parked: Parked },
@@ -131,7 +137,10 @@ export class EnvelopeJudge {
     return change.deps.every((dep) => state.has(dep) || round.changes.has(dep)) ? change : null;
   }
 
-  /** Rights come from the cluster document: an edit is judged by what its author saw of that. */
+  /**
+   * Whether this host has the version of the cluster document that the author saw. That version defines the permissions
+   * for the edit.
+   */
   #hasClusterHeads(record: EnvelopeRecord): boolean {
     if (record.doc === 'cluster') return true;
     const cluster = this.#around.cluster();

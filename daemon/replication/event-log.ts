@@ -1,15 +1,15 @@
-/** Events of this host: written to its log at once, and told to the others a moment later. */
+/** Records this host's events, logging them immediately and publishing them to other hosts after a short delay. */
 import type { HostId, NodeId } from '../../crdt/ids.ts';
 import type { EventEntry, FactEntry } from '../node-api.ts';
 import type { Clock, Damage, Log, Timer } from '../ports.ts';
 import { Events, eventsTopic } from './events.ts';
 
-/** Events are published at most this often. */
+/** The minimum interval between event publications. */
 const flushMs = 500;
 
 export interface EventLogOptions {
   readonly keptMax: number;
-  /** Of this run; higher than that of any run before. */
+  /** The incarnation number of this daemon run, higher than that of any earlier run. */
   readonly incarnation: number;
   readonly self: { readonly node: NodeId; readonly host: HostId };
   readonly clock: Clock;
@@ -39,7 +39,10 @@ export class EventLog {
     });
   }
 
-  /** A torn tail is what every power cut may leave: nobody was told that it was kept. */
+  /**
+   * Reports damaged state files. A partially written final record is only informational: any power failure can cause
+   * one, and it was never acknowledged.
+   */
   emitDamage({ name, kind, detail }: Damage): void {
     this.emit({
       kind: 'state.damaged',
@@ -48,7 +51,7 @@ export class EventLog {
     });
   }
 
-  /** Own and everybody else's; see `Events.all`. */
+  /** Returns the events of all hosts; see `Events.all`. */
   all(
     facts: readonly FactEntry[],
     hostOf: (owner: NodeId) => HostId | null,

@@ -1,5 +1,6 @@
 /**
- * Events for people: each host keeps a short ring of its own, and publishes it as a fact so that every host can show everybody's.
+ * Events shown to users. Each host keeps its own in a small ring buffer and publishes them as a status fact, so that
+ * any host can show the events of the whole cluster.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
@@ -12,7 +13,10 @@ export class Events {
   #own: EventEntry[] = [];
   #seq: number;
 
-  /** `firstSeq` above every number of earlier runs, so that readers never take a new event for an old one. */
+  /**
+   * `firstSeq` must be higher than all sequence numbers of earlier runs, so that readers never mistake a new event for
+   * an old one.
+   */
   constructor(max: number, firstSeq: number) {
     this.#max = max;
     this.#seq = firstSeq;
@@ -23,14 +27,14 @@ export class Events {
     this.#own = [...this.#own, entry].slice(-this.#max);
   }
 
-  /** The fact's value. */
+  /** Returns this host's events, which are the value of its status fact. */
   own(): readonly EventEntry[] {
     return this.#own;
   }
 
   /**
-   * Own and everybody else's, oldest first by the writers' clocks. Whose they are is said by whoever signed the fact, not
-   * by the event; `hostOf` is null for owners that are unknown here.
+   * Returns the events of all hosts, oldest first by each writer's clock. An event is attributed to the signer of the
+   * fact, not to the host that it names. `hostOf` returns null for unknown signers.
    */
   all(
     facts: readonly FactEntry[],
@@ -51,7 +55,7 @@ export class Events {
   }
 }
 
-/** Later there is no date, and to write one fails. */
+/** The largest timestamp that `Date` supports. Formatting a later one throws. */
 const wallMsMax = 8_640_000_000_000_000;
 
 function isEvent(value: unknown): value is EventEntry {

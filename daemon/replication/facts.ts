@@ -1,12 +1,13 @@
 /**
- * Facts: one signed record per (owner, topic), without history; the last version of its owner wins.
+ * Stores status facts: one signed record per host and topic, with no history. The owner's latest version wins.
  *
- * Only the host itself writes its facts. Ages travel beside the record and are added up at every hop, measured on local
- * monotonic clocks only, so that a dead host's facts do die everywhere and no wall clock is ever compared.
+ * Only a host can write its own facts. A fact's age is sent with it and accumulates at each hop using local monotonic
+ * clocks, so a dead host's facts expire everywhere without comparing wall clocks.
  *
- * Facts of earlier runs of this host come back from peers. They are shown to nobody here, but counted in digests, so that two
- * hosts that agree on everything else agree. If one is newer than the facts of this run (a restored disk has lost the count of
- * runs), this run raises its own incarnation above it: otherwise nobody would believe it any more.
+ * Peers may send back facts from this host's earlier runs. These echoes are hidden but included in digests, so that
+ * otherwise identical hosts still agree. If an echo is newer than the current run's facts (for example, after a disk
+ * restore reset the run counter), this run raises its incarnation above it, since peers would otherwise ignore its
+ * updates.
  */
 import { compareText, encode, equalBytes } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -19,38 +20,44 @@ import { invariant } from '../errors.ts';
 import type { FactEntry } from '../node-api.ts';
 import type { Crypto, KeyPair } from '../ports.ts';
 
-/** Topics per owner; one more is refused. */
+/** The maximum number of topics per host. Further topics are rejected. */
 const topicsPerOwnerMax = 32;
-/** Names of plugins and parts; also the keys of digests, where others would be no keys at all. */
+/**
+ * Valid topic names, which are names of plugins and components. They are also used as object keys in digests, where
+ * other names would be unsafe.
+ */
 const topicPattern = /^[a-z0-9][a-z0-9/-]{0,63}$/;
-/** Higher ones are refused: a count of runs or of seconds never gets there, and nobody could go above them. */
+/**
+ * Higher incarnations are rejected. No run counter or timestamp reaches this value, and a host must always be able to
+ * exceed its old one.
+ */
 const incarnationMax = 2 ** 48;
 
 export interface StoredFact {
   readonly signed: SignedBytes;
   readonly record: FactRecord;
   readonly owner: NodeId;
-  /** The decoded value, see `readFact`. */
+  /** The decoded value; see `readFact`. */
   readonly value: unknown;
-  /** Local monotonic time at which the age of the fact was zero. */
+  /** The local monotonic time at which the fact's age was zero. */
   readonly bornMs: number;
 }
 
-/** The stored fact when it was new. */
+/** The stored fact if it was new, or otherwise the reason why it was not stored. */
 export type FactOutcome = StoredFact | 'known' | 'stranger' | 'rejected';
 
-/** (incarnation, seq) as compared in digests. */
+/** A fact's incarnation and sequence number, as compared in digests. */
 export type FactVersion = readonly [number, number];
 
 export class Facts {
   readonly #options: FactsOptions;
   readonly #byOwner = new Map<NodeId, Map<string, StoredFact>>();
-  /** Own facts of earlier runs on topics that this run has not published. */
+  /** The versions of this host's facts from earlier runs, for topics that the current run has not published. */
   readonly #echoes = new Map<string, FactVersion>();
   #digest: Hash | null = null;
   #incarnation: number;
   #seq = 0;
-  /** Counted, for metrics and tests. */
+  /** The number of rejected facts, for metrics and tests. */
   rejected = 0;
 
   constructor(options: FactsOptions) {
@@ -62,7 +69,7 @@ export class Facts {
     return this.#options.self;
   }
 
-  /** Writes an own fact; null when the value is the one already published, 'too-large' when it is over `factBytesMax`. */
+  /** Publishes a local fact. Returns null if the value is unchanged, or 'too-large' if it exceeds `factBytesMax`. */
   publish(
     topic: string,
     value: unknown,
@@ -98,7 +105,9 @@ export class Facts {
     return stored;
   }
 
-  /** `ageMs` as the sender gave it; negative or absurd ages are taken as zero. */
+  /**
+   * Accepts a fact from a peer. `ageMs` is the age that the sender reported; negative or non-finite ages count as zero.
+   */
   accept(
     signed: SignedBytes,
     ageMs: number,
@@ -118,7 +127,8 @@ export class Facts {
     const known = topics?.get(record.topic);
     if (known !== undefined && !isNewer(record, known.record)) return 'known';
     const age = Number.isFinite(ageMs) && ageMs > 0 ? ageMs : 0;
-    // Two hosts forget a fact at slightly different moments: neither may give it back to the other.
+    // Ignore expired facts. Hosts drop them at slightly different times and must not keep sending them back to each
+    // other.
     if (age >= config.deadFactRetentionMs) return 'known';
     if (known === undefined && (topics?.size ?? 0) >= topicsPerOwnerMax) return this.#reject();
     if (!this.#options.crypto.verify(record.owner, signedBytes(opened.payload), opened.signature))
@@ -130,7 +140,7 @@ export class Facts {
     return stored;
   }
 
-  /** Takes a fact that an earlier run of this host has published. */
+  /** Handles a fact that was published by an earlier run of this host. */
   #acceptOwn(record: FactRecord): FactOutcome {
     const mine = this.#byOwner.get(this.#options.self) ?? new Map<string, StoredFact>();
     const echo = this.#echoes.get(record.topic);
@@ -163,7 +173,7 @@ export class Facts {
     return this.#byOwner.get(owner)?.get(topic) ?? null;
   }
 
-  /** Drops owners that are no members any more, and facts older than the retention. */
+  /** Drops the facts of hosts that are no longer members, and facts older than the retention period. */
   forget(nowMs: number, isMember: (node: NodeId) => boolean): void {
     const { self, config } = this.#options;
     for (const [owner, topics] of this.#byOwner) {
@@ -193,7 +203,10 @@ export class Facts {
     return out;
   }
 
-  /** An echo cannot be sent to a peer that lacks it, and would keep the digests apart. Whoever still has the fact sends it again. */
+  /**
+   * Drops echoes (facts from this host's earlier runs) that a peer does not have. They cannot be sent and would keep
+   * the digests different. Any host that still has such a fact will send it again.
+   */
   forgetEchoes(theirs: Record<string, Record<string, FactVersion>>): void {
     const { self } = this.#options;
     const known = Object.hasOwn(theirs, self) ? (theirs[self] ?? {}) : {};
@@ -205,7 +218,7 @@ export class Facts {
     }
   }
 
-  /** Facts that a peer with these versions lacks or has older. */
+  /** Returns the facts that a peer with these versions is missing or has older versions of. */
   missingFrom(theirs: Record<string, Record<string, FactVersion>>): readonly StoredFact[] {
     const out: StoredFact[] = [];
     for (const [owner, topics] of this.#byOwner) {
@@ -240,7 +253,7 @@ export interface FactsOptions {
   readonly clusterId: ClusterId;
   readonly self: NodeId;
   readonly keys: KeyPair;
-  /** Incarnation of this run; higher than that of any run before. */
+  /** The incarnation number of this daemon run, higher than that of any earlier run. */
   readonly incarnation: number;
   readonly crypto: Crypto;
   readonly config: Config;

@@ -1,6 +1,6 @@
 /**
- * The past as operators read it: conflicts still open, and objects that were made together. `past.ts` tells the author of each
- * change.
+ * Queries the edit history for unresolved conflicts and for objects that were created together. See `past.ts` for the
+ * author of each change.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { LeafRef } from '../../crdt/document/document.ts';
@@ -20,7 +20,7 @@ export function listConflicts(
   );
 }
 
-/** Null when all sides wrote the same value, so that nobody needs to choose. */
+/** Describes a conflict, or returns null if all sides wrote the same value and there is nothing to resolve. */
 function toConflict(
   replica: Replica,
   doc: DocName,
@@ -62,7 +62,7 @@ function toConflict(
   };
 }
 
-/** Objects that each edit with this source has created. */
+/** Returns the objects created by each edit from this source. */
 export function createdTogether(
   { documents }: Replica,
   doc: DocName,

@@ -1,6 +1,6 @@
 /**
- * One host as everybody sees it: member record, settings by operators, its own facts, and the one liveness. Pure; planner,
- * names, command line and API all use this and nothing else.
+ * Builds the combined view of each host from its member record, operator settings, status facts and liveness. The
+ * planner, name resolution, CLI and API all use only this view. Pure.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
@@ -19,8 +19,8 @@ export interface HostViewSources {
 }
 
 /**
- * Sorted by name, then id. Of several hosts with one name all but the lowest id get the start of their id appended, as much of
- * it as makes the name unique.
+ * Returns the host views sorted by name, then ID. If hosts share a name, all but the one with the lowest ID get an ID
+ * prefix appended that is long enough to make the name unique.
  */
 export function buildHostViews(sources: HostViewSources): readonly HostView[] {
   const views = [...sources.members].map((member) => buildOne(member, sources));
@@ -66,14 +66,14 @@ function buildOne(member: MemberEntry, sources: HostViewSources): HostView {
     capacity: capacityOf(inventory),
     address: addressOf(host?.advertise),
     ...(host === null ? {} : { level: host.level }),
-    // A host that may have emulators which nobody sees is not judged by its processor.
+    // Omit the architectures if emulator support is unknown, so that the host is not ruled out by its CPU.
     ...(architecture === null || emulated === null
       ? {}
       : { processors: processorsOf(architecture, emulated) }),
   };
 }
 
-/** A drain until the next boot is over once the host says that it has started again. */
+/** Whether the host is drained. A drain that lasts until the next boot ends once the host reports a new boot ID. */
 function isDrainedNow(settings: HostSettings | null, host: HostFact | null): boolean {
   if (settings?.isDrained !== true) return false;
   const { boot } = settings.drain ?? {};
@@ -81,12 +81,12 @@ function isDrainedNow(settings: HostSettings | null, host: HostFact | null): boo
   return boot === undefined || bootId === '' || bootId === boot;
 }
 
-/** Addresses in digits only, because rules and address lines are made of them. */
+/** Accepts only numeric IP addresses, because the value is written into firewall rules and address entries. */
 function addressOf(text: unknown): string | null {
   return typeof text === 'string' && /^[0-9a-f.:]{2,45}$/i.test(text) ? text : null;
 }
 
-/** Roles from the invitation, overridden by operators. */
+/** Returns the roles from a host's invitation with operator overrides applied. */
 export function effectiveRoles(
   given: readonly string[],
   overrides: Readonly<Record<string, boolean>>,
@@ -96,7 +96,10 @@ export function effectiveRoles(
   return [...roles].toSorted(compareText);
 }
 
-/** Memory in steps of 64 MiB: the total that a kernel reports moves a little with every update of it. */
+/**
+ * Rounds memory down to a multiple of 64 MiB, because the total that the kernel reports varies slightly with each
+ * kernel update.
+ */
 function capacityOf({ processors, memoryBytes }: SaidInventory): HostView['capacity'] {
   if (processors === null || memoryBytes === null) return null;
   const step = 64 << 20;
