@@ -82,7 +82,7 @@ export class PluginHost {
       await within(this.#options.clock, startLimitMs, beginning);
     } catch {
       // Only the timeout can reject here. The plugin keeps starting in the background.
-      this.#disable(name, `it has not started within ${startLimitMs / 1_000} s`);
+      this.#disable(name, `startup is taking more than ${startLimitMs / 1_000} s`);
     }
   }
 
@@ -185,7 +185,7 @@ export function inOrder(installed: readonly Installed[]): readonly Installed[] {
   if (twin !== undefined)
     throw new ClusterError('PLUGIN_CONFIG_INVALID', {
       plugin: twin.plugin.name,
-      reason: 'there are two of this name',
+      reason: 'another plugin has the same name',
     });
   const provided = new Set<string>();
   const out: Installed[] = [];
@@ -198,7 +198,7 @@ export function inOrder(installed: readonly Installed[]): readonly Installed[] {
       const names = waiting.map(({ plugin }) => plugin.name).toSorted(compareText);
       throw new ClusterError('PLUGIN_CONFIG_INVALID', {
         plugin: names.join(', '),
-        reason: 'requires what nobody provides, or a cycle',
+        reason: 'a required capability is not provided, or the dependencies form a cycle',
       });
     }
     waiting.splice(index, 1);
@@ -212,7 +212,7 @@ function parse(plugin: Plugin, config: unknown): unknown {
   if (plugin.apiVersion !== pluginApiVersion) {
     throw new ClusterError('PLUGIN_CONFIG_INVALID', {
       plugin: plugin.name,
-      reason: `speaks plugin API ${String(plugin.apiVersion)}`,
+      reason: `unsupported plugin API version ${String(plugin.apiVersion)}`,
     });
   }
   try {
@@ -226,9 +226,7 @@ function parse(plugin: Plugin, config: unknown): unknown {
 async function within<T>(clock: Clock, limitMs: number, work: Promise<T>): Promise<T> {
   let cancel = (): void => {};
   const limit = new Promise<never>((_, reject) => {
-    const timer = clock.setTimer(limitMs, () =>
-      reject(new Error(`did not settle within ${limitMs} ms`)),
-    );
+    const timer = clock.setTimer(limitMs, () => reject(new Error(`timed out after ${limitMs} ms`)));
     cancel = () => timer.cancel();
   });
   try {

@@ -125,7 +125,7 @@ export function keptOut(entries: readonly MemberEntry[]): {
   const some = entries.slice(0, namedMax);
   const names = some.map(({ record, node }) => `${record.name} (${node.slice(0, 8)})`).join(', ');
   return {
-    text: `kept out: their invitation was used up or ended, whoever admitted them was removed, or their host id is another's: ${names}`,
+    text: `hosts excluded from the cluster because their invitation was used up or revoked, the host that admitted them was removed, or their host ID is already in use: ${names}`,
     details: { hosts: some.map(({ node }) => node) },
   };
 }

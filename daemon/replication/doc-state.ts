@@ -88,7 +88,7 @@ export class DocState {
 
   add(entry: Entry): void {
     const chain = this.chain(entry.session);
-    invariant(entry.seq === chain.length + 1, 'a chain has no gap');
+    invariant(entry.seq === chain.length + 1, 'an envelope chain must have no gaps');
     chain.push(entry);
     this.byChange.set(entry.changeHash, entry);
     this.byHash.set(entry.hash, entry);

@@ -150,8 +150,11 @@ export class Documents {
     const signed = seal(record, options.sign);
     const opened = openAs('envelope', signed);
     const change = decodeChange(made.change);
-    invariant(opened !== null && change !== null, 'an own envelope opens');
-    invariant(change.seq === record.seq, 'the chain and the actor count alike');
+    invariant(opened !== null && change !== null, 'a locally created envelope must be decodable');
+    invariant(
+      change.seq === record.seq,
+      'the chain and the Automerge actor must have the same sequence number',
+    );
     const entry = entryOf(opened, this.#hashOf(opened.payload), indexOf(change));
     state.add(entry);
     state.noteChange(change);
@@ -309,7 +312,7 @@ export class Documents {
     entries: readonly Entry[],
     snapshot: { saved: Uint8Array; conflicts: unknown } | null,
   ): void {
-    invariant(!this.#docs.has(doc), 'a document is restored once');
+    invariant(!this.#docs.has(doc), 'a document must be restored only once');
     const state = new DocState(
       new TrellisDocument(snapshot?.saved ?? null),
       snapshot === null ? new ConflictIndex() : ConflictIndex.load(snapshot.conflicts),

@@ -17,7 +17,7 @@ export function refusalBefore(
   { session, doc, edit }: { session: EditSession; doc: DocName; edit: Edit },
 ): ClusterError | null {
   if (session.expiresAtWallMs <= ports.clock.wallMs())
-    return new ClusterError('LOGIN_REQUIRED', { action: 'an edit' });
+    return new ClusterError('LOGIN_REQUIRED', { action: 'a configuration change' });
   if (!mayWrite(roster, session.id, doc))
     return new ClusterError('FORBIDDEN', { operator: session.operator, action: `edit ${doc}` });
   if (roster.quietSession(session.id) !== null && roster.isFull()) return rosterFull();
@@ -43,7 +43,7 @@ function refusalOfPrivileges(
   if (env === null || isAdminSession(roster, session.id, env)) return null;
   const undeclared = edit.puts
     .filter(({ object, pointer }) => object === 'settings' && !isDeclaredSetting(pointer))
-    .map(({ pointer }) => `the setting ${pointer} is unknown to this release`);
+    .map(({ pointer }) => `the setting ${pointer} is not supported by this release`);
   const [first, ...more] = [...privilegesOfPuts(edit.puts, documents.document(doc)), ...undeclared];
   if (first === undefined) return null;
   const others = more.length === 0 ? '' : `, and ${more.length} more`;

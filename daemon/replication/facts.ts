@@ -76,7 +76,7 @@ export class Facts {
     now: { monotonicMs: number; wallMs: number },
   ): StoredFact | 'too-large' | null {
     const { self, config } = this.#options;
-    invariant(topicPattern.test(topic), `'${topic}' is a topic`);
+    invariant(topicPattern.test(topic), `'${topic}' must be a valid topic name`);
     const mine = this.#byOwner.get(self)?.get(topic);
     const body = encode(value);
     if (body.length > config.factBytesMax) return 'too-large';
