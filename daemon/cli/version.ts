@@ -1,4 +1,4 @@
-/** `trellis --version`. */
+/** Implements `trellis --version`. */
 import { version } from '../version.ts';
 import type { Terminal } from './terminal.ts';
 

@@ -1,4 +1,4 @@
-/** Pieces of text that several views share. */
+/** Formatting helpers that several CLI views share. */
 import type { EditAnswer, PlanAnswer } from '../operations/edit-answers.ts';
 import type { ForeignFields } from '../operations/desired/apply-answers.ts';
 import type { InstanceRow } from '../operations/services/service-answers.ts';
@@ -14,7 +14,10 @@ import { ago, count, planTable, state, table } from './layout.ts';
 import { shortPorts } from './short-ports.ts';
 import type { Style } from './terminal.ts';
 
-/** `told`: warnings that are shown already. */
+/**
+ * Formats the result of a configuration change. Warnings listed in `told` are skipped because they have already been
+ * printed.
+ */
 export function editedText(data: EditAnswer, style: Style, told: readonly string[] = []): string {
   const lines = (data.warnings ?? [])
     .filter((warning) => !told.includes(warning))
@@ -25,7 +28,9 @@ export function editedText(data: EditAnswer, style: Style, told: readonly string
   return lines.join('\n');
 }
 
-/** An object may belong to another file, whose fields only that one takes away. */
+/**
+ * Warns about fields that were left unchanged because another file manages the object. Only that file can remove them.
+ */
 export function foreignLines(
   foreign: readonly ForeignFields[] | undefined,
   style: Style,
@@ -38,7 +43,10 @@ export function foreignLines(
   );
 }
 
-/** `prune`: the command that takes away what the file has no longer. */
+/**
+ * Formats the notes and warnings of an apply. `prune` is the command to suggest for removing objects that are no longer
+ * in the file.
+ */
 export function noteLines(
   {
     absent = [],
@@ -79,12 +87,12 @@ export function noteLines(
 
 const signs = { start: '+', stop: '-', move: '>', update: '~' } as const;
 
-/** First of all that is said of a plan. */
+/** Formats the host privileges that a plan grants. They are printed before the rest of the plan. */
 export function powerLines({ powers = [] }: Pick<PlanAnswer, 'powers'>, style: Style): string[] {
   return powers.map((power) => style.bad(power));
 }
 
-/** A line for each service; of a daemon of an earlier release one for each step. */
+/** Formats one line per changed service, or one line per step if the daemon is too old to report services. */
 function changedLines({ services, steps }: PlanAnswer, style: Style): readonly string[] {
   if (services === undefined)
     return steps.map((step) => `${signs[step.kind]} ${stepWords(step)}  ${style.dim(step.reason)}`);
@@ -101,7 +109,7 @@ export function planLines(plan: PlanAnswer, style: Style): string[] {
   return lines;
 }
 
-/** One line for all steps together and for all that stands still meanwhile. A daemon of an earlier release does not say. */
+/** Formats a plan's summary line, which covers all steps and any downtime. Older daemons do not provide it. */
 export function summaryLines(plan: PlanAnswer, style: Style): string[] {
   const { summary, interrupts, steps, unchanged = 0 } = plan as Partial<PlanAnswer>;
   if (summary === undefined || (steps?.length === 0 && interrupts?.length === 0)) return [];
@@ -118,7 +126,7 @@ export function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-/** Epochs are shown where anything has one. */
+/** Formats a table of instances. The EPOCH column appears only if an instance runs under a lease. */
 export function instanceTable(rows: readonly InstanceRow[], style: Style): string {
   const hasEpochs = rows.some((row) => row.epoch !== null);
   return table(
@@ -136,7 +144,7 @@ export function instanceTable(rows: readonly InstanceRow[], style: Style): strin
     rows.map((row) => [
       row.instance,
       row.host,
-      // A daemon of an earlier release does not judge.
+      // Older daemons do not report `condition`, so fall back to the raw state.
       state((row.condition as string | undefined) ?? row.state, style),
       row.health === 'none' ? '' : state(row.health, style),
       ...(hasEpochs ? [row.epoch === null ? '' : String(row.epoch)] : []),
@@ -149,12 +157,15 @@ export function instanceTable(rows: readonly InstanceRow[], style: Style): strin
   );
 }
 
-/** While a container is replaced, all that is known of its image may be the id. */
+/**
+ * Shortens an image ID to 12 digits. While a container is being replaced, the ID may be all that is known about its
+ * image.
+ */
 function shortImage(image: string): string {
   return image.replace(/^sha256:([0-9a-f]{12})[0-9a-f]*$/, '$1');
 }
 
-/** The cause without instance and host, which stand in the same row. */
+/** Returns an instance's status reason without the instance and host prefix, which have their own columns. */
 function whyOf({ cause, instance, host }: InstanceRow): string {
   const name = `${instance} on ${host} `;
   return cause?.startsWith(name) === true ? cause.slice(name.length) : (cause ?? '');

@@ -1,4 +1,4 @@
-/** Shapes of views: functions that make text for people of an operation's answer. */
+/** Types for views, the functions that format an operation's response as human-readable text. */
 import type { Params } from './client.ts';
 import type { Style } from './terminal.ts';
 
@@ -7,8 +7,10 @@ export interface ViewContext {
   readonly params: Params;
 }
 
-/** Text for stdout; '' prints nothing. */
+/** Formats a response for stdout. An empty string prints nothing. */
 export type View = (data: unknown, context: ViewContext) => string;
 
-/** Each view knows the shape of its own operation's answer, which the types of a table cannot say. */
+/**
+ * A table of views by name. `data` is typed `never` because each view expects the response type of its own operation.
+ */
 export type Views = Readonly<Record<string, (data: never, context: ViewContext) => string>>;

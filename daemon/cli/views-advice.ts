@@ -1,4 +1,4 @@
-/** View of recommendations. */
+/** Formats the output of `trellis plan advise`. */
 import { listed } from '../../crdt/listed.ts';
 import type { AdviceAnswer } from '../operations/planning/advice-answers.ts';
 import type { Views } from './view.ts';

@@ -1,4 +1,4 @@
-/** Views of init, invite, join, leave, login and their like. */
+/** Formats the output of `init`, `invite`, `join`, `leave`, `login` and related commands. */
 import type { LogoutAnswer } from '../operations/operators/operator-answers.ts';
 import type {
   InvitedHost,
@@ -58,7 +58,7 @@ export const clusterViews: Views = {
     return lines.join('\n');
   },
   invite: (data: InviteData, { style }) => {
-    // Both go into files, too: what we add must be a comment there.
+    // The output may be saved as a script or cloud-init file, so extra lines must be comments.
     const valid = `# invitation ${data.id}, valid until ${time(data.expiresAt)}`;
     const notes = (data.notes ?? []).map((text) => `# note: ${text}`);
     if (data.command.startsWith('#cloud-config'))
@@ -117,7 +117,7 @@ export const clusterViews: Views = {
       : `${data.operator}, until ${time(data.expiresAt ?? '')}`,
 };
 
-/** Daemons of earlier releases do not know. */
+/** Describes the hosts that are still joining with an invitation. Older daemons do not report this progress. */
 function onTheirWay({ progress = [] }: { readonly progress?: readonly InvitedHost[] }): string {
   return progress
     .filter(({ step }) => step !== 'ready')
@@ -125,7 +125,7 @@ function onTheirWay({ progress = [] }: { readonly progress?: readonly InvitedHos
     .join(' · ');
 }
 
-/** ISO text or Unix milliseconds. */
+/** Formats a time given as an ISO string or as Unix milliseconds. */
 function time(at: string | number): string {
   return when(typeof at === 'number' ? new Date(at).toISOString() : at);
 }
@@ -134,7 +134,7 @@ function told(peers: number): string {
   return peers === 1 ? '1 member knows' : `${peers} members know`;
 }
 
-/** Containers that went because this host had run them as another member. */
+/** Lists containers that were removed because they were left over from this host's previous cluster membership. */
 function formerWork(ended: readonly string[] = []): readonly string[] {
   if (ended.length === 0) return [];
   return [

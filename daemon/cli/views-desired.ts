@@ -1,4 +1,4 @@
-/** Views of desired state, plans and conflicts. */
+/** Formats the output of `apply`, `diff`, `plan` and `conflicts`. */
 import type {
   ApplyAnswer,
   DiffAnswer,
@@ -89,7 +89,10 @@ export const desiredViews: Views = {
   },
 };
 
-/** `plan apply` would plan anew without these moves: only the command that found them commits them. `command` null: it has. */
+/**
+ * Formats a plan that moves instances. `command` is the subcommand that applies it, or null if it has been applied.
+ * `plan apply` cannot be suggested, because it would replan without these moves.
+ */
 function movedText(data: PlanAnswer, style: Style, command: string | null): string {
   const end =
     command === null
@@ -98,21 +101,24 @@ function movedText(data: PlanAnswer, style: Style, command: string | null): stri
   return [...planLines(data, style), ...summaryLines(data, style), ...end].join('\n');
 }
 
-/** `plan advise` looks at the desired state as it is: it knows of no file, and of every host. */
+/**
+ * Builds the hint for instances that cannot be placed. `plan advise` only examines the current desired state, so it
+ * cannot help with an unapplied file or with `--without`.
+ */
 function roomHint({ file, without }: Readonly<Record<string, unknown>>): string {
   if (typeof without === 'string') return `not everything has a place without ${without}`;
   const when = typeof file === 'string' ? 'once the file is applied, ' : '';
   return `what fits on no host does not run: ${when}\`trellis plan advise\` says what would give it a place`;
 }
 
-/** Each with the command that carries it out. */
+/** Formats each recommendation with the command that applies it. */
 function adviceLines({ recommendations = [] }: Partial<PlanAnswer>): readonly string[] {
   return (recommendations as readonly { readonly text: string; readonly command: string }[]).map(
     ({ text, command }) => `recommended: ${text}: \`${command}\``,
   );
 }
 
-/** With the file and the flags that change what `apply` does. */
+/** Builds the `trellis apply` command line for the same files and flags as the current command. */
 function applyCommand(params: Readonly<Record<string, unknown>>): string {
   const { file, moreFiles = [] } = params;
   const files = typeof file === 'string' ? [file, ...(moreFiles as readonly string[])] : [];
@@ -154,7 +160,7 @@ function appliedLine(data: ApplyAnswer, isNow: boolean): string {
   return `applied: ${count(data.changed, 'field')} changed, edit ${data.hash.slice(0, 12)}`;
 }
 
-/** Fields and values as files have them. */
+/** Converts a field change to the field names and value syntax of the desired-state file. */
 function inFile(change: FieldChange): FieldChange {
   const [, object, field] = /^([^/]+\/[^/]+)\/(.+)$/s.exec(change.path) ?? [];
   if (object === undefined || field === undefined) return change;

@@ -1,4 +1,4 @@
-/** Views of values and files. */
+/** Formats the output of the `config` and `file` commands. */
 import type { EditAnswer } from '../operations/edit-answers.ts';
 import type {
   FileDetails,

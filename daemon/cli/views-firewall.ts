@@ -1,4 +1,4 @@
-/** Views of the firewall. */
+/** Formats the output of the `firewall` commands. */
 import type {
   FirewallAnswer,
   FirewallKeptAnswer,

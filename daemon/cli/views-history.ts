@@ -1,4 +1,4 @@
-/** Views of who changed what, and of what an undo does. */
+/** Formats the output of `history` and `history undo`. */
 import type { HistoryRow, UndoAnswer, ValueChange } from '../operations/history/history-answers.ts';
 import { deedWords, fieldName, inFileWords } from '../operations/history/change-words.ts';
 import { keptWords } from '../operations/history/undo-words.ts';
@@ -28,7 +28,7 @@ export const historyViews: Views = {
   },
 };
 
-/** Fields that would change, those that stay, and the plan that follows. */
+/** Formats an undo preview: the fields that would be reverted, the fields that are kept, and the resulting plan. */
 export function undoLines(data: UndoAnswer, style: Style): readonly string[] {
   if (data.changes.length === 0)
     return [...keptLines(data, style), 'nothing of it can be taken back'];

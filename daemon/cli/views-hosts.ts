@@ -1,4 +1,4 @@
-/** Views of hosts and roles. */
+/** Formats the output of the `host` and `role` commands. */
 import type { EditAnswer } from '../operations/edit-answers.ts';
 import type {
   DrainAnswer,
@@ -13,7 +13,7 @@ import type { Style } from './terminal.ts';
 import type { Views } from './view.ts';
 import { editedText, instanceTable } from './view-parts.ts';
 
-/** The parts of an inventory that people want first; all of it is in --json. */
+/** The inventory fields that `host show` prints. The full inventory is available with `--json`. */
 interface Inventory {
   os?: { name?: string };
   kernel?: { release?: string };
@@ -101,7 +101,7 @@ export const hostViews: Views = {
   },
   hostRemove: (data: HostRemovedAnswer, { style, params }) => {
     const said = `${data.removed ?? String(params['host'])} was removed from the cluster`;
-    // A host without settings leaves no field to change.
+    // Removing a host that has no settings changes no fields, so there may be no configuration change to report.
     const warnings = (data.warnings ?? []).map((text) => style.warn(`warning: ${text}`));
     return [said, ...(data.hash === null ? warnings : [editedText(data, style)])].join('\n');
   },

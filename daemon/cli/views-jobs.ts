@@ -1,4 +1,4 @@
-/** Views of jobs and their runs. */
+/** Formats the output of the `job` commands. */
 import type { JobHistory, JobRow, RunRow } from '../operations/jobs/job-answers.ts';
 import { formatSkipped } from '../operations/jobs/skipped-runs.ts';
 import { pairs, table, when } from './layout.ts';
@@ -37,7 +37,7 @@ export const jobViews: Views = {
   },
 };
 
-/** Also for `trellis service show`. */
+/** Returns a job's schedule and run times as key-value rows. `trellis service show` uses them too. */
 export function jobPairs(job: JobRow, style: Style): readonly (readonly [string, string])[] {
   return [
     ['run', scheduleText(job)],

@@ -1,4 +1,4 @@
-/** Views of leases, voters and alerts. */
+/** Formats the output of the `lease`, `env` and `alert` commands. */
 import type { EditAnswer } from '../operations/edit-answers.ts';
 import type { AlertRow } from '../operations/overview/overview-answers.ts';
 import type {

@@ -1,4 +1,4 @@
-/** Views of load: an hour as a row of small bars, one for each minute. */
+/** Formats resource usage over the last hour as a sparkline with one bar per minute. */
 import type {
   HostLoadAnswer,
   LoadSeries,
@@ -9,7 +9,7 @@ import type { Style } from './terminal.ts';
 import type { Views } from './view.ts';
 
 const levels = '▁▂▃▄▅▆▇█';
-/** Where nothing was measured. */
+/** Shown in place of a bar for a minute that has no samples. */
 const gap = '·';
 const barMs = 60_000;
 
@@ -53,7 +53,7 @@ function silent(unheard: ServiceLoadAnswer['unheard'], style: Style): string {
   return unheard.map(({ host, reason }) => `${style.warn(`${host} ${reason}`)}\n`).join('');
 }
 
-/** `all`: what a full bar stands for. Absent: the highest value. */
+/** Draws a series as a sparkline. `all` is the value of a full bar and defaults to the highest value in the series. */
 function bars(series: LoadSeries, stepMs: number, all = mostOf(series) ?? 0): string {
   const perBar = Math.max(1, Math.round(barMs / stepMs));
   const out: string[] = [];

@@ -1,4 +1,4 @@
-/** Views of status, info, doctor, audit and names. */
+/** Formats the output of `status`, `findings`, `info`, `doctor`, `audit` and `names show`. */
 import { isInformational } from '../operations/overview/finding-kinds.ts';
 import type { Finding } from '../live/topics.ts';
 import type { DoctorAnswer } from '../operations/doctor/doctor-answers.ts';
@@ -49,7 +49,7 @@ export const lookViews: Views = {
     ].join('\n');
   },
   info: (data: Readonly<Record<string, unknown>>, { style }) => {
-    // The certificate is for programs, with --json.
+    // The CA certificate is only useful to scripts, so it appears only with `--json`.
     const shown = Object.entries(data).filter(([name]) => name !== 'caPem');
     return pairs(flat(Object.fromEntries(shown), ''), style);
   },
@@ -82,7 +82,7 @@ function plainNameTable(rows: readonly NameRow[], style: Style): string {
   return table(['IN CONTAINERS', 'ADDRESS', 'ON HOSTS TOO', 'PORT', 'LEADS TO'], lines, style);
 }
 
-/** Of an environment in which services have no addresses of their own yet. */
+/** Formats the name table for an environment whose services do not have dedicated addresses yet. */
 function longNameTable(rows: readonly NameRow[], style: Style): string {
   const lines = rows.map((row) => [
     row.name,
@@ -127,7 +127,7 @@ function strangerTable(rows: readonly StrangerRow[], style: Style): string {
   return table(['UNTIL', 'FROM', 'ASKED', 'RESULT', 'TIMES'], lines, style) || 'nobody was refused';
 }
 
-/** An answer of a daemon of the last release has no such rows. */
+/** Formats the `--redundancy` table. A daemon of the previous release does not send these rows. */
 function redundancyTable(data: StatusAnswer, style: Style): string {
   const rows = (data.exclusive as StatusAnswer['exclusive'] | undefined) ?? [];
   const lines = rows.map((row) => [
@@ -152,18 +152,18 @@ function headline(data: StatusAnswer, style: Style): string {
     data.conflicts === 0 ? 'no conflicts' : count(data.conflicts, 'conflict'),
   ];
   const verdict = data.ok ? style.good('as desired') : style.bad('not as desired');
-  // A host that was removed knows of none.
+  // A host that was removed from the cluster no longer knows any hosts, so omit the counts.
   const counts = data.hosts.length === 0 ? '' : ` (${parts.join('; ')})`;
   return `${data.cluster} / ${data.env}: ${verdict}${counts}`;
 }
 
-/** '3 services: 2 right, 1 stopped'. */
+/** Summarizes the services by status, such as '3 services: 2 healthy, 1 stopped'. */
 function servicesText({ services }: StatusAnswer): string {
   const totals = totalsText(services.map(({ condition }) => workClass(condition)));
   return `${count(services.length, 'service')}${totals === '' ? '' : `: ${totals}`}`;
 }
 
-/** Nested objects become 'a.b' lines. */
+/** Flattens nested objects into rows with dotted keys, such as 'a.b'. */
 function flat(data: Readonly<Record<string, unknown>>, prefix: string): [string, string][] {
   return Object.entries(data).flatMap(([key, entry]): [string, string][] => {
     if (entry === null || entry === undefined) return [];

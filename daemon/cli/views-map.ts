@@ -1,4 +1,4 @@
-/** The map as text: a table of hosts by lane, and one of what runs on them. */
+/** Formats the cluster map as text: a table of hosts by group, and a table of the services and storage on them. */
 import type { MapAnswer, MapBox, MapRelation, MapTone } from '../map/answer.ts';
 import { count, table, when } from './layout.ts';
 import type { Style } from './terminal.ts';
@@ -46,7 +46,10 @@ function workTable(map: MapAnswer, style: Style): string {
   return table(['LANE', 'SERVICE', 'STATE', 'ON', 'NEXT', 'USES'], oncePerLane(rows), style);
 }
 
-/** Lane, name and state. Where a box stands for a lane, its name is that. */
+/**
+ * Returns the lane, name and state cells for a map box. For a collapsed lane, the name cell shows how many items it
+ * contains.
+ */
 function named(box: MapBox, style: Style, noun: string): string[] {
   const { name, lane, state, tone, count: many } = box;
   const shown = style[colours[tone]](state);
@@ -62,7 +65,10 @@ const colours: Readonly<Record<MapTone, 'good' | 'warn' | 'bad' | 'dim'>> = {
   off: 'dim',
 };
 
-/** Names of what a host is tied to by others, or a service and storage by itself. */
+/**
+ * Lists the names connected to a box by a relation: incoming links for a host, and outgoing links for a service or
+ * storage.
+ */
 function linked({ links }: MapAnswer, { id, kind }: MapBox, relation: MapRelation): string {
   const [own, other] = kind === 'host' ? (['to', 'from'] as const) : (['from', 'to'] as const);
   return links

@@ -1,4 +1,4 @@
-/** Views of operators. */
+/** Formats the output of the `operator`, `display` and `ui` commands. */
 import type {
   LoginLinkAnswer,
   LoginsAnswer,

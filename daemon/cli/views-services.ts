@@ -1,4 +1,4 @@
-/** Views of services, instances and images. */
+/** Formats the output of `ps` and of the `service`, `project`, `image` and `volume` commands. */
 import type { EditAnswer, PlanAnswer } from '../operations/edit-answers.ts';
 import type { ChangeAnswer } from '../operations/services/change-answers.ts';
 import type { ImageRow, VolumeRow } from '../operations/images/image-answers.ts';
@@ -49,7 +49,7 @@ export const serviceViews: Views = {
       style,
     );
     if (data.instances.length === 0) return text;
-    // Several hosts may have heard the same.
+    // Several hosts may report the same container engine message, so remove duplicates.
     const said = [...new Set(data.instances.flatMap(({ engineSaid }) => engineSaid ?? []))];
     const lines = [
       ...said.map((words) => style.dim(`the engine said: ${words}`)),
@@ -114,7 +114,9 @@ export function serviceTable(rows: readonly ServiceRow[], style: Style): string 
   );
 }
 
-/** 'image demo/site:1 → :2, 5 min ago; back with `trellis service rollback site`'. */
+/**
+ * Summarizes a rollout, such as 'image demo/site:1 → :2, 5 min ago; roll back with `trellis service rollback site`'.
+ */
 function changedText({ what, since, back }: ChangeAnswer): string {
   const when = since === null ? '' : `, ${ago(Math.max(0, Date.now() - Date.parse(since)))} ago`;
   return `${what === '' ? 'as it was before' : what}${when}${back === null ? '' : `; back with \`${back}\``}`;
@@ -138,7 +140,7 @@ function progressText(change: ChangeAnswer, style: Style): string {
   ].join('\n');
 }
 
-/** 'running', or '2 running, 1 failing'. */
+/** Summarizes the status of a project's services, such as 'running' or '2 running, 1 failing'. */
 function conditionsText(services: ProjectRow['services'], style: Style): string {
   const words = [...new Set(services.map(({ condition }) => condition))];
   const many = (word: string) => services.filter(({ condition }) => condition === word).length;

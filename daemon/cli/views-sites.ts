@@ -1,4 +1,4 @@
-/** Views of sites, their balancers and their certificates. */
+/** Formats the output of the `site`, `lb` and `cert` commands. */
 import { formatDuration } from '../../crdt/durations.ts';
 import { listed } from '../../crdt/listed.ts';
 import { certificateWords } from '../operations/sites/certificate-words.ts';

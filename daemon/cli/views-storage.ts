@@ -1,4 +1,4 @@
-/** Views of storage. */
+/** Formats the output of the `storage` commands. */
 import { sizeOf } from '../../plugins/shared/sizes.ts';
 import type {
   ConvertAnswer,
@@ -125,7 +125,7 @@ function lagText({ driver }: StorageRow, { state: what, lagMs, isInSync }: Stora
   return isInSync ? lag : `${lag}, may not take over`;
 }
 
-/** Of a directory that each host has for itself. */
+/** Describes a host's files for storage with the `local` driver, where each host has its own directory. */
 function filesText(
   { driver, shared, hosts }: StorageRow,
   { use, hasFiles }: StorageCopyRow,

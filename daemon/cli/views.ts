@@ -1,4 +1,4 @@
-/** How answers look to people: the command table names a view, programs use --json. */
+/** All views by name. The command table selects the view that formats each response, unless `--json` is given. */
 import type { View } from './view.ts';
 import { adviceViews } from './views-advice.ts';
 import { clusterViews } from './views-cluster.ts';
