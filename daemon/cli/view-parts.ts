@@ -22,9 +22,9 @@ export function editedText(data: EditAnswer, style: Style, told: readonly string
   const lines = (data.warnings ?? [])
     .filter((warning) => !told.includes(warning))
     .map((warning) => style.warn(`warning: ${warning}`));
-  if (data.hash === null) lines.push('nothing had to change');
-  else lines.push(`${count(data.changed, 'field')} changed, edit ${data.hash.slice(0, 12)}`);
-  if (data.seenBy !== undefined) lines.push(`seen by ${data.seenBy.join(', ')}`);
+  if (data.hash === null) lines.push('no changes needed');
+  else lines.push(`${count(data.changed, 'field')} changed (change ${data.hash.slice(0, 12)})`);
+  if (data.seenBy !== undefined) lines.push(`received by ${data.seenBy.join(', ')}`);
   return lines.join('\n');
 }
 
@@ -37,8 +37,8 @@ export function foreignLines(
 ): string[] {
   return (foreign ?? []).map(({ object, source, fields }) =>
     style.warn(
-      `${object} belongs to ${source}: ${fields.map(fieldInFile).join(', ')} ${fields.length === 1 ? 'stays' : 'stay'} as that file has it; ` +
-        'take it over with `--overwrite`',
+      `${object} belongs to ${source}: ${fields.map(fieldInFile).join(', ')} ${fields.length === 1 ? 'is' : 'are'} kept as defined there; ` +
+        'use `--overwrite` to manage it with this file',
     ),
   );
 }
@@ -66,16 +66,16 @@ export function noteLines(
     ...(absent.length === 0
       ? []
       : [
-          `${absent.join(', ')} ${are} no longer in the file, and still there: \`${prune}\` takes ${them} away`,
+          `${absent.join(', ')} ${are} no longer in the file but ${are} still deployed: run \`${prune}\` to remove ${them}`,
         ]),
     ...unused.map(({ path, service, instead }) =>
       service === undefined
-        ? `${path} is no longer used; its files stay there`
-        : `${service} uses ${instead} now, without the files of ${path}: they stay there, and are used again under the old name`,
+        ? `${path} is no longer used; its data is kept`
+        : `${service} now uses ${instead} without the data in ${path}: that data is kept, and is used again if you restore the old name`,
     ),
     ...apartGroups(apart).map(
       ({ services, networks }) =>
-        `${services} share ${networks}, and may run on different hosts: there they reach each other on the ports that \`trellis names show\` lists`,
+        `${services} share ${networks} but may run on different hosts: across hosts they can reach each other only on the ports that \`trellis names show\` lists`,
     ),
     ...settled.map(settledWords),
     ...toBuild.map(toBuildWords),
@@ -103,7 +103,7 @@ export function planLines(plan: PlanAnswer, style: Style): string[] {
   const lines = [...powerLines(plan, style), ...changedLines(plan, style)];
   for (const warning of plan.warnings) lines.push(style.warn(`warning: ${warning}`));
   for (const entry of plan.unplaceable) {
-    lines.push(style.bad(`${entry.service}-${entry.slot} fits on no host`));
+    lines.push(style.bad(`${entry.service}-${entry.slot} cannot be placed on any host`));
     for (const { host, reason } of entry.perHost) lines.push(`    ${host}: ${reason}`);
   }
   return lines;
@@ -116,9 +116,7 @@ export function summaryLines(plan: PlanAnswer, style: Style): string[] {
   const others =
     unchanged === 0
       ? []
-      : [
-          `${count(unchanged, 'service')} ${unchanged === 1 ? 'stays as it is' : 'stay as they are'}`,
-        ];
+      : [`${count(unchanged, 'service')} ${unchanged === 1 ? 'is unchanged' : 'are unchanged'}`];
   return [...others, style.bold(summary)];
 }
 

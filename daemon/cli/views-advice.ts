@@ -6,12 +6,12 @@ import type { Views } from './view.ts';
 export const adviceViews: Views = {
   planAdvice: ({ recommendations, unplaceable }: AdviceAnswer) =>
     recommendations.length === 0
-      ? `nothing to recommend: ${whyNothing(unplaceable)}`
+      ? `no recommendations: ${whyNothing(unplaceable)}`
       : recommendations.map(({ text, command }) => `${text}\n  ${command}`).join('\n'),
 };
 
 function whyNothing(unplaceable: readonly string[] = []): string {
   return unplaceable.length === 0
-    ? 'everything has a place, and without any one host room or failover would be lacking'
-    : `no move, role or host was found that gives ${listed(unplaceable)} a place; \`trellis plan\` has the reasons`;
+    ? 'all instances are placed, and every host is needed for capacity or failover'
+    : `no move, role change or additional host would make ${listed(unplaceable)} fit; run \`trellis plan\` to see why`;
 }

@@ -31,29 +31,29 @@ interface InviteData {
 
 export const clusterViews: Views = {
   init: (data: InitData, { style }) => {
-    const lines = [`Cluster ${style.bold(data.name)} is made; this host is ${data.hostName}.`];
+    const lines = [`Created cluster ${style.bold(data.name)} with this host as ${data.hostName}.`];
     lines.push(
       pairs(
         [
           ['cluster', data.clusterId],
           ['environment', data.env],
-          ['operator', `${data.operator}, logged in here`],
-          ['recovery key', data.recoveryFile === undefined ? '' : `in ${data.recoveryFile}`],
+          ['operator', `${data.operator} (logged in on this host)`],
+          ['recovery key', data.recoveryFile === undefined ? '' : `saved in ${data.recoveryFile}`],
         ],
         style,
       ).trimEnd(),
     );
     if (data.passphrase !== undefined) {
-      lines.push('', style.warn('Passphrase, shown only now:'), `  ${data.passphrase}`);
+      lines.push('', style.warn('Passphrase (shown only once):'), `  ${data.passphrase}`);
     }
     if (data.recovery !== undefined) {
-      lines.push('', style.warn('Recovery key, shown only now; keep it away from the cluster:'));
+      lines.push('', style.warn('Recovery key (shown only once; store it outside the cluster):'));
       lines.push(data.recovery.trimEnd());
     }
     lines.push(...formerWork(data.ended));
     lines.push(
       '',
-      'Next: `trellis invite` prints the line for another host, `trellis ui` the address of the web page.',
+      'Next, run `trellis invite` to add another host, or `trellis ui` to open the web UI.',
     );
     return lines.join('\n');
   },
@@ -69,7 +69,7 @@ export const clusterViews: Views = {
   },
   inviteLs: (rows: readonly InviteRow[], { style }) =>
     table(
-      ['ID', 'ENV', 'ROLES', 'USED', 'EXPIRES', 'STATE', 'MADE BY', 'ON', ''],
+      ['ID', 'ENV', 'ROLES', 'USED', 'EXPIRES', 'STATE', 'CREATED BY', 'ON', ''],
       rows.map((row) => [
         row.id,
         row.env,
@@ -87,15 +87,15 @@ export const clusterViews: Views = {
     const ready = progress.filter(({ step }) => step === 'ready');
     return `invitation ${id.slice(0, 8)}: ${count(ready.length, 'host')} ready`;
   },
-  inviteRevoke: (data: { id: string }) => `invitation ${data.id} is revoked`,
+  inviteRevoke: (data: { id: string }) => `revoked invitation ${data.id}`,
   join: (data: Pick<JoinOutcome, 'name' | 'hostName' | 'env' | 'roles' | 'ended'>) =>
     [
-      `${data.hostName} is a member of ${data.name}, environment ${data.env}, ` +
-        (data.roles.length === 0 ? 'without roles' : `roles ${data.roles.join(', ')}`),
+      `${data.hostName} joined cluster ${data.name}, environment ${data.env}, ` +
+        (data.roles.length === 0 ? 'with no roles' : `with roles ${data.roles.join(', ')}`),
       ...formerWork(data.ended),
     ].join('\n'),
   leave: (data: { name: string; toldPeers?: number; files?: readonly string[] }) =>
-    [`left ${data.name}; ${told(data.toldPeers ?? 0)}`, ...(data.files ?? [])].join('\n'),
+    [`left cluster ${data.name}; ${told(data.toldPeers ?? 0)}`, ...(data.files ?? [])].join('\n'),
   login: (data: { operator: string; expiresAt: string | number }) =>
     `${data.operator} is logged in until ${time(data.expiresAt)}`,
   logout: (data: Partial<LogoutAnswer>) => {
@@ -104,17 +104,19 @@ export const clusterViews: Views = {
     const done =
       ended === undefined
         ? `logged out: ${names.join(', ')}`
-        : `${ended.length} ${ended.length === 1 ? 'login has' : 'logins have'} ended: ${names.join(', ')}`;
+        : `revoked ${ended.length} ${ended.length === 1 ? 'login' : 'logins'}: ${names.join(', ')}`;
     return [
-      names.length === 0 ? 'nobody was logged in' : done,
-      ...notReached.map(({ host, reason }) => `${host} ${reason}; logins there may go on`),
-      ...(next === null ? [] : [`commands on this host now use the login of ${next}`]),
+      names.length === 0 ? 'no operator was logged in' : done,
+      ...notReached.map(
+        ({ host, reason }) => `${host} ${reason}; logins on that host may still be active`,
+      ),
+      ...(next === null ? [] : [`commands on this host now run as operator ${next}`]),
     ].join('\n');
   },
   whoami: (data: { operator?: string | null; expiresAt?: string | number | null }) =>
     data.operator === null || data.operator === undefined
-      ? 'nobody is logged in here; run `trellis login`'
-      : `${data.operator}, until ${time(data.expiresAt ?? '')}`,
+      ? 'no operator is logged in on this host; run `trellis login`'
+      : `${data.operator}, logged in until ${time(data.expiresAt ?? '')}`,
 };
 
 /** Describes the hosts that are still joining with an invitation. Older daemons do not report this progress. */
@@ -131,14 +133,14 @@ function time(at: string | number): string {
 }
 
 function told(peers: number): string {
-  return peers === 1 ? '1 member knows' : `${peers} members know`;
+  return peers === 1 ? 'notified 1 host' : `notified ${peers} hosts`;
 }
 
 /** Lists containers that were removed because they were left over from this host's previous cluster membership. */
 function formerWork(ended: readonly string[] = []): readonly string[] {
   if (ended.length === 0) return [];
   return [
-    'ended and removed, because this host ran it as another member before; its data is kept:',
+    "removed these containers from this host's previous cluster membership (their data is kept):",
     ...ended.map((name) => `  ${name}`),
   ];
 }

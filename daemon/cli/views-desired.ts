@@ -28,30 +28,32 @@ export const desiredViews: Views = {
     if (data.dryRun) lines.push(...changeLines(data, style));
     if (data.madeRole !== undefined)
       lines.push(
-        `role ${data.madeRole.name} is made, and given to ${data.madeRole.hosts.join(', ')}`,
+        `created role ${data.madeRole.name} and assigned it to ${data.madeRole.hosts.join(', ')}`,
       );
     for (const name of data.pruned) lines.push(style.bad(`- ${name}`));
     for (const image of data.pushed)
       lines.push(
         data.dryRun
-          ? `image ${image} would be put into the cluster from this host`
-          : `image ${image} is in the cluster`,
+          ? `image ${image} would be pushed to the cluster from this host`
+          : `pushed image ${image} to the cluster`,
       );
     if (data.plan !== null) lines.push(...planLines(plan as PlanAnswer, style));
     if (data.plan !== null && data.dryRun) lines.push(...summaryLines(data.plan, style));
     lines.push(...foreignLines(data.foreign, style));
     lines.push(...noteLines(data, style, applyCommand({ ...params, prune: true })));
     lines.push(appliedLine(data, params['now'] === true));
-    const but = (data.stopped ?? []).length === 0 ? '' : ' that is not stopped';
+    const but = (data.stopped ?? []).length === 0 ? '' : ' except stopped ones';
     const held =
-      data.held === undefined ? '' : `, ${data.held.join(', ')} as before: the change waits`;
+      data.held === undefined
+        ? ''
+        : `; the rollout of ${data.held.join(', ')} is waiting, so the previous version is still running`;
     if (data.seenBy !== undefined)
-      lines.push(`seen by ${data.seenBy.join(', ')}; all of it${but} runs${held}`);
+      lines.push(`received by ${data.seenBy.join(', ')}; all services${but} are running${held}`);
     return lines.join('\n');
   },
   diff: (data: DiffAnswer, { style, params }) =>
     [
-      ...(data.changes.length === 0 ? ['no difference'] : changeLines(data, style)),
+      ...(data.changes.length === 0 ? ['no differences'] : changeLines(data, style)),
       ...foreignLines(data.foreign, style),
       ...noteLines({ absent: data.absent }, style, applyCommand({ ...params, prune: true })),
     ].join('\n'),
@@ -62,27 +64,27 @@ export const desiredViews: Views = {
     lines.push(...adviceLines(data));
     if (data.unplaceable.length > 0) lines.push(roomHint(params));
     if (data.steps.length === 0 && data.isQuiet !== true)
-      lines.push(data.unplaceable.length > 0 ? 'nothing to commit' : 'nothing to do');
+      lines.push(data.unplaceable.length > 0 ? 'nothing to apply' : 'nothing to do');
     else if (typeof params['without'] === 'string')
-      lines.push('', `Nothing was changed: ${params['without']} is still there.`);
+      lines.push('', `Nothing was changed: ${params['without']} is still in the cluster.`);
     else if (typeof params['file'] === 'string')
-      lines.push('', `Do it with \`${applyCommand(params)}\`.`);
-    else lines.push('', `Commit it with \`trellis plan apply ${data.id}\`.`);
+      lines.push('', `Run \`${applyCommand(params)}\` to apply this plan.`);
+    else lines.push('', `Run \`trellis plan apply ${data.id}\` to apply this plan.`);
     return lines.join('\n');
   },
   planSpread: (data: PlanAnswer, { style, params }) =>
     data.steps.length === 0
-      ? 'nothing to do: every service is spread'
+      ? 'nothing to do: all services are already balanced across hosts'
       : movedText(data, style, params['dryRun'] === true ? 'spread' : null),
   planRoom: (data: PlanAnswer, { style, params }) =>
     data.steps.length === 0
       ? [
           ...planLines(data, style),
-          'nothing moves: no move was found that makes room; `trellis plan advise` says what else would',
+          'nothing to move: no move would free enough capacity; run `trellis plan advise` for other options',
         ].join('\n')
       : movedText(data, style, params['dryRun'] === true ? 'make-room' : null),
   planApplied: (data: { id: string; steps: readonly unknown[] }) =>
-    `plan ${data.id} is committed, ${count(data.steps.length, 'step')}`,
+    `applied plan ${data.id} (${count(data.steps.length, 'step')})`,
   conflictsLs: (rows: readonly ConflictRow[], { style }) => {
     if (rows.length === 0) return 'no conflicts';
     return rows.map((row) => conflictText(row, style)).join('\n\n');
@@ -96,8 +98,8 @@ export const desiredViews: Views = {
 function movedText(data: PlanAnswer, style: Style, command: string | null): string {
   const end =
     command === null
-      ? [`plan ${data.id} is committed, ${count(data.steps.length, 'step')}`]
-      : ['', `Do it with \`trellis plan ${command} --plan ${data.id}\`.`];
+      ? [`applied plan ${data.id} (${count(data.steps.length, 'step')})`]
+      : ['', `Run \`trellis plan ${command} --plan ${data.id}\` to apply this plan.`];
   return [...planLines(data, style), ...summaryLines(data, style), ...end].join('\n');
 }
 
@@ -106,9 +108,9 @@ function movedText(data: PlanAnswer, style: Style, command: string | null): stri
  * cannot help with an unapplied file or with `--without`.
  */
 function roomHint({ file, without }: Readonly<Record<string, unknown>>): string {
-  if (typeof without === 'string') return `not everything has a place without ${without}`;
-  const when = typeof file === 'string' ? 'once the file is applied, ' : '';
-  return `what fits on no host does not run: ${when}\`trellis plan advise\` says what would give it a place`;
+  if (typeof without === 'string') return `some instances cannot be placed without ${without}`;
+  const when = typeof file === 'string' ? 'after applying the file, ' : '';
+  return `instances that cannot be placed will not run: ${when}run \`trellis plan advise\` for recommendations`;
 }
 
 /** Formats each recommendation with the command that applies it. */
@@ -156,8 +158,11 @@ function appliedLine(data: ApplyAnswer, isNow: boolean): string {
   if (data.dryRun)
     return `dry run: ${count(data.changes.length + (data.more ?? 0), 'field')} would change`;
   const isHurried = isNow && (data.plan?.services ?? []).length > 0;
-  if (data.hash === null) return isHurried ? 'the change goes on at once' : 'nothing had to change';
-  return `applied: ${count(data.changed, 'field')} changed, edit ${data.hash.slice(0, 12)}`;
+  if (data.hash === null)
+    return isHurried
+      ? 'the rollout now replaces all remaining instances at once'
+      : 'no changes needed';
+  return `applied: ${count(data.changed, 'field')} changed (change ${data.hash.slice(0, 12)})`;
 }
 
 /** Converts a field change to the field names and value syntax of the desired-state file. */
@@ -178,11 +183,11 @@ function changeLine(made: FieldChange, style: Style): string {
 function conflictText(row: ConflictRow, style: Style): string {
   const lines = [`${style.bold(row.id)}  ${row.subject} ${row.pointer}`];
   for (const entry of row.values) {
-    const mark = entry.inForce ? style.good(' (in force)') : '';
+    const mark = entry.inForce ? style.good(' (active)') : '';
     const author = `${entry.operator}, session ${entry.session.slice(0, 8)}, ${when(entry.at)}`;
     lines.push(`  ${entry.n}: ${short(entry.value)}${mark}  ${style.dim(author)}`);
   }
-  lines.push(style.dim(`  end it with \`trellis conflicts pick ${row.id} N\``));
+  lines.push(style.dim(`  resolve it with \`trellis conflicts pick ${row.id} N\``));
   return lines.join('\n');
 }
 

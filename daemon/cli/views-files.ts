@@ -23,7 +23,7 @@ export const filesViews: Views = {
     ]);
     return (
       table(['NAME', 'VALUE', 'FROM', 'USED BY', ''], lines, style) ||
-      'no value is declared; see `trellis help file config`'
+      'no configuration values are declared; see `trellis help file config`'
     );
   },
   configGet: (row: ValueRow, { style }) =>
@@ -39,7 +39,7 @@ export const filesViews: Views = {
     const lines = rows.map((row) => [row.name, kindWords(row), row.onChange, placeWords(row)]);
     return (
       table(['NAME', 'KIND', 'ON CHANGE', 'WHERE'], lines, style) ||
-      'there is no file; see `trellis help file files`'
+      'no configuration files; see `trellis help file files`'
     );
   },
   fileShow: (file: FileDetails, { style }) => {
@@ -65,11 +65,11 @@ function inOneLine(text: string, charsMax = valueCharsMax): string {
 
 function originWords({ name, from, setBy, source, default: text }: ValueRow): string {
   const set = `\`trellis config set ${name} VALUE\``;
-  const by = setBy === null ? '' : `, set by ${setBy.operator} ${when(setBy.at)}`;
-  if (from === 'missing') return `required, and not set: ${set}`;
-  if (from === 'unset') return `optional, and not set: ${set}`;
-  if (from === 'default') return `the default of ${source}${by}`;
-  return `this environment's own${by}${text === null ? '' : `; the default is ${inOneLine(text)}`}`;
+  const by = setBy === null ? '' : `, set by ${setBy.operator} at ${when(setBy.at)}`;
+  if (from === 'missing') return `required but not set: run ${set}`;
+  if (from === 'unset') return `optional and not set: to set it, run ${set}`;
+  if (from === 'default') return `default value from ${source}${by}`;
+  return `specific to this environment${by}${text === null ? '' : `; the default is ${inOneLine(text)}`}`;
 }
 
 function kindWords({ kind, variants }: FileRow): string {
@@ -80,11 +80,11 @@ function kindWords({ kind, variants }: FileRow): string {
 function placeWords({ mounts, onHosts }: FileRow): string {
   const places = [
     ...mounts.map(({ service, mount }) => `${mount} in ${service}`),
-    ...(onHosts === null ? [] : [`${onHosts.path} on hosts of role ${onHosts.role}`]),
+    ...(onHosts === null ? [] : [`${onHosts.path} on hosts with role ${onHosts.role}`]),
   ];
-  return places.join(', ') || 'nothing uses it';
+  return places.join(', ') || 'unused';
 }
 
 function textOf({ text, blob }: Omit<FileText, 'kind'>): string {
-  return text ?? `(large, or no text: SHA-256 ${blob})`;
+  return text ?? `(large or binary content, SHA-256 ${blob})`;
 }

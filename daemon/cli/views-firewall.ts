@@ -25,7 +25,7 @@ export const firewallViews: Views = {
     ]);
     return [
       headLine(data, style),
-      table(['PORT', 'OPEN TO', 'ASKED FOR BY', ''], rows, style).trimEnd(),
+      table(['PORT', 'OPEN TO', 'REQUIRED BY', ''], rows, style).trimEnd(),
       ...data.refused.map((row) => style.warn(refusedWords(row))),
       ...data.others.map(otherWords),
     ]

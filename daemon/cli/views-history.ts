@@ -9,7 +9,7 @@ import type { Views } from './view.ts';
 
 export const historyViews: Views = {
   history: (rows: readonly HistoryRow[], { style, params }) => {
-    if (rows.length === 0) return 'no edits';
+    if (rows.length === 0) return 'no changes';
     if (params['values'] === true) return rows.map((row) => valuesText(row, style)).join('\n');
     return table(
       ['WHEN', 'OPERATOR', 'EDIT', 'DOCUMENT', 'WHAT'],
@@ -23,7 +23,7 @@ export const historyViews: Views = {
     return [
       ...keptLines(data, style),
       ...warnings.map((text) => style.warn(`warning: ${text}`)),
-      `taken back: ${editedText(edited, style)}`,
+      `reverted: ${editedText(edited, style)}`,
     ].join('\n');
   },
 };
@@ -31,7 +31,7 @@ export const historyViews: Views = {
 /** Formats an undo preview: the fields that would be reverted, the fields that are kept, and the resulting plan. */
 export function undoLines(data: UndoAnswer, style: Style): readonly string[] {
   if (data.changes.length === 0)
-    return [...keptLines(data, style), 'nothing of it can be taken back'];
+    return [...keptLines(data, style), 'no part of this change can be reverted'];
   return [
     ...data.changes.map((change) => changeLine(change, style)),
     ...keptLines(data, style),
@@ -46,10 +46,10 @@ function valuesText(row: HistoryRow, style: Style): string {
   const { changes = [], more = 0 } = row;
   const head = [when(row.at), row.operator, style.bold(shortHash(row)), row.message].join('  ');
   const lines = changes.map((change) => {
-    const since = change.stands ? '' : style.dim('  (not any more)');
+    const since = change.stands ? '' : style.dim('  (changed since)');
     return `${changeLine(change, style)}${since}`;
   });
-  if (more > 0) lines.push(style.dim(`${count(more, 'more field')} of this edit`));
+  if (more > 0) lines.push(style.dim(`${count(more, 'more field')} in this change`));
   return [head, ...lines.map((line) => `    ${line}`)].join('\n');
 }
 
@@ -64,7 +64,7 @@ function changeLine(change: ValueChange & { readonly isFromLost?: true }, style:
   const name = fieldName(change);
   if (change.isHidden === true && from !== null && to !== null)
     return style.warn(`~ ${name}: changed`);
-  if (change.isFromLost === true) return `~ ${name}: (not known any more) -> ${value(to)}`;
+  if (change.isFromLost === true) return `~ ${name}: (unknown) -> ${value(to)}`;
   if (from === null) return style.good(`+ ${name}: ${value(to)}`);
   if (to === null) return style.bad(`- ${name}: ${value(from)}`);
   return style.warn(`~ ${name}: ${value(from)} -> ${value(to)}`);

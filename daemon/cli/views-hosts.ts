@@ -42,13 +42,13 @@ export const hostViews: Views = {
       [
         ['name', host.name],
         ['state', hostState(host, style)],
-        ['frozen', host.frozen ? 'yes: it takes nothing exclusive by itself' : ''],
+        ['frozen', host.frozen ? 'yes (does not acquire leases automatically)' : ''],
         ['id', host.id],
         ['key', host.node],
         ['environment', host.env],
         ['roles', host.roles.join(', ')],
         ['meta', metaText(host.meta)],
-        ['says of itself', metaText(host.ownMeta)],
+        ['reported meta', metaText(host.ownMeta)],
         ['addresses', host.addresses.join(', ')],
         ['version', host.version ?? ''],
         ['engine', host.engine ?? ''],
@@ -63,7 +63,7 @@ export const hostViews: Views = {
   },
   hostReconnect: (data: { host: string; wasConnected: boolean }) =>
     data.wasConnected ? `${data.host} is already connected` : `connected to ${data.host}`,
-  hostRescan: (data: { host: string }) => `inventory of ${data.host} is taken anew`,
+  hostRescan: (data: { host: string }) => `refreshed the inventory of ${data.host}`,
   hostWait: (data: { host: string; state: string; waitedMs: number }) =>
     `${data.host} is ${data.state} (${(data.waitedMs / 1000).toFixed(1)} s)`,
   roleLs: (rows: readonly RoleRow[], { style }) =>
@@ -82,7 +82,7 @@ export const hostViews: Views = {
     pairs(
       [
         ['role', row.name],
-        ['hosts', `${row.hosts.join(', ')} (${row.live} alive)`],
+        ['hosts', `${row.hosts.join(', ')} (${row.live} online)`],
         ['minimum', String(row.minHosts)],
         ['dedicated', row.dedicated ? 'yes' : 'no'],
         ['services', row.services.join(', ')],
@@ -95,8 +95,8 @@ export const hostViews: Views = {
       data.left !== undefined
         ? leftText(data.left, String(host), style)
         : wait === true
-          ? `all that may move has left ${String(host)}`
-          : `its work leaves it now: \`trellis host ls\` says \`drained\` when that is done, and --wait waits for it`;
+          ? `all movable instances have left ${String(host)}`
+          : 'the host is draining: `trellis host ls` shows `drained` when it is done, or use --wait to wait for it';
     return `${editedText(data, style)}\n${next}`;
   },
   hostRemove: (data: HostRemovedAnswer, { style, params }) => {
@@ -108,26 +108,26 @@ export const hostViews: Views = {
   edited: (data: EditAnswer, { style }) => editedText(data, style),
   dryRun: ({ plan = [], warnings = [] }: Pick<EditAnswer, 'plan' | 'warnings'>, { style }) =>
     [
-      ...(plan.length === 0 ? ['there is nothing to do'] : plan),
+      ...(plan.length === 0 ? ['nothing to do'] : plan),
       ...warnings.map((text) => style.warn(`warning: ${text}`)),
       'dry run: nothing was changed',
     ].join('\n'),
 };
 
 function leftText(left: readonly LeftWork[], host: string, style: Style): string {
-  if (left.length === 0) return `nothing runs on ${host} any more`;
+  if (left.length === 0) return `no instances are left on ${host}`;
   const lines = left.map(({ instance, reason }) => `  ${instance} ${reason}`);
   const isMoving = left.some(({ stays }) => !stays);
   const todos = [...new Set(left.flatMap(({ todo }) => todo ?? []))];
   const next =
     isMoving && todos.length === 0
-      ? ['it goes on by itself: `trellis host ls` says `drained` at the end']
+      ? ['the drain continues in the background: `trellis host ls` shows `drained` when it is done']
       : todos;
-  return [style.warn(`left on ${host}:`), ...lines, ...next].join('\n');
+  return [style.warn(`still on ${host}:`), ...lines, ...next].join('\n');
 }
 
 function hostState(row: HostRow, style: Style): string {
-  const engine = row.engineFault === 'hung' ? style.bad(' (engine hangs)') : '';
+  const engine = row.engineFault === 'hung' ? style.bad(' (container engine not responding)') : '';
   return `${state(row.state, style)}${row.spare ? style.dim(' (spare)') : ''}${engine}`;
 }
 

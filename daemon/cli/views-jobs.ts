@@ -19,10 +19,11 @@ export const jobViews: Views = {
         row.last === null ? '-' : resultText(row.last, style),
       ]),
       style,
-    ) || 'no jobs; a service becomes one by `run` in its file: `trellis help file services.run`',
+    ) ||
+    'no jobs; to make a service a job, set its `run` field: see `trellis help file services.run`',
   jobHistory: (job: JobHistory, { style }) => {
     const text = pairs(jobPairs(job, style), style);
-    if (job.runs.length === 0) return `${text}\nit has not run yet`;
+    if (job.runs.length === 0) return `${text}\nthe job has not run yet`;
     return `${text}\n${table(
       ['STARTED', 'HOST', 'TOOK', 'RESULT', 'FOR'],
       job.runs.map((run) => [
@@ -30,7 +31,7 @@ export const jobViews: Views = {
         run.host,
         tookText(run),
         resultText(run, style),
-        run.isAsked ? 'an operator' : when(run.due),
+        run.isAsked ? 'manual run' : when(run.due),
       ]),
       style,
     )}${keptText(job.runs)}`;
@@ -55,7 +56,7 @@ function keptText(runs: readonly RunRow[]): string {
   const run = runs.find(({ output }) => output !== undefined);
   if (run?.output === undefined) return '';
   const lines = run.output.map((line) => `  ${plainText(line)}`);
-  return ['', `last lines of the run of ${when(run.started)}:`, ...lines].join('\n');
+  return ['', `last output of the run started at ${when(run.started)}:`, ...lines].join('\n');
 }
 
 function scheduleText({ run, timeZone }: JobRow): string {

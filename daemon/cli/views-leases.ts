@@ -40,20 +40,22 @@ export const leaseViews: Views = {
     ].join('\n'),
   leaseMove: (data: MoveAnswer) => {
     const took = `${(data.tookMs / 1_000).toFixed(1)} s`;
-    if (data.to === null) return `${data.title} was given up by ${data.from ?? 'nobody'} (${took})`;
-    if (data.to === data.from) return `${data.to} holds ${data.title} already, epoch ${data.epoch}`;
-    return `${data.title} is held by ${data.to}, epoch ${data.epoch} (${took})`;
+    if (data.to === null)
+      return `${data.title} was released${data.from === null ? '' : ` by ${data.from}`} (${took})`;
+    if (data.to === data.from) return `${data.to} already holds ${data.title}, epoch ${data.epoch}`;
+    return `${data.title} is now held by ${data.to}, epoch ${data.epoch} (${took})`;
   },
   leasePark: (data: { host: string; leases: readonly string[]; parked: boolean }) => {
-    const what = data.leases.length === 0 ? `what ${data.host} holds` : data.leases.join(', ');
+    const what =
+      data.leases.length === 0 ? `all leases held by ${data.host}` : data.leases.join(', ');
     return data.parked
-      ? `${what} is parked: nobody takes it over until \`trellis lease unpark\` on ${data.host}`
-      : `${what} is no longer parked`;
+      ? `parked ${what}: failover is disabled until you run \`trellis lease unpark\` on ${data.host}`
+      : `unparked ${what}`;
   },
   leaseYield: (data: YieldAnswer) =>
     data.leases.length === 0
-      ? `${data.host} holds nothing`
-      : `${data.host} has given up ${data.leases.join(', ')}`,
+      ? `${data.host} holds no leases`
+      : `${data.host} released ${data.leases.join(', ')}`,
   envLs: (rows: readonly EnvRow[], { style }) =>
     table(
       ['ENVIRONMENT', 'HOSTS', 'VOTERS', ''],
@@ -62,7 +64,7 @@ export const leaseViews: Views = {
         `${row.live}/${row.hosts}`,
         row.voters.join(','),
         [
-          ...(row.hasQuorum === false && row.voters.length > 0 ? [style.bad('no majority')] : []),
+          ...(row.hasQuorum === false && row.voters.length > 0 ? [style.bad('no quorum')] : []),
           ...(row.frozen === true ? ['frozen'] : []),
         ].join(', '),
       ]),
@@ -72,15 +74,15 @@ export const leaseViews: Views = {
     const wanted = data.votersWanted;
     const rows: [string, string][] = [
       ['environment', data.name],
-      ['hosts', `${data.live} of ${data.hosts} alive`],
-      ['voters wanted', typeof wanted === 'string' ? wanted : wanted.join(', ')],
+      ['hosts', `${data.live} of ${data.hosts} online`],
+      ['voter setting', typeof wanted === 'string' ? wanted : wanted.join(', ')],
       ['window', data.window ?? ''],
       ...Object.entries(data.settings ?? {}),
-      ['planning', data.autoApply === 'off' ? 'by hand' : 'automatic where it is safe'],
+      ['planning', data.autoApply === 'off' ? 'manual' : 'automatic for safe changes'],
       [
         'level',
         data.level < data.levelMax
-          ? `${data.level}; every host knows ${data.levelMax}: \`trellis env set level ${data.levelMax}\``
+          ? `${data.level}; all hosts support level ${data.levelMax}: run \`trellis env set level ${data.levelMax}\` to enable it`
           : String(data.level),
       ],
       [
@@ -96,43 +98,43 @@ export const leaseViews: Views = {
       quorumText(data.quorum, style),
       ...(choices.length === 0
         ? []
-        : ['', 'Two hosts, so that every choice loses something:', ...choices]),
+        : ['', 'With only two hosts, each option has a drawback:', ...choices]),
       ...(data.remedy === undefined
         ? []
-        : ['', 'When the voters that do not answer are gone for good:', `  ${data.remedy}`]),
+        : ['', 'If the unreachable voters are permanently down, run:', `  ${data.remedy}`]),
     ].join('\n');
   },
   forceVoters: (data: { env: string; voters: readonly string[] }) =>
     `the voters of ${data.env} are now ${data.voters.join(', ')}`,
   alertLs: (rows: readonly AlertRow[], { style }) =>
-    rows.length === 0
-      ? 'nothing needs a person'
-      : rows.map((row) => alertText(row, style)).join('\n'),
+    rows.length === 0 ? 'no active alerts' : rows.map((row) => alertText(row, style)).join('\n'),
   alertAck: (data: EditAnswer & { acknowledged: readonly string[] }, { style }) =>
     data.acknowledged.length === 0
-      ? 'there was nothing to acknowledge'
+      ? 'nothing to acknowledge'
       : `acknowledged: ${data.acknowledged.join(', ')}\n${editedText(data, style)}`,
 };
 
 function headRows(data: LeaseDetails, style: Style): [string, string][] {
   const { timing } = data;
-  const losses = data.survives < 0 ? 'none' : lossText(data.survives, 'host loss');
+  const losses = data.survives < 0 ? 'none' : lossText(data.survives, 'host failure');
   return [
     ['lease', `${data.title} (${data.name})`],
     ['holder', holderText(data, style)],
     ['services', data.services.join(', ')],
     [
       'moving',
-      data.moving === null ? '' : `to ${data.moving.to ?? 'the best'}: ${data.moving.step}`,
+      data.moving === null
+        ? ''
+        : `to ${data.moving.to ?? 'the best candidate'}: ${data.moving.step}`,
     ],
     ['time left', leftText(data.expiresInMs)],
     ['profile', timing === null ? '' : profileText(data, timing)],
     ['on loss', data.onLoss ?? ''],
-    ['frozen', data.frozen ? 'yes: nobody takes it over by itself' : ''],
+    ['frozen', data.frozen ? 'yes (automatic failover is disabled)' : ''],
     ['gate', data.gate === null ? '' : gateText(data.gate, style)],
     ['survives', losses],
     ['trouble', data.trouble.map((line) => style.bad(line)).join('; ')],
-    ['seen from', data.seenFrom],
+    ['reported by', data.seenFrom],
   ];
 }
 
@@ -148,8 +150,8 @@ function holderText(data: LeaseDetails, style: Style): string {
 
 function profileText(data: LeaseDetails, timing: NonNullable<LeaseDetails['timing']>): string {
   return (
-    `${data.profile ?? ''}: renewed every ${timing.renewMs} ms, lost after ${timing.authorityMs} ms ` +
-    `(frozen ${timing.freezeBeforeMs} ms before, killed ${timing.killBeforeMs} ms before)`
+    `${data.profile ?? ''}: renewed every ${timing.renewMs} ms, expires after ${timing.authorityMs} ms ` +
+    `(workload is frozen ${timing.freezeBeforeMs} ms and killed ${timing.killBeforeMs} ms before expiry)`
   );
 }
 
@@ -165,7 +167,7 @@ function candidateTable(rows: readonly CandidateRow[], style: Style): string {
   const lines = rows.map((row) => [
     row.place === null ? '' : String(row.place),
     row.host,
-    row.isHolder ? style.good('holds it') : row.mayTake ? 'may take over' : style.warn('may not'),
+    row.isHolder ? style.good('holder') : row.mayTake ? 'eligible' : style.warn('ineligible'),
     row.reasons.map(({ text }) => text).join('; '),
   ]);
   return table(['', 'CANDIDATE', '', 'WHY'], lines, style).trimEnd() || 'no candidates';
@@ -189,15 +191,15 @@ export function quorumText(quorum: QuorumAnswer, style: Style): string {
       ? style.warn('silent')
       : voter.isReachable
         ? style.good('answers')
-        : style.bad('does not answer'),
+        : style.bad('unreachable'),
     voter.lastHeardMs === null ? '' : ago(voter.lastHeardMs),
   ]);
   const chain =
     quorum.n === null ? '' : `configuration ${quorum.n}, generation ${quorum.generation ?? 0}; `;
   const more =
     quorum.survives < 0
-      ? style.bad('no lease can change hands now')
-      : `survives: ${lossText(quorum.survives, 'more loss')}`;
+      ? style.bad('no quorum: leases cannot move to another host')
+      : `quorum tolerates ${lossText(quorum.survives, 'more host failure')}`;
   return [
     ...(rows.length === 0 ? [] : [table(['VOTER', '', 'HEARD'], rows, style).trimEnd()]),
     `${chain}${more}`,
@@ -210,7 +212,7 @@ function alertText(row: AlertRow, style: Style): string {
   const seen =
     row.acknowledged === null
       ? ''
-      : `  ${style.dim(`seen by ${row.acknowledged.operator ?? 'somebody'} at ${when(row.acknowledged.at)}`)}`;
+      : `  ${style.dim(`acknowledged by ${row.acknowledged.operator ?? 'an operator'} at ${when(row.acknowledged.at)}`)}`;
   const severity = row.severity === 'alarm' ? style.bad(row.severity) : style.warn(row.severity);
   return `${severity}  ${style.bold(row.id)}  since ${when(row.since)}, reported by ${row.reportedBy.join(', ')}${seen}\n    ${row.text}\n    ${style.dim(row.todo)}`;
 }

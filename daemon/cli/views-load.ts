@@ -20,7 +20,7 @@ export const loadViews: Views = {
       name,
       bars(series, stepMs, all),
       `${percent(lastOf(series), all)} of ${words(all)}`,
-      `at most ${percent(mostOf(series), all)}`,
+      `peak ${percent(mostOf(series), all)}`,
     ];
     return table(
       [data.host, 'LAST HOUR', 'NOW', ''],
@@ -43,8 +43,8 @@ export const loadViews: Views = {
       ],
       ['', '', 'memory', bars(memoryBytes, stepMs), nowAndMost(memoryBytes, size)],
     ]);
-    const head = ['INSTANCE', 'HOST', '', 'LAST HOUR', 'NOW, AND AT MOST'];
-    const text = table(head, rows, style) || `nothing is known of the load of ${service} yet\n`;
+    const head = ['INSTANCE', 'HOST', '', 'LAST HOUR', 'NOW, PEAK'];
+    const text = table(head, rows, style) || `no usage data for ${service} yet\n`;
     return `${text}${silent(unheard, style)}`;
   },
 };
@@ -78,11 +78,11 @@ function lastOf(series: LoadSeries): number | null {
 }
 
 function percent(value: number | null, all: number): string {
-  return value === null || all === 0 ? 'not known' : `${Math.round((value / all) * 100)} %`;
+  return value === null || all === 0 ? 'unknown' : `${Math.round((value / all) * 100)} %`;
 }
 
 function nowAndMost(series: LoadSeries, words: (value: number) => string): string {
   return [lastOf(series), mostOf(series)]
-    .map((value) => (value === null ? 'not known' : words(value)))
+    .map((value) => (value === null ? 'unknown' : words(value)))
     .join(', ');
 }

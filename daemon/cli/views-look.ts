@@ -36,13 +36,13 @@ export const lookViews: Views = {
     return lines.join('\n');
   },
   findings: (rows: readonly Finding[], { style }) => {
-    if (rows.length === 0) return 'nothing needs you';
+    if (rows.length === 0) return 'nothing needs attention';
     const lines = rows.map((row) => findingCells(row, style));
     const ids = rows.flatMap(({ id, kind, acknowledged }) =>
       acknowledged === null && !isInformational({ kind }) ? [id] : [],
     );
     const [first] = ids;
-    const hint = `say that you have seen one: \`trellis alert ack ${shellWord(first ?? '')}\`; or all: \`--all\``;
+    const hint = `to acknowledge a finding, run \`trellis alert ack ${shellWord(first ?? '')}\`, or use \`--all\``;
     return [
       table(['SUBJECT', 'FOUND', 'SINCE', ''], lines, style).trimEnd(),
       ...(first === undefined ? [] : ['', style.dim(hint)]),
@@ -79,7 +79,7 @@ function plainNameTable(rows: readonly NameRow[], style: Style): string {
     row.port,
     row.targets.join(' '),
   ]);
-  return table(['IN CONTAINERS', 'ADDRESS', 'ON HOSTS TOO', 'PORT', 'LEADS TO'], lines, style);
+  return table(['IN CONTAINERS', 'ADDRESS', 'ALSO ON HOSTS', 'PORT', 'TARGETS'], lines, style);
 }
 
 /** Formats the name table for an environment whose services do not have dedicated addresses yet. */
@@ -90,15 +90,15 @@ function longNameTable(rows: readonly NameRow[], style: Style): string {
     row.number === null ? row.address : `${row.address}:${row.number}/${row.protocol}`,
     row.targets.join(' '),
   ]);
-  return table(['NAME', 'PORT', 'ADDRESS', 'LEADS TO'], lines, style);
+  return table(['NAME', 'PORT', 'ADDRESS', 'TARGETS'], lines, style);
 }
 
 function findingCells(row: Finding, style: Style): readonly string[] {
   const { subject, severity, text, since, todo, acknowledged } = row;
   const age = since === null ? '' : `${ago(Math.max(0, Date.now() - Date.parse(since)))} ago`;
   if (acknowledged !== null)
-    return [subject, text, age, `seen by ${acknowledged.operator ?? 'somebody'}`].map((cell) =>
-      style.dim(cell),
+    return [subject, text, age, `acknowledged by ${acknowledged.operator ?? 'an operator'}`].map(
+      (cell) => style.dim(cell),
     );
   return [severity === 'bad' ? style.bad(subject) : style.warn(subject), text, age, todo];
 }
@@ -113,7 +113,9 @@ function auditTable(rows: readonly AuditRow[], style: Style): string {
       .join(' '),
     row.result,
   ]);
-  return table(['WHEN', 'WHO', 'VIA', 'COMMAND', 'RESULT'], lines, style) || 'nothing was run';
+  return (
+    table(['WHEN', 'WHO', 'VIA', 'COMMAND', 'RESULT'], lines, style) || 'no commands were recorded'
+  );
 }
 
 function strangerTable(rows: readonly StrangerRow[], style: Style): string {
@@ -124,7 +126,10 @@ function strangerTable(rows: readonly StrangerRow[], style: Style): string {
     row.result,
     String(row.count),
   ]);
-  return table(['UNTIL', 'FROM', 'ASKED', 'RESULT', 'TIMES'], lines, style) || 'nobody was refused';
+  return (
+    table(['UNTIL', 'FROM', 'ASKED', 'RESULT', 'TIMES'], lines, style) ||
+    'no requests were rejected'
+  );
 }
 
 /** Formats the `--redundancy` table. A daemon of the previous release does not send these rows. */
@@ -136,8 +141,8 @@ function redundancyTable(data: StatusAnswer, style: Style): string {
     row.survives < 0
       ? style.bad('down')
       : row.survives === 0
-        ? style.warn('no more loss')
-        : `${row.survives} more ${row.survives === 1 ? 'loss' : 'losses'}`,
+        ? style.warn('no more failures')
+        : `${row.survives} more ${row.survives === 1 ? 'failure' : 'failures'}`,
     row.limit,
   ]);
   const head = ['EXCLUSIVE', 'HOLDER', 'SURVIVES', 'LIMITED BY'];
@@ -147,11 +152,11 @@ function redundancyTable(data: StatusAnswer, style: Style): string {
 function headline(data: StatusAnswer, style: Style): string {
   const live = data.hosts.filter((host) => host.state !== 'dead' && host.state !== 'left').length;
   const parts = [
-    `${live}/${count(data.hosts.length, 'host')} alive`,
+    `${live}/${count(data.hosts.length, 'host')} online`,
     servicesText(data),
     data.conflicts === 0 ? 'no conflicts' : count(data.conflicts, 'conflict'),
   ];
-  const verdict = data.ok ? style.good('as desired') : style.bad('not as desired');
+  const verdict = data.ok ? style.good('OK') : style.bad('needs attention');
   // A host that was removed from the cluster no longer knows any hosts, so omit the counts.
   const counts = data.hosts.length === 0 ? '' : ` (${parts.join('; ')})`;
   return `${data.cluster} / ${data.env}: ${verdict}${counts}`;

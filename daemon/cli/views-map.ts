@@ -9,7 +9,7 @@ export const mapViews: Views = {
     const { cluster, env, seenBy, at, hosts, services, moreLinks } = map;
     const work = workTable(map, style);
     return [
-      `${cluster} / ${env} as ${seenBy} saw it at ${when(at)}`,
+      `${cluster} / ${env} as reported by ${seenBy} at ${when(at)}`,
       `${hosts}; ${services}`,
       '',
       hostTable(map, style).trimEnd(),
@@ -18,7 +18,7 @@ export const mapViews: Views = {
         ? []
         : [
             '',
-            `${moreLinks} links are left out: \`trellis map --select NAME\` shows those of one`,
+            `${moreLinks} connections are not shown: run \`trellis map --select NAME\` to see those of one host or service`,
           ]),
     ].join('\n');
   },

@@ -24,32 +24,32 @@ export const operatorViews: Views = {
       rows.map((row) => [
         row.name,
         rightsText(row.rights),
-        row.expiresAt === null ? row.state : `invited until ${when(row.expiresAt)}`,
+        row.expiresAt === null ? row.state : `invited, code expires ${when(row.expiresAt)}`,
       ]),
       style,
-    ) || 'there is no operator; make one with `trellis operator recover`',
+    ) || 'no operators; create one with `trellis operator recover`',
   operatorLogins: ({ logins, unheard }: LoginsAnswer, { style }) => {
     const rows = logins.map((row) => [
       row.id,
       row.operator,
       row.host,
-      row.isHeard ? when(row.until) : `${when(row.until)}, if not ended since`,
+      row.isHeard ? when(row.until) : `${when(row.until)}, unless revoked since`,
     ]);
     const lines = table(['ID', 'OPERATOR', 'HOST', 'UNTIL'], rows, style).trimEnd();
-    if (unheard.length === 0) return lines || 'nobody is logged in';
+    if (unheard.length === 0) return lines || 'no operators are logged in';
     const isHereOnly = unheard.every(({ reason }) => reason === 'was not asked');
     const missing = isHereOnly
-      ? 'Only this host was looked at; run `trellis login` to ask the others.'
-      : `Others may be logged in: ${unheard.map(({ host, reason }) => `${host} ${reason}`).join(', ')}.`;
-    return [lines || 'nobody is logged in here', '', missing].join('\n');
+      ? 'Only this host was checked; run `trellis login` to include the other hosts.'
+      : `The list may be incomplete: ${unheard.map(({ host, reason }) => `${host} ${reason}`).join(', ')}.`;
+    return [lines || 'no operators are logged in on this host', '', missing].join('\n');
   },
   ui: (link: LoginLinkAnswer) => loginLinkLines(link).join('\n'),
   displayAdd: ({ name, url, fingerprint }: DisplayAnswer) =>
     [
       url,
       '',
-      `Whoever has this address sees hosts, services and what needs somebody, until \`trellis display rm ${name}\`. It is not shown again.`,
-      'The browser will warn, since only this cluster vouches for the certificate. Go on if its SHA-256 fingerprint is',
+      `Anyone with this link can see hosts, services and findings until you run \`trellis display rm ${name}\`. The link is shown only once.`,
+      "The browser will show a warning because the certificate is signed by the cluster's own CA. Continue if its SHA-256 fingerprint is",
       fingerprint,
     ].join('\n'),
   displayLs: (rows: readonly DisplayRow[], { style }) =>
@@ -57,38 +57,40 @@ export const operatorViews: Views = {
       ['NAME', 'ADDED BY', 'SINCE'],
       rows.map(({ name, operator, since }) => [name, operator, when(since)]),
       style,
-    ) ||
-    'this host shows the cluster on no display; `trellis display add NAME` makes an address for one',
-  displayRm: ({ name }: { readonly name: string }) => `${name} shows nothing any more`,
+    ) || 'no wall displays on this host; run `trellis display add NAME` to create a link for one',
+  displayRm: ({ name }: { readonly name: string }) => `revoked the link of display ${name}`,
   operatorAdd: (
     data: { name: string; code: string; expiresAt: string; isReplaced: boolean },
     { style },
   ) =>
     [
-      style.warn(`Code for ${data.name}, good once and until ${when(data.expiresAt)}:`),
+      style.warn(`One-time enrollment code for ${data.name}, valid until ${when(data.expiresAt)}:`),
       `  ${data.code}`,
       '',
-      `${data.name} runs \`trellis operator enter\` on any host and chooses a passphrase there.`,
-      ...(data.isReplaced ? ['The code that there was before is good no more.'] : []),
+      `Ask ${data.name} to run \`trellis operator enter\` on any host and choose a passphrase.`,
+      ...(data.isReplaced ? ['The previous code is no longer valid.'] : []),
     ].join('\n'),
   operatorEnter: (data: Entered, { style }) =>
     [
-      `${data.operator} is an operator, and logged in here until ${when(data.expiresAt)}`,
+      `${data.operator} is now an operator and is logged in on this host until ${when(data.expiresAt)}`,
       ...shown(data, style),
     ].join('\n'),
   operatorGrant: (data: { name: string; rights: OperatorRow['rights'] }) =>
     `${data.name}: ${rightsText(data.rights)}`,
   operatorRm: (data: { name: string; wasInvited: boolean; changes: number }) =>
     [
-      data.wasInvited ? `the code for ${data.name} is withdrawn` : `${data.name} is removed`,
+      data.wasInvited
+        ? `revoked the enrollment code for ${data.name}`
+        : `removed operator ${data.name}`,
       ...(data.changes === 0
         ? []
-        : [`What he had changed: \`trellis operator revert ${data.name} --dry-run\``]),
+        : [`To review their changes, run \`trellis operator revert ${data.name} --dry-run\``]),
     ].join('\n'),
   operatorRevert: (data: RevertAnswer, { style, params }) => {
     const stays =
-      data.kept === 0 ? '' : `\n${data.kept} more stay: others have worked on the same since`;
-    if (data.changes.length === 0) return `nothing is left of what he had changed${stays}`;
+      data.kept === 0 ? '' : `\nkept ${data.kept} more that other operators have modified since`;
+    if (data.changes.length === 0)
+      return `none of this operator's changes are left to revert${stays}`;
     const rows = data.changes.map((row) => [
       row.field,
       row.now ?? '(none)',
@@ -99,12 +101,12 @@ export const operatorViews: Views = {
     ]);
     const head = ['FIELD', 'HIS', 'BEFORE', 'WHEN', 'HOST', 'LOGIN'];
     const text = `${table(head, rows, style).trimEnd()}${stays}`;
-    return params['dryRun'] === true ? text : `${text}\n\ntaken back`;
+    return params['dryRun'] === true ? text : `${text}\n\nreverted`;
   },
   operatorPasswd: (data: { operator: string; newKey: boolean; passphrase?: string }, { style }) =>
     [
       data.newKey
-        ? `${data.operator} has a new key and passphrase; all former logins have ended`
+        ? `${data.operator} has a new key and passphrase; all previous logins are revoked`
         : `${data.operator} has a new passphrase`,
       ...shown(data, style),
     ].join('\n'),
@@ -118,9 +120,9 @@ export const operatorViews: Views = {
     { style },
   ) =>
     data.operator === null
-      ? `that is the recovery key of ${data.cluster}`
+      ? `the recovery key is valid for cluster ${data.cluster}`
       : [
-          `${data.operator} is an admin of ${data.cluster}, and logged in here`,
+          `${data.operator} is now an admin of ${data.cluster} and is logged in on this host`,
           ...(data.removed.length === 0 ? [] : [`removed: ${data.removed.join(', ')}`]),
           ...shown(data, style),
         ].join('\n'),
@@ -129,7 +131,7 @@ export const operatorViews: Views = {
 function shown({ passphrase }: { passphrase?: string }, style: Style): readonly string[] {
   return passphrase === undefined
     ? []
-    : ['', style.warn('Passphrase, shown only now:'), `  ${passphrase}`];
+    : ['', style.warn('Passphrase (shown only once):'), `  ${passphrase}`];
 }
 
 function rightsText(rights: OperatorRow['rights']): string {

@@ -52,27 +52,30 @@ export const serviceViews: Views = {
     // Several hosts may report the same container engine message, so remove duplicates.
     const said = [...new Set(data.instances.flatMap(({ engineSaid }) => engineSaid ?? []))];
     const lines = [
-      ...said.map((words) => style.dim(`the engine said: ${words}`)),
+      ...said.map((words) => style.dim(`container engine message: ${words}`)),
       ...data.instances.flatMap(({ healthOutput, instance, host }) =>
         healthOutput === undefined
           ? []
-          : [style.dim(`the check of ${instance} on ${host} said:\n${healthOutput.trimEnd()}`)],
+          : [
+              style.dim(
+                `health check output of ${instance} on ${host}:\n${healthOutput.trimEnd()}`,
+              ),
+            ],
       ),
     ];
     return [`${text}\n${instanceTable(data.instances, style).trimEnd()}`, ...lines].join('\n');
   },
   serviceProgress: (changes: readonly ChangeAnswer[], { style }) =>
-    changes.map((change) => progressText(change, style)).join('\n\n') ||
-    'nothing is being replaced',
+    changes.map((change) => progressText(change, style)).join('\n\n') || 'no rollouts in progress',
   serviceChanged: (data: EditAnswer & { planned?: PlanAnswer | null }, { style }) => {
     const lines = data.planned ? planLines(data.planned, style) : [];
     return [...lines, editedText(data, style, data.planned?.warnings)].join('\n');
   },
   imagePush: (data: ImageRow & { changed: number }) =>
-    `${data.reference} is in the cluster (${size(data.sizeBytes)})` +
-    (data.changed === 0 ? '; it was there already' : ''),
+    `pushed ${data.reference} to the cluster (${size(data.sizeBytes)})` +
+    (data.changed === 0 ? '; the image was already up to date' : ''),
   imageRm: ({ removed }: { removed: readonly string[] }) =>
-    removed.map((image) => `removed ${image}`).join('\n') || 'there are no unused images',
+    removed.map((image) => `removed ${image}`).join('\n') || 'no unused images',
   imageLs: (rows: readonly ImageRow[], { style }) =>
     table(
       ['IMAGE', 'ID', 'SIZE', 'MANIFEST'],
@@ -83,7 +86,7 @@ export const serviceViews: Views = {
         row.manifest.slice(0, 12),
       ]),
       style,
-    ) || 'the cluster holds no images',
+    ) || 'no images are stored in the cluster',
   volumeLs: (rows: readonly VolumeRow[], { style }) =>
     table(
       ['VOLUME', 'HOST', 'INSTANCE', 'INSIDE', 'USED'],
@@ -95,7 +98,7 @@ export const serviceViews: Views = {
         row.isUsed ? 'yes' : style.warn('no'),
       ]),
       style,
-    ) || 'no host keeps a volume of an image',
+    ) || 'no volumes',
   volumeRm: ({ removed }: { removed: readonly string[] }) => `deleted ${removed.join(', ')}`,
 };
 
@@ -119,7 +122,7 @@ export function serviceTable(rows: readonly ServiceRow[], style: Style): string 
  */
 function changedText({ what, since, back }: ChangeAnswer): string {
   const when = since === null ? '' : `, ${ago(Math.max(0, Date.now() - Date.parse(since)))} ago`;
-  return `${what === '' ? 'as it was before' : what}${when}${back === null ? '' : `; back with \`${back}\``}`;
+  return `${what === '' ? 'same configuration as before' : what}${when}${back === null ? '' : `; roll back with \`${back}\``}`;
 }
 
 function progressText(change: ChangeAnswer, style: Style): string {
@@ -136,7 +139,7 @@ function progressText(change: ChangeAnswer, style: Style): string {
     table(['INSTANCE', 'HOST', 'VERSION', 'STATE', ''], rows, style).trimEnd(),
     ...(cause === null ? [] : [cause]),
     ...(todo === null ? [] : [todo]),
-    ...(turnsFrom === null ? [] : [style.dim(`${turnsFrom} says whose turn it is`)]),
+    ...(turnsFrom === null ? [] : [style.dim(`${turnsFrom} coordinates the rollout`)]),
   ].join('\n');
 }
 

@@ -22,7 +22,7 @@ export const siteViews: Views = {
   sitePlan: (answer: SiteAddAnswer) =>
     [
       ...sitePlanLines(answer),
-      answer.changed === 0 ? 'nothing has to change' : 'nothing was changed',
+      answer.changed === 0 ? 'no changes needed' : 'nothing was changed',
     ].join('\n'),
   siteAdded: (answer: SiteAddAnswer, { style }) => addedText(answer, style),
   siteLs: (rows: readonly SiteRow[], { style }) =>
@@ -42,12 +42,12 @@ export const siteViews: Views = {
   passwordHashed: ({ entry }: { readonly entry: string }) => entry,
   lbShow: (rows: readonly BalancerRow[], { style }) =>
     rows.length === 0
-      ? 'no host carries a site; add one with `trellis site add`'
+      ? 'no load balancers are running; add a site with `trellis site add`'
       : balancersText(rows, style),
   lbConfig: ({ text }: { readonly text: string }) => text,
   certLs: (rows: readonly CertificateRow[], { style }) =>
     table(
-      ['CERTIFICATE', 'KIND', 'STATE', 'UNTIL', 'NEXT ORDER', 'HOSTS', ''],
+      ['CERTIFICATE', 'KIND', 'STATE', 'UNTIL', 'NEXT RENEWAL', 'HOSTS', ''],
       rows.map((row) => [
         row.name,
         row.kind,
@@ -59,17 +59,17 @@ export const siteViews: Views = {
       ]),
       style,
     ) ||
-    'no certificates; each site with a domain gets one, and `trellis cert put` uploads your own',
+    'no certificates; each site with a domain gets one automatically, or upload your own with `trellis cert put`',
   certPut: ({ certificate: row, warnings = [] }: CertificatePutAnswer, { style }) =>
     [
       ...warnings.map((warning) => style.warn(`warning: ${warning}`)),
-      `certificate ${row.name} is for ${listed(row.names)}, until ${minute(row.until)}`,
+      `certificate ${row.name} covers ${listed(row.names)} and is valid until ${minute(row.until)}`,
       row.sites.length === 0
-        ? `it is on ${listed(row.hosts)} alone until a site uses it: \`trellis site add SITE --tls ${row.name}\``
-        : `it is in force for ${listed(row.sites)}`,
+        ? `it is stored only on ${listed(row.hosts)} until a site uses it: run \`trellis site add SITE --tls ${row.name}\``
+        : `it is now used by ${listed(row.sites)}`,
     ].join('\n'),
   certRenewed: (row: CertificateRow) =>
-    `${row.name} has a new certificate, until ${minute(row.until)}, on ${listed(row.hosts)}`,
+    `renewed the certificate for ${row.name} on ${listed(row.hosts)}; it is valid until ${minute(row.until)}`,
 };
 
 function addedText(
@@ -77,15 +77,17 @@ function addedText(
   style: Style,
 ): string {
   const lines = warnings.map((warning) => style.warn(`warning: ${warning}`));
-  lines.push(hash === null ? `${headline}; nothing had to change` : headline);
+  lines.push(hash === null ? `${headline}; no changes needed` : headline);
   if (site === null) return lines.join('\n');
   const more = `see: trellis site show ${shellWord(site.name)}`;
   const { certificate } = site;
   const served =
-    site.state === 'serving' ? `answers on ${listed(site.balancers)}` : `${site.reason}; ${more}`;
+    site.state === 'serving'
+      ? `responding on ${listed(site.balancers)}`
+      : `${site.reason}; ${more}`;
   const secured =
     certificate?.state === 'waiting' && names.some(({ isRight }) => !isRight)
-      ? `waits for the DNS record, which is looked up every minute; ${more}`
+      ? `waiting for the DNS record, which is checked every minute; ${more}`
       : certificate === null
         ? ''
         : `${certificateWords(certificate, Date.now())}${certificate.state === 'valid' ? '' : `; ${more}`}`;
@@ -103,11 +105,11 @@ function detailsText(site: SiteDetails, style: Style): string {
   const rows: (readonly [string, string])[] = [
     ['site', site.url ?? site.name],
     ['state', `${stateOf(site.state, style)}${site.reason === null ? '' : `: ${site.reason}`}`],
-    ['to do', site.todo ?? ''],
+    ['next step', site.todo ?? ''],
     ['service', targetOf(site)],
-    ...site.failing.map(({ host, answer }) => ['check', `fails on ${host}: ${answer}`] as const),
+    ...site.failing.map(({ host, answer }) => ['check', `failing on ${host}: ${answer}`] as const),
     ['aliases', site.aliases.join(', ')],
-    ['let in', site.allow?.join(', ') ?? 'everybody'],
+    ['allowed clients', site.allow?.join(', ') ?? 'everybody'],
     ['users', site.users?.join(', ') ?? ''],
     ['protocol', site.protocol === 'http' ? '' : (site.protocol ?? '')],
     ['prefix', site.stripPrefix === true ? 'removed from requests' : ''],
@@ -144,7 +146,7 @@ function detailsText(site: SiteDetails, style: Style): string {
   return [
     pairs(rows, style),
     hosts,
-    isUnasked ? 'other hosts are asked for their requests after `trellis login`' : '',
+    isUnasked ? 'run `trellis login` to include request counts from other hosts' : '',
   ]
     .filter((part) => part !== '')
     .join('\n');
@@ -170,7 +172,7 @@ function balancersText(rows: readonly BalancerRow[], style: Style): string {
   );
   const notes = rows.flatMap(({ host, state, reason, troubles }) =>
     (state === 'unheard'
-      ? ['its daemon does not answer; if the host is on, its haproxy goes on']
+      ? ['the daemon is unreachable; HAProxy keeps running if the host is still up']
       : [...(reason === null ? [] : [reason]), ...troubles]
     ).map((words) => `${host}: ${words}`),
   );

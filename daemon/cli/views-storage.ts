@@ -21,16 +21,7 @@ export const storageViews: Views = {
         .flatMap((copy) => [
           ...(row.id === '' ? [] : [copyLine(row, copy, style)]),
           ...(copy.isLeft === true
-            ? [
-                [
-                  copy.host,
-                  style.warn('left'),
-                  '',
-                  '',
-                  '',
-                  'its files stay there, and nothing uses them',
-                ],
-              ]
+            ? [[copy.host, style.warn('left'), '', '', '', 'the data is kept but no longer used']]
             : []),
           ...(copy.asides ?? []).map(({ name, at, bytes }) => {
             const many = bytes === null ? '' : sizeOf(bytes);
@@ -44,10 +35,9 @@ export const storageViews: Views = {
     );
     const head = ['STORAGE', 'METHOD', 'HOST', 'STATE', 'EPOCH', 'BEHIND', 'SIZE', ''];
     const left = rows.find(({ hosts }) => hosts.some(({ isLeft }) => isLeft === true));
-    const hint = `what is left is used again when the file of its project is applied again; \`rm -r ${shellWord(left?.path ?? '')}\` on its host deletes it for good`;
+    const hint = `unused data is reused if you apply its project's file again; to delete it permanently, run \`rm -r ${shellWord(left?.path ?? '')}\` on its host`;
     const text =
-      table(head, lines, style) ||
-      'no storage is wanted, and no host says that it has files of any';
+      table(head, lines, style) || 'no storage is configured, and no host reports any storage data';
     const notes = [
       ...rows.flatMap(({ name, lostWrites: lost }) =>
         lost === undefined ? [] : style.warn(`${name} ${lost.text}; ${lost.todo}`),
@@ -75,7 +65,7 @@ export const storageViews: Views = {
   storageSnapshot: ({ name, snapshot, unreachable }: SnapshotAnswer, { style }) => {
     const { id = '', label = '', hosts = [] } = snapshot ?? {};
     const which = `snapshot ${id}${label === '' ? '' : ` (${label})`} of ${name}`;
-    if (unreachable === undefined) return `took ${which} on ${hosts.join(', ')}`;
+    if (unreachable === undefined) return `created ${which} on ${hosts.join(', ')}`;
     return [
       ...(hosts.length === 0 ? [] : [`deleted ${which} from ${hosts.join(', ')}`]),
       ...unreachable.map(({ host, reason }) =>
@@ -103,9 +93,9 @@ export const storageViews: Views = {
     ].join('\n');
   },
   storageRestore: (data: DiscardAnswer) =>
-    `${data.name} goes on with ${data.aside} on ${data.host}: start what uses it`,
+    `restored ${data.name} from ${data.aside} on ${data.host}: you can now start the services that use it`,
   storageDiscard: (data: DiscardAnswer) =>
-    `${data.aside} of ${data.name} is deleted from ${data.host}`,
+    `deleted quarantined data ${data.aside} of ${data.name} from ${data.host}`,
 };
 
 function copyLine(row: StorageRow, copy: StorageCopyRow, style: Style): string[] {
@@ -121,8 +111,8 @@ function copyLine(row: StorageRow, copy: StorageCopyRow, style: Style): string[]
 
 function lagText({ driver }: StorageRow, { state: what, lagMs, isInSync }: StorageCopyRow): string {
   if (driver === 'local' || what === 'active' || what === 'unknown') return '';
-  const lag = lagMs === null ? 'not known' : `${(lagMs / 1_000).toFixed(1)} s`;
-  return isInSync ? lag : `${lag}, may not take over`;
+  const lag = lagMs === null ? 'unknown' : `${(lagMs / 1_000).toFixed(1)} s`;
+  return isInSync ? lag : `${lag}, not eligible for failover`;
 }
 
 /** Describes a host's files for storage with the `local` driver, where each host has its own directory. */
@@ -131,8 +121,8 @@ function filesText(
   { use, hasFiles }: StorageCopyRow,
 ): string {
   if (driver !== 'local') return '';
-  if (shared) return 'the same directory on all hosts';
+  if (shared) return 'shared directory on all hosts';
   if (use > 0 && use === Math.max(...hosts.map((host) => host.use ?? 0)))
-    return 'its files are here';
-  return hasFiles === true ? 'has other files, which are not used' : '';
+    return 'has the current data';
+  return hasFiles === true ? 'has other files at this path, which are not used' : '';
 }
