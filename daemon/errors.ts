@@ -1,9 +1,9 @@
 /**
- * Every operating error a person or program can meet, once.
+ * The table of all operational errors that a user or script can receive.
  *
- * `exit` is the CLI's exit code, `http` the API's status. Text is "what happened; what to do", with {names} filled
- * from `details`. Codes are never reused: a retired one stays listed in `retiredCodes`.
- * `daemon/docs/errors.md` is compared with this table by a test.
+ * `exit` is the CLI's exit code and `http` is the API's status code. `text` has the form "what happened; what to do",
+ * with {placeholders} filled in from `details`. Codes are never reused, so a retired code stays listed in
+ * `retiredCodes`. A test compares the error reference in the manual with this table.
  */
 export interface ErrorKind {
   readonly exit: 1 | 2 | 3 | 4 | 5;
@@ -333,13 +333,16 @@ export const errorTable = {
   },
 } as const satisfies Record<string, ErrorKind>;
 
-/** Were used by an earlier version and must not be used again. */
+/** Error codes that an earlier version used. They must not be reused. */
 export const retiredCodes: readonly string[] = [];
 
 export type ErrorCode = keyof typeof errorTable;
 export type ErrorDetails = Readonly<Record<string, unknown>>;
 
-/** Branch on `code`, never on `message`. `cause` is kept for the log and is not shown to users. */
+/**
+ * An operational error with a stable code. Callers must branch on `code`, never on `message`. `cause` is logged but not
+ * shown to users.
+ */
 export class ClusterError extends Error {
   readonly code: ErrorCode;
   readonly details: ErrorDetails;
@@ -352,16 +355,19 @@ export class ClusterError extends Error {
   }
 }
 
-/** A bug, not an operating error: the daemon crashes and rejoins. On in production. */
+/**
+ * Asserts an internal invariant, in production too. A violation is a bug, so the daemon crashes and then rejoins the
+ * cluster.
+ */
 export function invariant(holds: unknown, what: string): asserts holds {
   if (!holds) throw new Error(`invariant broken: ${what}`);
 }
 
-/** The coded error to show for anything thrown; bugs become INTERNAL. */
+/** Converts any thrown value to a ClusterError. Unexpected errors get the code INTERNAL. */
 export function asClusterError(error: unknown): ClusterError {
   if (error instanceof ClusterError) return error;
   const coded = error as { code?: unknown; details?: unknown } | null | undefined;
-  // A PluginError: same code and details, from code that may not import this table.
+  // Plugins cannot import the error table, so they throw a PluginError with the same code and details.
   if (
     error instanceof Error &&
     error.name === 'PluginError' &&
@@ -377,14 +383,14 @@ export function reasonOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** The text of the table, but for cases in which its advice would be wrong. */
+/** Returns the message template for an error code, with variants for cases where the default advice would be wrong. */
 function textOf(code: ErrorCode, details: ErrorDetails): string {
   if (code === 'ENGINE_UNREACHABLE' && typeof details['todo'] === 'string')
     return 'the container engine at {endpoint} does not answer: {reason}; {todo}';
   if (code === 'FILE_INVALID' && details['isTaken'] === true)
     return '{file} is not applied, because a port is taken: {reason}; nothing was changed';
   const { image } = details;
-  // No build gets a digest that somebody has named.
+  // A local build cannot produce a pinned digest, so do not suggest building the image.
   if (code === 'IMAGE_UNAVAILABLE' && typeof image === 'string' && image.includes('@'))
     return 'image {image} is in no registry that answers and on no host: {reason}; correct its name or digest';
   return errorTable[code].text;

@@ -1,9 +1,12 @@
-/** Log lines for the systemd journal: a syslog priority, the event, then its values as `key=value`. The journal adds the time. */
+/**
+ * Formats log lines for the systemd journal: a syslog priority, the event name, and its values as `key=value`. The
+ * journal adds the timestamp.
+ */
 import { fstatSync } from 'node:fs';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
-/** See sd-daemon(3). */
+/** Syslog priorities for each log level, as defined in sd-daemon(3). */
 const priorities: Readonly<Record<LogLevel, number>> = { error: 3, warn: 4, info: 6, debug: 7 };
 
 /**
@@ -17,7 +20,10 @@ export function isJournalStream(fd: number, env: NodeJS.ProcessEnv = process.env
   return stream === `${dev}:${ino}`;
 }
 
-/** Returns exactly one line, such as `<4>docker.pull-failed image=redis:7 reason="no such host"`, with its newline. */
+/**
+ * Formats a log event as exactly one newline-terminated line, such as `<4>docker.pull-failed image=redis:7 reason="no
+ * such host"`.
+ */
 export function formatJournalLine(
   level: LogLevel,
   event: string,
@@ -27,7 +33,7 @@ export function formatJournalLine(
   return `<${priorities[level]}>${words.join(' ')}\n`;
 }
 
-/** Nested objects become dotted keys: `error.code=ENOSPC`. */
+/** Formats values as `key=value` pairs. Nested objects become dotted keys, such as `error.code=ENOSPC`. */
 function formatPairs(values: object, prefix: string): string[] {
   return Object.entries(values).flatMap(([key, value]: [string, unknown]) => {
     if (value === undefined) return [];

@@ -1,7 +1,7 @@
 /**
- * Log lines as JSON by pino, or as text for the systemd journal. Written synchronously: the last line before a crash or
- * `process.exit` is the one that matters, and an asynchronous destination may not be open yet. Values whose key looks like a
- * secret are never written; long ones are cut.
+ * The daemon's logger, which writes JSON with pino or text for the systemd journal. Writes are synchronous so that the
+ * last line before a crash or `process.exit` is not lost, and because an asynchronous destination may not be open yet.
+ * Values whose key looks like a secret are redacted, and long values are truncated.
  */
 import { pino } from 'pino';
 import type { DestinationStream, LevelWithSilent } from 'pino';
@@ -16,13 +16,13 @@ const itemsMax = 50;
 const depthMax = 5;
 
 export interface LoggerOptions {
-  /** 'debug' | 'info' | 'warn' | 'error' | 'silent'; default 'info'. */
+  /** The minimum level to log: 'debug', 'info' (default), 'warn', 'error' or 'silent'. */
   readonly level?: LevelWithSilent;
-  /** Default: standard error. */
+  /** Where log lines are written. Defaults to standard error. */
   readonly destination?: DestinationStream;
-  /** Put on every line, e.g. { host: 'h1' }. */
+  /** Fields added to every log line, such as { host: 'h1' }. */
   readonly base?: Record<string, unknown>;
-  /** Default 'json'. */
+  /** The output format. Defaults to 'json'. */
   readonly format?: 'json' | 'journal';
 }
 
@@ -50,10 +50,10 @@ export function createLog(options: LoggerOptions = {}): Log {
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') };
 }
 
-/** Drops everything. */
+/** A logger that discards all messages. */
 export const silentLog: Log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
-/** The same log with `values` on every line, e.g. { plugin: 'docker' }. */
+/** Wraps a logger so that it adds `tag`, such as { plugin: 'docker' }, to every line. */
 export function taggedLog(log: Log, tag: Record<string, unknown>): Log {
   return {
     debug: (event, values) => log.debug(event, { ...tag, ...values }),

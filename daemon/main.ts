@@ -1,5 +1,6 @@
 /**
- * Composition root of `trellis daemon`: arguments, environment, signals, wiring. The only file that may import everything.
+ * Entry point of `trellis daemon`. It parses arguments and environment variables, handles signals and wires up the
+ * components. This is the only file that may import from every folder.
  */
 import { isIP } from 'node:net';
 import { homedir, hostname } from 'node:os';
@@ -121,7 +122,10 @@ function leaseListen(text: string): string {
   return addressPort(address, port);
 }
 
-/** Others connect to it, and it stands in the line for new hosts: an address of one link (`fe80::1%eth0`) is none. */
+/**
+ * Validates `--advertise`. Other hosts connect to this address and it appears in invitations, so a link-local address
+ * with a zone (`fe80::1%eth0`) is rejected.
+ */
 function addressOrNull(text: string | undefined): string | null {
   if (text === undefined) return null;
   if (isIP(text) !== 0 && !text.includes('%')) return text;
@@ -144,8 +148,8 @@ function parseListen(option: string, text: string): { address: string; port: num
 }
 
 /**
- * `npm start` on a fresh machine: a working cluster of one, and how to use it. Without a terminal standard error is a log
- * that is kept and sent on, so passphrase and recovery key go to a file instead.
+ * Creates a single-host cluster and prints how to use it, for `npm start` on a new machine. If standard error is not a
+ * terminal, it may be stored or forwarded as a log, so the passphrase and recovery key are written to a file instead.
  */
 async function autoInit(daemon: Daemon, stateDir: string): Promise<void> {
   const say = (text: string): void => void process.stderr.write(`${text}\n`);
@@ -183,7 +187,10 @@ async function autoInit(daemon: Daemon, stateDir: string): Promise<void> {
   say('');
 }
 
-/** Only to a terminal: a log that is kept and sent on must not hold what logs in. */
+/**
+ * Prints a login link for the web UI. Call it only if standard error is a terminal, because a stored log must not
+ * contain credentials.
+ */
 async function sayPage(socket: string): Promise<void> {
   const say = (text: string): void => void process.stderr.write(`${text}\n`);
   try {

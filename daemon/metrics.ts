@@ -1,4 +1,4 @@
-/** The numbers behind `/metrics`, as plain values. */
+/** Collects the values that the `/metrics` endpoint reports. */
 import type { Api } from './api/create-api.ts';
 import type { Metric } from './api/metrics.ts';
 import type { MemberLife } from './member/life.ts';

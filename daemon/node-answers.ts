@@ -1,6 +1,6 @@
 /**
- * The running node as it answers and as this process tells it things. Each answer is that of one part; `node.ts` makes the
- * parts and brings them events.
+ * Implements `NodeApi` by delegating each call to one of the node's components. `node.ts` creates the components and
+ * routes events to them.
  */
 import { operatorPrivileges } from './replication/operator-privileges.ts';
 import type { ClusterId, Hash, HostId, NodeId, SessionId } from '../crdt/ids.ts';
@@ -58,7 +58,7 @@ export abstract class NodeAnswers implements NodeApi {
   protected abstract readonly eventLog: EventLog;
   protected abstract readonly hostList: KnownHosts;
   protected abstract readonly leases: PlanningLeases;
-  /** Of this host's release. */
+  /** The feature level that this host's release supports. */
   protected abstract readonly level: number;
   protected abstract readonly planning: Planning;
   protected abstract readonly turns: Turns;
@@ -142,7 +142,7 @@ export abstract class NodeAnswers implements NodeApi {
     return this.replica.edits.dryRun(session, doc, edit);
   }
 
-  /** Adds a roster record of our own making: session, invite, member, removal. */
+  /** Adds a roster record created on this host: a session, invitation, member or removal. */
   addRecord(signed: SignedBytes, synced?: (error?: Error) => void): RosterOutcome {
     return this.replica.addRoster(signed, synced);
   }
@@ -195,12 +195,12 @@ export abstract class NodeAnswers implements NodeApi {
     return this.leases.grants();
   }
 
-  /** `NodeOptions.leases` answers differently now. */
+  /** Signals that the lease state behind `NodeOptions.leases` has changed. */
   leasesChanged(): void {
     this.turns.changed();
   }
 
-  /** The state that the plugins of this host shall bring about; null while nothing was ever committed. */
+  /** Returns the desired state for this host's plugins, or null if no plan has been committed yet. */
   desiredView(advertise: string): DesiredView | null {
     return this.planning.view(advertise, this.nowMs());
   }
@@ -220,7 +220,7 @@ export abstract class NodeAnswers implements NodeApi {
     return this.replica.journal.damages();
   }
 
-  /** Of what was mended before this node existed. */
+  /** Records state damage that was repaired before this node was created. */
   noteDamage(damage: Damage): void {
     this.replica.journal.note(damage);
     this.eventLog.emitDamage(damage);
@@ -234,7 +234,10 @@ export abstract class NodeAnswers implements NodeApi {
     return this.turns.onChange(handle);
   }
 
-  /** True when that host is alive with the same documents as this one: nothing that was signed there is missing here. */
+  /**
+   * Whether the host is alive and has the same documents as this one, which means that every change signed there has
+   * arrived here.
+   */
   isInStep(host: HostId): boolean {
     const member = this.members().find((one) => one.host === host);
     return member !== undefined && isInStep(this.replica, member, this.nowMs());

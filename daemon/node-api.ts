@@ -1,6 +1,7 @@
 /**
- * The running node as surfaces, operations and reconcile see it. `node-answers.ts` implements it; everything returned is
- * a snapshot that nobody mutates. Calls are synchronous and cheap unless they take a callback.
+ * The interface through which the API, operations and the reconciler use the running node. It is implemented in
+ * `node-answers.ts`. Returned values are snapshots and must not be mutated. Calls are synchronous and cheap unless they
+ * take a callback.
  */
 import type { ClusterId, Hash, HostId, NodeId, ObjectId, SessionId } from '../crdt/ids.ts';
 import type { LeafSource } from '../crdt/document/leaf-source.ts';
@@ -13,23 +14,23 @@ import type { Damage } from './ports.ts';
 import type { ClusterError } from './errors.ts';
 
 export interface EditReceipt {
-  /** Names the edit; null when nothing had to change. */
+  /** The hash that identifies the edit, or null if nothing had to change. */
   readonly hash: Hash | null;
   readonly changed: number;
 }
 
-/** Document names are 'cluster' and 'env/<name>'. */
+/** The name of a replicated document: 'cluster' or 'env/<name>'. */
 export type DocName = string;
 
 export interface ConflictEntry {
-  /** Stable: hash of doc, object and pointer, 12 hex digits. */
+  /** A stable ID of 12 hex digits, hashed from the document, object and field pointer. */
   readonly id: string;
   readonly doc: DocName;
   readonly object: ObjectId | 'names' | 'settings';
-  /** For people: 'service site', 'host h1'. */
+  /** The object's display name, such as 'service site' or 'host h1'. */
   readonly subject: string;
   readonly pointer: string;
-  /** The first is the one in force. */
+  /** The conflicting values. The first one is active. */
   readonly values: readonly {
     readonly value: LeafValue;
     readonly operator: string;
@@ -44,7 +45,7 @@ export interface ChangeBy {
   readonly object: LeafPut['object'];
   readonly pointer: string;
   readonly now: LeafValue;
-  /** Of the last edit that is not meant; null: there was none. */
+  /** The value from the most recent edit that was not selected, or null if there is no such edit. */
   readonly before: LeafValue;
   readonly session: SessionId;
   readonly atWallMs: number;
@@ -55,39 +56,45 @@ export interface EditBy {
   readonly atWallMs: number;
 }
 
-/** An edit as its author signed it. */
+/** An edit in a document's history, as its author signed it. */
 export interface PastEdit {
   readonly doc: DocName;
   readonly hash: Hash;
   readonly session: SessionId;
-  /** Place among the edits of this document that were signed with the session, from 1. */
+  /** The edit's position, starting at 1, among the edits that its session signed for this document. */
   readonly seq: number;
   readonly opCount: number;
   readonly message: string;
   readonly atWallMs: number;
 }
 
-/** One field that an edit wrote. */
+/** One field that an edit wrote, with its earlier and current state. */
 export interface PastChange extends LeafPut {
-  /** The value that its author saw; undefined: not known any more. */
+  /** The field's value as the author saw it before the edit, or undefined if that is no longer known. */
   readonly before: LeafValue | undefined;
-  /** Edits whose values the field has now, the one in force first. Several: it was set differently at the same time. */
+  /**
+   * The edits that supply the field's current values, active one first. More than one means that the field has a
+   * conflict.
+   */
   readonly now: readonly Hash[];
 }
 
-/** Each answer is about one edit and quickly there: whoever looks at many lets others in between. */
+/**
+ * Read access to the edit history. Each call handles one edit and returns quickly, so callers that scan many edits
+ * should yield to the event loop in between.
+ */
 export interface Past {
-  /** Of all documents, newest first, and none before one that it was built on. */
+  /** Lists the edits of all documents, newest first. An edit is never listed after one that it builds on. */
   edits(): readonly PastEdit[];
-  /** Null: it is not here, or not any more. */
+  /** Looks up an edit by hash. Returns null if this host does not have it, or no longer has it. */
   edit(hash: Hash): PastEdit | null;
   operatorOf(edit: PastEdit): string;
-  /** The writes of an edit, one for each field. Quicker than `changes`. */
+  /** Lists the field writes of an edit. This is faster than `changes`. */
   writes(edit: PastEdit): readonly LeafPut[];
   changes(edit: PastEdit): readonly PastChange[];
 }
 
-/** A privilege on hosts that no admin has set. */
+/** A host privilege in the configuration that was not set by an admin. */
 export interface OperatorPrivilege {
   readonly text: string;
   readonly operators: readonly string[];
@@ -96,11 +103,14 @@ export interface OperatorPrivilege {
 export interface FactEntry {
   readonly owner: NodeId;
   readonly topic: string;
-  /** Of topic 'host' a `HostFact`, of 'docker' an `InstancesFact`, of 'turns' a `TurnsFact`, whatever release said it. Others: as they were said. */
+  /**
+   * The fact's payload. The topics 'host', 'docker' and 'turns' are normalized to `HostFact`, `InstancesFact` and
+   * `TurnsFact`, whichever release published them. Other topics are returned as published.
+   */
   readonly value: unknown;
-  /** Age when it reached us plus the time since, local clock. */
+  /** The fact's age when it arrived plus the time elapsed since on the local clock. */
   readonly ageMs: number;
-  /** Tells facts apart that different runs of a host's daemon have said. Absent: not known. */
+  /** Identifies the run of the daemon that published the fact. Omitted if unknown. */
   readonly run?: number;
 }
 
@@ -115,7 +125,7 @@ export interface EventEntry {
   readonly host: string;
   readonly seq: number;
   readonly atWallMs: number;
-  /** Constant such as 'instance.died'. */
+  /** The type of the event, a constant such as 'instance.died'. */
   readonly kind: string;
   readonly severity: 'info' | 'warn' | 'alarm';
   readonly text: string;
@@ -126,13 +136,16 @@ export interface MemberInfo {
   readonly node: NodeId;
   readonly host: HostId;
   readonly liveness: Liveness;
-  /** Milliseconds since a frame of it arrived; null: never in this run. 0 for self. */
+  /**
+   * Milliseconds since the last message from this member, or null if none has arrived since the daemon started. Always
+   * 0 for this host.
+   */
   readonly lastSeenMs: number | null;
   readonly isConnected: boolean;
   readonly isSelf: boolean;
 }
 
-/** An operator's unlocked session on this host. Holds the private key; never leaves the process. */
+/** An operator's unlocked session on this host. It gives access to the private key and must never leave the process. */
 export interface EditSession {
   readonly id: SessionId;
   readonly operator: string;
@@ -144,37 +157,43 @@ export interface CommittedPlan {
   readonly pointerHash: Hash;
   readonly plan: Plan;
   readonly inputs: PlanInputs;
-  /** False: it differs from what this host computes from the inputs and no operator signed it; not followed. */
+  /**
+   * Whether this host follows the plan. False if the plan differs from what this host computes from the same inputs and
+   * no operator signed it.
+   */
   readonly isAccepted: boolean;
 }
 
-/** How far an edit or plan has spread. */
+/** Which hosts have received an edit or a plan. */
 export interface Spread {
   readonly hash: Hash;
-  /** Live members that have it, and those that do not yet. */
+  /** The live members that have received it. `missing` lists those that have not yet. */
   readonly have: readonly HostId[];
   readonly missing: readonly HostId[];
 }
 
-/** Why this host is no member although it has the state of the cluster. */
+/** Why this host is not a cluster member even though it has the cluster's state. */
 export interface Exclusion {
-  /** 'surplus': its invitation allowed fewer hosts, or another host has its id. It goes on working. */
+  /**
+   * How the membership ended. 'surplus' means that the invitation's host limit was exceeded or another host has the
+   * same ID. A surplus host keeps running its services.
+   */
   readonly how: 'removed' | 'left' | 'surplus';
-  /** As the operator gave it. */
+  /** The reason that the operator gave. */
   readonly reason: string;
 }
 
-/** The cluster as it would be after an edit, or without a host. */
+/** A hypothetical cluster state for planning: after an edit, or without one host. */
 export interface Supposed {
   readonly view: EnvView;
-  /** Null: all members stay. */
+  /** The host to leave out, or null to keep all members. */
   readonly without: HostId | null;
 }
 
-/** A host that has left or was removed. */
+/** A host that has left the cluster or was removed from it. */
 export interface FormerHost {
   readonly id: HostId;
-  /** The name that it joined with. */
+  /** The name under which the host joined. */
   readonly name: string;
 }
 
@@ -184,31 +203,32 @@ export interface NodeApi {
   readonly env: string;
   readonly self: { readonly node: NodeId; readonly host: HostId };
 
-  /** Null: it is a member. */
+  /** Returns why this host is no longer a member, or null if it is one. */
   exclusion(): Exclusion | null;
-  /** Names of removed hosts that are switched on again, and have knocked here lately. */
+  /** Names of removed hosts that are running again and have recently tried to connect to this host. */
   returned(): readonly string[];
-  /** Signatures of logins that are over, and operators who removed each other. */
+  /** Lists access problems: signatures made with ended logins, and operators who removed each other. */
   accessTroubles(): readonly AccessTrouble[];
 
   envView(): EnvView;
   hosts(): readonly HostView[];
-  /** Hosts that are members no more: leases, voters and the past still name them. */
+  /** Lists hosts that are no longer members. Leases, voter sets and the history can still refer to them. */
   formerHosts(): readonly FormerHost[];
   members(): readonly MemberInfo[];
   facts(topic: string): readonly FactEntry[];
   fact(topic: string, owner: NodeId): FactEntry | null;
-  /** Own fact; equal values are not republished. */
+  /** Publishes a status fact about this host. An unchanged value is not published again. */
   publishFact(topic: string, value: unknown): void;
 
   reader(doc: DocName): LeafSource;
-  /** State that the newest edit with this source left, or null if there was none. */
+  /** Returns the document as it was after the most recent edit from this source, or null if there is no such edit. */
   readerAtLastApply(doc: DocName, source: string): LeafReader | null;
-  /** Objects that each edit with this source has created, oldest edit first. */
+  /** Lists the objects created by each edit from this source, oldest edit first. */
   createdTogether(doc: DocName, source: string): readonly (readonly ObjectId[])[];
   /**
-   * Acknowledged after fsync here. Leaves that already have the value are left out. Fails with FORBIDDEN,
-   * LOGIN_REQUIRED (session expired), EDIT_TOO_LARGE, DISK_FULL: then nothing has changed.
+   * Applies an edit and calls `done` once it is synced to this host's disk. Fields that already have the requested
+   * value are skipped. On FORBIDDEN, LOGIN_REQUIRED (session expired), EDIT_TOO_LARGE or DISK_FULL, nothing has
+   * changed.
    */
   edit(
     session: EditSession,
@@ -216,44 +236,53 @@ export interface NodeApi {
     edit: Edit,
     done: (result: EditReceipt | ClusterError) => void,
   ): void;
-  /** Answers as `edit` would, and writes nothing. */
+  /** Returns the result that `edit` would produce, without writing anything. */
   tryEdit(session: EditSession, doc: DocName, edit: Edit): EditReceipt | ClusterError;
   spread(hash: Hash): Spread;
   conflicts(): readonly ConflictEntry[];
   operatorPrivileges(): readonly OperatorPrivilege[];
-  /** Fields whose newest edit is one that `isMeant` accepts: nobody has changed them since. */
+  /** Lists the fields whose most recent edit matches `isMeant`, that is, fields that have not been changed since. */
   changesBy(isMeant: (edit: EditBy) => boolean): readonly ChangeBy[];
-  /** Edits, with their authors and what they changed. */
+  /** The edit history, including authors and changed fields. */
   readonly past: Past;
 
-  /** Of the cluster as it is, or as it is supposed to be. */
+  /** Returns the planner's inputs for the current cluster, or for a hypothetical one if `supposed` is given. */
   planInputs(supposed?: Supposed): PlanInputs;
   committedPlan(): CommittedPlan | null;
-  /** Others plan with a later release: this host commits nothing by itself, and perhaps nothing at all. */
+  /**
+   * Whether other hosts plan with a newer release. If so, this host commits no plans automatically, and may be unable
+   * to commit any.
+   */
   isBehind(): boolean;
-  /** Commits as the operator of `session`, or as this host when null (automatic planning). */
+  /** Commits a plan, signed by the operator of `session`, or by this host if `session` is null (automatic planning). */
   commitPlan(
     session: EditSession | null,
     proposal: { readonly inputs: PlanInputs; readonly plan: Plan },
     done: (result: { readonly pointerHash: Hash } | ClusterError) => void,
   ): void;
-  /** Where everything should run now: the committed plan with failover applied, as seen from here. */
+  /**
+   * Returns where each instance should run now: the committed plan with failover applied, from this host's point of
+   * view.
+   */
   effectivePlacements(): readonly Placement[];
 
   /**
-   * Inputs of the choice who may hold which lease: the committed ones, with hosts as alive as they are now and the committed
-   * placements. Null while nothing was ever committed. The same object until something in it changes.
+   * Returns the inputs for choosing lease candidates: the committed inputs and placements, with current host liveness.
+   * Null if no plan has been committed. The same object is returned until its content changes.
    */
   leaseInputs(): PlanInputs | null;
-  /** Holders of leases, by the word of all hosts. A hint. */
+  /** Returns the lease holders as reported by the hosts themselves. This is only a hint. */
   leaseHolders(): ReadonlyMap<LeaseName, Holder>;
-  /** Grants of leases by the word of most voters. Claims of hosts that contradict them are false. */
+  /** Returns the lease grants that a majority of voters report. A host's claim that contradicts them is false. */
   leaseGrants(): Grants | null;
 
   events(): readonly EventEntry[];
   emit(event: Omit<EventEntry, 'host' | 'seq' | 'atWallMs'>): void;
   damages(): readonly Damage[];
 
-  /** Called after anything above may have changed; coalesced to one call per turn. Returns unsubscribe. */
+  /**
+   * Registers a listener that is called, at most once per tick, when any of the node's state may have changed. Returns
+   * a function that unsubscribes it.
+   */
   onChange(handle: () => void): () => void;
 }

@@ -1,6 +1,6 @@
 /**
- * The running node: routes each event to a part and passes on what it returns. No protocol lives here. Synchronous: a
- * handler runs to completion.
+ * The running node. It routes each event to the responsible component and contains no protocol logic itself. Handlers
+ * are synchronous and run to completion.
  */
 import type { Container } from '../crdt/document/document.ts';
 import type { ClusterId, HostId, NodeId } from '../crdt/ids.ts';
@@ -33,24 +33,29 @@ export interface NodeOptions {
   readonly clusterId: ClusterId;
   readonly self: { readonly node: NodeId; readonly host: HostId };
   readonly keys: KeyPair;
-  /** Of this run; higher than that of any run before. */
+  /** The incarnation number of this daemon run. It must be higher than that of any earlier run. */
   readonly incarnation: number;
   readonly ports: Ports;
   readonly config: Config;
   readonly signer: SessionSigner;
-  /** Level of this host; absent: that of this release. */
+  /** This host's feature level. Defaults to the level of this release. */
   readonly level?: number;
-  /** Does the default gateway answer? Asked when an environment of at most two hosts has lost the other. */
+  /**
+   * Whether the default gateway is reachable. Checked when a host in an environment of at most two hosts loses contact
+   * with the other one.
+   */
   hasGateway(): boolean;
-  /** Leases held by the guards of this host and of others; absent: nothing is held anywhere, and no host plans by itself. */
+  /** The leases held by the guards of all hosts. If omitted, no leases are held and no host plans automatically. */
   readonly leases?: PlanningLeases;
-  /** Where it is written down which hosts have data of which instances. Absent: nowhere. */
+  /** The file that records which hosts have data for which instances. If omitted, this is not persisted. */
   readonly dataFile?: DataFile;
-  /** A member was alive and is not any more: its connections are of no use, whatever the socket still believes. */
+  /**
+   * Called when a member is declared dead, so that its connections can be closed even if the sockets still look open.
+   */
   onDead?(node: NodeId): void;
 }
 
-/** Facts and views are looked at again at least this often, so that ages and hold-downs take effect. */
+/** Facts and views are re-evaluated at least this often, so that age limits and hold-down timers take effect. */
 const housekeepingMs = 1_000;
 
 export class TrellisNode extends NodeAnswers {
@@ -60,7 +65,7 @@ export class TrellisNode extends NodeAnswers {
   readonly past: PastEdits;
   readonly membership: Membership;
   readonly exclusions: Exclusions;
-  /** Frames that made no sense, by reason. */
+  /** Counts of received frames that could not be decoded, by reason. */
   readonly rejectedFrames = new Map<string, number>();
   protected readonly access: AccessTroubles;
   protected readonly eventLog: EventLog;
@@ -136,7 +141,7 @@ export class TrellisNode extends NodeAnswers {
 
   #makePlanning(): Planning {
     const { clusterId, ports, config, self, dataFile } = this.#options;
-    // A peer that was heard within this time answers probes.
+    // A peer that was heard from within this time is considered responsive to probes.
     const freshMs = config.probeIntervalMs + config.suspicionTimeoutMsMin;
     return new Planning({
       clusterId,
@@ -150,7 +155,7 @@ export class TrellisNode extends NodeAnswers {
       committed: () => this.committedPlan(),
       isMergePending: () => this.replica.plans.isMergePending(this.env),
       isRefusing: () => this.replica.plans.isRefusing(this.env),
-      // While it is not decided whose edits count, what runs stays as it is.
+      // While it is disputed which operators' edits are valid, leave the running services unchanged.
       isBehind: () => this.isBehind() || this.replica.roster.standing().disputed().size > 0,
       facts: () => this.facts('docker'),
       factsOf: (topic) => this.facts(topic),
@@ -173,12 +178,12 @@ export class TrellisNode extends NodeAnswers {
     });
   }
 
-  /** Data of instances in volumes, and on which hosts. */
+  /** Tracks which hosts have volume data for which instances. */
   get kept(): KeptData {
     return this.planning.kept;
   }
 
-  /** Reads state back and begins to talk. */
+  /** Loads the persisted state and starts communicating with peers. */
   start(): void {
     const { network } = this.#options.ports;
     this.replica.load();
@@ -191,14 +196,14 @@ export class TrellisNode extends NodeAnswers {
     this.turns.run();
   }
 
-  /** Saves what makes the next start quick. After it nothing is sent or received. */
+  /** Stops the node and saves the documents to speed up the next start. Nothing is sent or received afterwards. */
   stop(): void {
     this.replica.saveDocuments(true);
     this.turns.stop();
     this.eventLog.stop();
   }
 
-  // ---- Events from outside ------------------------------------------------------------------------------------
+  // ---- External events ----
 
   #onFrame(from: NodeId, frame: Uint8Array): void {
     if (this.turns.isStopped) return;
@@ -212,7 +217,8 @@ export class TrellisNode extends NodeAnswers {
       return;
     }
     if (!this.replica.roster.members().has(from)) {
-      // A member that we do not know yet: what it sends may hold the proof. Only the roster plane is looked at.
+      // The sender may be a member that this host does not know yet, and its message may prove that. Process only the
+      // roster records.
       if (message.t === 'push' && message.r !== undefined)
         this.replica.onMessage(from, { t: 'push', r: message.r });
       return;
@@ -265,7 +271,7 @@ export class TrellisNode extends NodeAnswers {
     this.turns.changed();
   }
 
-  // ---- Time ---------------------------------------------------------------------------------------------------
+  // ---- Timers ----
 
   #run(nowMs: number): void {
     this.replica.tick(nowMs);

@@ -1,10 +1,12 @@
-/** Where a daemon keeps things; the CLI finds the socket by the same rules (`cli/socket.ts`). */
+/**
+ * Resolves the daemon's state, runtime and socket paths. The CLI finds the socket by the same rules (`cli/socket.ts`).
+ */
 import { dirname, join } from 'node:path';
 
 export interface Paths {
-  /** Survives reboots. */
+  /** Directory for state that survives reboots. */
   readonly state: string;
-  /** Does not; logins and the socket live here. */
+  /** Directory for the socket and logins. Its contents do not survive a reboot. */
   readonly run: string;
   readonly socket: string;
 }

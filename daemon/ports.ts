@@ -1,92 +1,97 @@
 /**
- * The world as the protocol core needs it: interfaces only.
+ * The interfaces through which the protocol core accesses time, randomness, the network and the disk.
  *
- * The core (membership, replication, plan, node) is synchronous: a handler runs to completion and hands
- * effects to these ports. Production implements them in `net/`, `store/` and `clock.ts`; the simulator
- * implements them in `test/sim/`. One conformance suite runs on both.
+ * The core (membership, replication, plan, node) is synchronous: a handler runs to completion and performs its effects
+ * through these ports. Production implementations are in `net/`, `store/` and `clock.ts`, and the simulator's are in
+ * `test/sim/`. The same conformance suite tests both.
  */
 import type { NodeId } from '../crdt/ids.ts';
 
 export interface Timer {
-  /** Idempotent. A cancelled timer never fires. */
+  /** Cancels the timer so that it never fires. Safe to call more than once. */
   cancel(): void;
 }
 
-/** The only source of time. `monotonicMs` never goes back; `wallMs` may jump (NTP, resume of a VM). */
+/**
+ * The core's only source of time. `monotonicMs` never goes backward, while `wallMs` may jump (after an NTP correction
+ * or a VM resume).
+ */
 export interface Clock {
   monotonicMs(): number;
   wallMs(): number;
-  /** Fires once, never before `delayMs` has passed, possibly much later. */
+  /** Calls `fire` once, no earlier than `delayMs` from now and possibly much later. */
   setTimer(delayMs: number, fire: () => void): Timer;
 }
 
-/** One stream per consumer; never shared between nodes of a simulation. */
+/** A source of randomness. Each consumer has its own stream, and simulated nodes never share one. */
 export interface Random {
-  /** Uniform in [0, 1). */
+  /** Returns a uniformly distributed number in [0, 1). */
   next(): number;
-  /** Unpredictable bytes in production, seeded ones in the simulator. */
+  /** Returns random bytes, which are cryptographically secure in production and seeded in the simulator. */
   bytes(count: number): Uint8Array;
 }
 
 /**
- * Best effort between members: may lose, repeat, delay or reorder frames. Never throws, never blocks.
- * Frames over `frameBytesMax` (config) are dropped and counted by the implementation.
+ * Best-effort messaging between members. Frames may be lost, duplicated, delayed or reordered, and calls never throw or
+ * block. The implementation drops and counts frames larger than `config.frameBytesMax`.
  */
 export interface Network {
   send(to: NodeId, frame: Uint8Array): void;
-  /** One handler; called with a copy that the receiver may keep. */
+  /** Sets the single handler for incoming frames. The handler receives a copy that it may keep. */
   onFrame(handle: (from: NodeId, frame: Uint8Array) => void): void;
-  /** Peers to which a frame sent now has a chance to arrive. Order is unspecified: sort before use. */
+  /** Lists the peers that a frame sent now could reach. The order is unspecified, so sort the list before use. */
   connected(): readonly NodeId[];
-  /** Fires after `connected()` changed. A peer that reconnects quickly may fire once or twice. */
+  /** Sets the handler that is called after `connected()` changes. A quick reconnect may trigger it once or twice. */
   onPeer(handle: (peer: NodeId, isConnected: boolean) => void): void;
 }
 
-/** A log or file that was damaged when it was opened; the good part is still usable. */
+/** Describes damage found when a log or file was opened. The intact part is still usable. */
 export interface Damage {
   readonly name: string;
   readonly kind: 'torn-tail' | 'corrupt' | 'missing';
-  /** Where the damaged bytes were set aside, or null when they were only cut off. */
+  /** Where the damaged bytes were quarantined, or null if they were only truncated. */
   readonly setAside: string | null;
   readonly detail: string;
 }
 
 /**
- * Durable state of one daemon. Reads are synchronous and happen at start; writes call back once the bytes are
- * on stable storage, or with an error (full disk): then nothing of that record is kept.
- * A crash may lose or tear anything not yet synced. `synced` never fires synchronously inside the call,
- * and fires in call order per log.
+ * The daemon's durable storage. Reads are synchronous and happen at startup. A write calls back once its bytes are on
+ * stable storage, or with an error (such as a full disk), in which case none of the record is kept. A crash may lose or
+ * tear unsynced writes. `synced` is never called synchronously, and is called in write order for each log.
  */
 export interface Storage {
-  /** All intact records, oldest first, and what had to be cut off or set aside. */
+  /** Returns all intact records, oldest first, and describes any damage that was truncated or quarantined. */
   readLog(log: string): { records: Uint8Array[]; damage: Damage | null };
   append(log: string, record: Uint8Array, synced: (error?: Error) => void): void;
-  /** Atomic replacement of a whole log by `records` (after a rebuild or compaction). */
+  /** Atomically replaces the whole log with `records`, after a rebuild or compaction. */
   rewriteLog(log: string, records: readonly Uint8Array[], synced: (error?: Error) => void): void;
-  /** Null when absent; `damage` when the checksum does not match (the file is set aside). */
+  /**
+   * Reads a file. `bytes` is null if it does not exist. If its checksum is wrong, the file is quarantined and `damage`
+   * is set.
+   */
   readFile(name: string): { bytes: Uint8Array | null; damage: Damage | null };
-  /** Atomic replacement. Latest call wins. */
+  /** Atomically replaces a file. If writes overlap, the latest one wins. */
   writeFile(name: string, bytes: Uint8Array, synced: (error?: Error) => void): void;
 }
 
-/** Ed25519 and SHA-256, synchronous. The simulator may use a cheaper signature of the same shape. */
+/** Synchronous Ed25519 and SHA-256. The simulator may substitute a cheaper signature scheme with the same sizes. */
 export interface Crypto {
-  /** 32 bytes. */
+  /** Returns the 32-byte SHA-256 digest. */
   sha256(bytes: Uint8Array): Uint8Array;
-  /** From a 32-byte seed. */
+  /** Derives a key pair from a 32-byte seed. */
   keyPair(seed: Uint8Array): KeyPair;
-  /** False for malformed keys and signatures; never throws. */
+  /** Verifies a signature. Returns false for a malformed key or signature instead of throwing. */
   verify(publicKey: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean;
 }
 
 export interface KeyPair {
-  /** 32 bytes. */
+  /** The 32-byte Ed25519 public key. */
   readonly publicKey: Uint8Array;
-  /** 64 bytes, deterministic. */
+  /** Returns a deterministic 64-byte signature. */
   sign(bytes: Uint8Array): Uint8Array;
 }
 
-/** `event` is a constant such as 'replication.parked'; values must hold no secret. */
+/** A structured logger. `event` is a constant such as 'replication.parked', and `values` must not contain secrets. */
 export interface Log {
   debug(event: string, values?: Record<string, unknown>): void;
   info(event: string, values?: Record<string, unknown>): void;

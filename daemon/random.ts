@@ -1,4 +1,4 @@
-/** Unpredictable randomness from the operating system. */
+/** Cryptographically secure randomness from the operating system. */
 import { randomBytes, randomInt } from 'node:crypto';
 import type { Random } from './ports.ts';
 

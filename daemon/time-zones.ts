@@ -1,8 +1,8 @@
-/** Time zones as this program's own tables have them. */
+/** Time zone lookups that use the runtime's built-in time zone data. */
 import { isZoneAbbreviation } from '../crdt/window-text.ts';
 import type { ZoneOffset } from './plan/local-time.ts';
 
-/** Kept, because making one takes long. Null: there is no such zone. */
+/** Caches one formatter per time zone, because creating one is slow. Null marks an unknown zone. */
 const formats = new Map<string, Intl.DateTimeFormat | null>();
 const formatsMax = 500;
 
@@ -24,7 +24,10 @@ export const zoneOffset: ZoneOffset = (zone, wallMs) => {
   return localMs - Math.floor(wallMs / 1_000) * 1_000;
 };
 
-/** For new input. `Intl` also takes abbreviations, such as BST for Dhaka; `zoneOffset` still resolves those that are stored. */
+/**
+ * Validates a time zone in new input. Rejects abbreviations, which `Intl` accepts with surprising results (BST is
+ * Dhaka). `zoneOffset` still resolves abbreviations that are already stored.
+ */
 export function isTimeZone(zone: string): boolean {
   return !isZoneAbbreviation(zone) && formatOf(zone) !== null;
 }

@@ -1,15 +1,15 @@
 /**
- * Time and changes for the parts of a node. One timer serves them all: each part says when it wants to be called next, and the earliest
- * wins. Listeners hear of changes once per turn, however many there were.
+ * Schedules timed work and change notifications for a node's components. A single timer fires at the earliest deadline
+ * of any component. Listeners are notified once per tick, however many changes occurred.
  */
 import type { Clock, Timer } from './ports.ts';
 
 export interface TurnsOptions {
   readonly clock: Clock;
-  /** Does what is due now. */
+  /** Runs the work that is due now. */
   readonly run: (nowMs: number) => void;
   readonly nextDeadlineMs: () => number;
-  /** Called after changes and before the listeners, which are to see what follows from them. */
+  /** Called after changes and before the listeners, so that the listeners also see the derived state. */
   readonly settle: (nowMs: number) => void;
 }
 
@@ -29,7 +29,7 @@ export class Turns {
     return this.#isStopped;
   }
 
-  /** Runs what is due, and from then on by itself. */
+  /** Runs the work that is due, and schedules the timer for the next deadline. */
   run(): void {
     if (this.#isStopped) return;
     this.#timerAtMs = Number.POSITIVE_INFINITY;
@@ -37,7 +37,7 @@ export class Turns {
     this.reschedule();
   }
 
-  /** After anything that may have brought a deadline forward. */
+  /** Re-arms the timer. Call it after anything that may have moved a deadline earlier. */
   reschedule(): void {
     if (this.#isStopped) return;
     const { clock, nextDeadlineMs } = this.#options;
@@ -49,7 +49,7 @@ export class Turns {
     this.#timer = clock.setTimer(Math.max(0, dueMs - nowMs), () => this.run());
   }
 
-  /** Listeners hear of it at the end of this turn. */
+  /** Marks the state as changed. Listeners are notified at the end of the current tick. */
   changed(): void {
     if (this.#notifyTimer !== null || this.#isStopped) return;
     const { clock, settle } = this.#options;
@@ -61,7 +61,7 @@ export class Turns {
     });
   }
 
-  /** Returns unsubscribe. */
+  /** Registers a change listener and returns a function that unsubscribes it. */
   onChange(handle: () => void): () => void {
     this.#listeners.add(handle);
     return () => this.#listeners.delete(handle);

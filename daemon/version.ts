@@ -1,2 +1,2 @@
-/** Of this release; `package.json` says the same, which a test compares. */
+/** The version of this release. A test checks that it matches `package.json`. */
 export const version = '0.1.0';

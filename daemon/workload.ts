@@ -1,6 +1,6 @@
 /**
- * The work of this host: its plugins, the loop that drives them, and the desired slice they get. Lives while the host is a
- * member; ends without touching anything that runs.
+ * Manages this host's workload: its plugins, the reconcile loop that drives them, and their part of the desired state.
+ * It exists while the host is a member, and stopping it leaves all containers running.
  */
 import { join } from 'node:path';
 import { balancerTopic } from '../crdt/facts/balancer-fact.ts';
@@ -61,21 +61,24 @@ export interface WorkloadOptions {
   readonly random: Random;
   readonly log: Log;
   readonly runDir: string;
-  /** Null: not touched. */
+  /** Path of the hosts file to maintain, or null to leave it unmodified. */
   readonly hostsFile: string | null;
 }
 
-/** Facts that others and the operations read; a plugin publishes under its own name. */
+/**
+ * Plugin names, which are also the topics of the status facts that the plugins publish for other hosts and for
+ * operations.
+ */
 const dockerName = enginePlugin;
 const storageName = 'storage';
 const purgeMsMax = 300_000;
-/** Another host may be asking for the same at this moment. */
+/** How long to wait for a run-once lease, which another host may be requesting at the same time. */
 const onceMsMax = 5_000;
-/** Changes within this time are looked at together. */
+/** Cluster changes within this interval are handled in one batch. */
 const lookDelayMs = 20;
 
 export class Workload {
-  /** Plugins answer from then on. */
+  /** Whether the plugins have started and can be queried. */
   isStarted = false;
   readonly #options: WorkloadOptions;
   readonly #host: PluginHost;
@@ -94,11 +97,14 @@ export class Workload {
   readonly load: LoadHistory;
   readonly disks: DataDisks;
   readonly certificates: Certificates;
-  /** Places of this host's storage at the last outcome, as text. */
+  /** The serialized locations of this host's storage after the last reconcile, used to detect changes. */
   #grounds: string | undefined = undefined;
-  /** Desired view at the last look, as text. `ways`: to services, wherever they run. */
+  /**
+   * Serialized parts of the most recent desired view, used to detect changes. `ways` covers the routes to services on
+   * all hosts.
+   */
   #viewKeys = { own: '', ways: '', sites: '' };
-  /** Members that this host was, and of which nothing is left. */
+  /** IDs that this host had in previous memberships and whose leftovers have been cleaned up. */
   readonly #formerHosts = new Set<HostId>();
 
   constructor(options: WorkloadOptions) {
@@ -140,7 +146,7 @@ export class Workload {
       stateDir: (plugin) => store.pluginDir(plugin),
       requestReconcile: (plugin, reason) => {
         log.debug('reconcile.requested', { plugin, reason });
-        // A port that is free again is what a container may have waited for.
+        // The names plugin may have freed a port that a container is waiting for, so reconcile all plugins.
         this.#reconciler?.request(plugin === namesPlugin.name ? undefined : plugin);
       },
       publish: (topic, value) => {
@@ -148,7 +154,7 @@ export class Workload {
         if (topic === dockerName)
           member.ownFact.publish({ engine: (value as InstancesFact).engine.state });
       },
-      // A majority has granted exactly this epoch to nobody before, and never will again.
+      // A quorum grants each epoch at most once, so only one host can ever get exactly this number.
       once: (lease, number) =>
         leases.holds.withLease(lease, { epochMin: number, waitMs: onceMsMax }, (hold) =>
           Promise.resolve(hold.epoch === number),
@@ -270,7 +276,7 @@ export class Workload {
     });
   }
 
-  /** Takes a plugin in that started after the others, which have done without it so far. */
+  /** Adds a plugin that started late, after the other plugins were already running without it. */
   #joinLate(started: Started): void {
     this.#meet(started);
     this.#options.member.node.emit({
@@ -291,7 +297,10 @@ export class Workload {
     return view === null || this.#sight.isOver() ? view : { ...view, isEarly: true };
   }
 
-  /** A new image may migrate the data as soon as it starts. */
+  /**
+   * Takes storage snapshots before containers are updated, because a new image may migrate the data as soon as it
+   * starts.
+   */
   #afterSnapshots(running: RunningPlugin): RunningPlugin {
     return withReconcile(running, async (view, signal) => {
       await this.#storage?.beforeUpdate(view);
@@ -300,7 +309,8 @@ export class Workload {
   }
 
   #afterFirstSight(running: RunningPlugin): RunningPlugin {
-    // The view says itself whether it was early: one made before all hosts had spoken would close ports that lead to running work.
+    // Skip views that were built before all hosts had reported their status, because applying one would close ports
+    // that lead to running services.
     return withReconcile(running, async (view, signal) =>
       view.isEarly === true
         ? { changes: [], failures: [], pending: ['waiting for what others run'] }
@@ -308,7 +318,10 @@ export class Workload {
     );
   }
 
-  /** Nobody has taken storage away from a host that was put out: all of it stays as it is. */
+  /**
+   * Stops reconciling storage once this host has been removed from the cluster. Removal does not mean that its data
+   * should be deleted, so it is left unchanged.
+   */
   #whileMember(running: RunningPlugin): RunningPlugin {
     return withReconcile(running, async (view, signal) =>
       this.#options.member.node.exclusion() === null
@@ -318,8 +331,8 @@ export class Workload {
   }
 
   /**
-   * Something in the cluster changed. Plugins are bothered only when it changes what they are to do: hosts tell each other
-   * facts about themselves all the time, and two that reconciled at each other's every word would never rest.
+   * Handles a cluster change by requesting a reconcile only from the plugins whose desired state changed. Hosts publish
+   * status facts constantly, so reconciling on every change would make them trigger each other forever.
    */
   #lookAgain(): void {
     if (this.#lookTimer !== null) return;
@@ -335,7 +348,7 @@ export class Workload {
       const own = `${member.node.committedPlan()?.pointerHash ?? ''} ${JSON.stringify(rest)}`;
       const ways = JSON.stringify([routes, siteNames]);
       const sites = JSON.stringify(balancer ?? null);
-      // Each container that starts anywhere changes where services are reached, which is nothing to storage.
+      // Every container start in the cluster changes the service routes, which do not affect the storage plugin.
       if (own !== this.#viewKeys.own) this.#reconciler?.request();
       else if (ways !== this.#viewKeys.ways) this.#reconciler?.requestOthers(storageName);
       else if (sites !== this.#viewKeys.sites) this.#reconciler?.request(balancerTopic);
@@ -343,18 +356,18 @@ export class Workload {
     });
   }
 
-  /** Everything keeps running. */
+  /** Stops the plugins and the reconcile loop, leaving all containers running. */
   async stop(): Promise<void> {
     await this.#rest();
     await this.#host.stop();
   }
 
-  /** Removes what we own on this host; returns what could not be removed. */
+  /** Removes everything that Trellis manages on this host, and returns what could not be removed. */
   async purge(): Promise<readonly string[]> {
     await this.#storage?.prepareToLeave();
     await this.#rest();
     this.certificates.store.purge();
-    // The caller's own signal does not count here: the host is no member any more, and there is no way back.
+    // Ignore the caller's abort signal: the host has already left the cluster, so the cleanup cannot be undone halfway.
     return this.#host.purge(AbortSignal.timeout(purgeMsMax));
   }
 
@@ -372,8 +385,8 @@ export class Workload {
   }
 
   /**
-   * Ends containers that this host ran as another member; returns their names. Without an engine there are none yet, and it happens
-   * before anything is started there.
+   * Removes containers left over from this host's previous cluster membership and returns their names. If the container
+   * engine is unavailable, returns none, and the cleanup happens later, before any container is started.
    */
   async endFormerLife(): Promise<readonly string[]> {
     try {
@@ -386,7 +399,9 @@ export class Workload {
     }
   }
 
-  /** Gates, rules and names, once the containers behind them are gone. */
+  /**
+   * Removes the cgroup gates, firewall rules and service names of previous memberships once their containers are gone.
+   */
   #clearFormerHosts(): void {
     for (const { clusterId, hostId } of this.#docker?.formerHosts() ?? []) {
       if (this.#formerHosts.has(hostId)) continue;
@@ -409,7 +424,7 @@ export class Workload {
     return this.#names;
   }
 
-  /** Null: it has not started. */
+  /** Returns a running plugin by name, or null if it has not started. */
   plugin(name: string): RunningPlugin | null {
     return this.#running.get(name) ?? null;
   }
@@ -422,7 +437,7 @@ export class Workload {
     ];
   }
 
-  /** Fails with PLUGIN_FAILED. */
+  /** Refreshes the host inventory. Throws PLUGIN_FAILED if the inventory plugin is not running. */
   async rescan(): ReturnType<RunningInventory['rescan']> {
     if (this.#inventory === null)
       throw new ClusterError('PLUGIN_FAILED', { plugin: 'inventory', reason: 'it is not running' });
@@ -440,7 +455,7 @@ export class Workload {
       log.warn('reconcile.failed', {
         plugin,
         item: failure.item,
-        // The key is not `code`, which the log hides because it may be that of an invitation.
+        // Do not use the key `code`, which the logger redacts because it could be an invitation code.
         failure: failure.code,
         reason: failure.message,
       });
@@ -449,7 +464,8 @@ export class Workload {
     this.#grounds = grounds;
     if (plugin === dockerName && this.#docker !== null) {
       this.#clearFormerHosts();
-      // Told at once, since leases are refused where there is no engine; the plugin's own fact may come later.
+      // Publish the engine state immediately, because a host without a container engine is denied leases and the
+      // plugin's own fact may arrive later.
       member.ownFact.publish({ engine: this.#docker.engineState() });
       this.#options.leases.onDockerOutcome(outcome);
     }
