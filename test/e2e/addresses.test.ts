@@ -1,4 +1,4 @@
-/** Addresses are facts: a host may change its own at any time, and nobody has to say so anywhere. */
+/** Hosts publish their own addresses, so an address can change at any time without a configuration change. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { ServiceDetails } from '../../daemon/operations/services/service-answers.ts';
@@ -31,7 +31,7 @@ services:
 
 afterAll(() => console.log('addresses, ms:', timings));
 
-describe('a host that changes its address', { timeout: 120_000 }, () => {
+describe('a host whose address changes', { timeout: 120_000 }, () => {
   let cluster: TestCluster;
   let h2: LocalHost;
 
@@ -49,13 +49,13 @@ describe('a host that changes its address', { timeout: 120_000 }, () => {
   }, 120_000);
   afterAll(() => cluster?.destroy());
 
-  it('is found again by all hosts within 30 s, and so are its services', async () => {
+  it('is reachable from all hosts within 30 s, and so are its services', async () => {
     const h1 = cluster.bed.host(0);
     const details = await cluster.json<ServiceDetails>(0, ['service', 'show', 'site']);
     const url = `http://${details.address}:${details.ports[0]?.number}/`;
     const loop = await requestLoop(h1, { url, everyMs: 50, timeoutMs: 500 });
     await eventually(() => loop.peek().ok > 10, { withinMs: 20_000 });
-    // A file beside the mounts is lost with its container: it shows below whether that one was kept.
+    // A file outside the mounts is lost with its container, so this file shows later whether the container was kept.
     const [open] = (await cluster.containers(1)).filter((name) => name.includes('-open-'));
     await h2.mustExec(`docker exec ${open} sh -c 'echo kept > /www/kept'`);
     const startWall = Date.now();
@@ -86,7 +86,7 @@ describe('a host that changes its address', { timeout: 120_000 }, () => {
     });
     timings['published port works again'] = Math.round(performance.now() - start);
     await loop.stop();
-    // Connected again, both ways: an edit of each reaches all.
+    // Check that the hosts are connected in both directions: an edit made on either host reaches all hosts.
     await cluster.json(0, ['host', 'set', 'h1', 'a=1', '--wait', '--timeout', '10s']);
     await cluster.json(1, ['host', 'set', 'h2', 'b=2', '--wait', '--timeout', '10s']);
     await eventually(async () => (await cluster.trellis(2, ['status'])).code === 0, {
@@ -95,7 +95,7 @@ describe('a host that changes its address', { timeout: 120_000 }, () => {
     });
   });
 
-  it('is found again when its address changed while it was off', async () => {
+  it('is reachable again if its address changed while it was powered off', async () => {
     await h2.powerCut();
     h2.ip = '10.44.0.78';
     await h2.boot();
@@ -141,7 +141,7 @@ describe('two clusters on one LAN', { timeout: 120_000 }, () => {
     for (const index of second) expect(await members(index)).toEqual(['h3', 'h4']);
   };
 
-  it('never mix, also when two hosts swap their addresses', async () => {
+  it('stay separate, even when two hosts swap addresses', async () => {
     await expectApart();
     const [h2, h4] = [clusters.bed.host(1), clusters.bed.host(3)];
     const [old2, old4] = [h2.ip, h4.ip];
@@ -173,7 +173,7 @@ describe('two clusters on one LAN', { timeout: 120_000 }, () => {
     ]);
   });
 
-  it('refuse the invitation codes of each other', async () => {
+  it("reject each other's invitation codes", async () => {
     const ticket = await clusters.trellis(0, ['invite', '--json']);
     clusters.bed.host(2).writeFile('/run/foreign', ticket.stdout, 0o600);
     const answer = await clusters.trellis(2, ['join', '--code-file', '/run/foreign', '--json']);

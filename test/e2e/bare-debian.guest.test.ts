@@ -1,4 +1,4 @@
-/** Public Compose files on machines that had nothing before they joined by the line. */
+/** Runs public Compose files on minimal Debian machines that were set up only by the one-line join command. */
 import { afterAll, beforeAll, it } from 'vitest';
 import { BareCluster } from '../testbed/bare-cluster.ts';
 import { machines, type Machine } from '../testbed/machines.ts';
@@ -13,7 +13,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.destroy());
 
-it('public Compose files run on bare hosts unchanged, and their work continues elsewhere when its host is cut off', async () => {
+it('runs public Compose files unchanged on minimal hosts, and fails them over when their host is disconnected', async () => {
   const names = ['uptime-kuma', 'umami'] as const;
   const projects = await PublicProjects.bring(cluster, names);
   for (const name of names) await projects.apply(name);

@@ -1,4 +1,7 @@
-/** Certificates from a real authority (Pebble) for sites on two balancers, and the administrator's own things beside them. */
+/**
+ * Tests certificates from a real ACME server (Pebble) for sites on two load balancers, alongside an administrator's own
+ * certificates and haproxy configuration.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
@@ -39,7 +42,7 @@ const isServed = async (url: string, at?: LocalHost, flags?: string[]): Promise<
 const worker = (at: LocalHost): Promise<string> => at.mustExec('pgrep -n -x haproxy');
 
 describe('a site that is added with a domain and an image', { timeout: 400_000 }, () => {
-  it('has a plan with the records to set, and is not added unless somebody agrees', async () => {
+  it('shows a plan with the DNS records to set, and is not added without confirmation', async () => {
     const { code, stderr } = await cluster.trellis(0, [
       'site',
       'add',
@@ -59,7 +62,7 @@ describe('a site that is added with a domain and an image', { timeout: 400_000 }
     expect(await cluster.ask(0, 'service/ls')).toEqual([]);
   });
 
-  it('serves HTTP at once, and asks no authority while its name leads nowhere', async () => {
+  it('serves HTTP immediately, and orders no certificate until its domain resolves', async () => {
     const { site } = await add('--domain', 'shop.test', '--image', 'demo/site:1');
     expect(site).toMatchObject({
       state: 'serving',
@@ -69,7 +72,7 @@ describe('a site that is added with a domain and an image', { timeout: 400_000 }
     expect(outside.issued).toBe(0);
   });
 
-  it('gets one certificate for all balancers, without a reload, although the authority asks another host than the one that orders', async () => {
+  it('gets one certificate for all load balancers without a reload, even if a different host receives the ACME challenge', async () => {
     const before = await worker(h2!);
     await outside.point('shop.test', [h2!]);
     for (const at of [h1, h2]) await eventually(() => isServed('https://shop.test/', at), soon);
@@ -83,7 +86,7 @@ describe('a site that is added with a domain and an image', { timeout: 400_000 }
     expect(await outside.serial('shop.test', h1!)).toBe(await outside.serial('shop.test', h2!));
   });
 
-  it('has its keys on balancers alone, where only root reads them', async () => {
+  it('stores its keys only on load balancers, readable only by root', async () => {
     expect((await h1!.mustExec(`stat -c %a ${keys}/*.pem`)).trim().split('\n')).toEqual([
       '600',
       '600',
@@ -98,7 +101,7 @@ describe('a site that is added with a domain and an image', { timeout: 400_000 }
     for (const { index } of [h1!, h2!, h3!]) expect(cluster.log(index)).not.toContain(secret);
   });
 
-  it('costs no further order when balancers come anew, or the site does', async () => {
+  it('reuses its certificate when the load balancers change or the site is added again', async () => {
     const serial = await outside.serial('shop.test', h1!);
     await cluster.json(0, ['role', 'add', 'lb', '--host', 'h3']);
     await eventually(() => isServed('https://shop.test/', h3), soon);
@@ -115,7 +118,7 @@ describe('a site that is added with a domain and an image', { timeout: 400_000 }
     expect([outside.issued, await outside.serial('shop.test', h2!)]).toEqual([1, serial]);
   });
 
-  it('goes on when its certificate is damaged on disk, and an alert names the file', async () => {
+  it('keeps serving when its certificate file is corrupted, and raises an alert that names the file', async () => {
     h2!.writeFile(`${keys}/acme.shop.test.pem`, 'rubbish');
     await outside.point('two.test', [h1!, h2!]);
     expect((await add('two.test', '--service', 'shop')).site?.url).toBe('https://two.test');
@@ -126,8 +129,8 @@ describe('a site that is added with a domain and an image', { timeout: 400_000 }
   });
 });
 
-describe('other certificates', { timeout: 400_000 }, () => {
-  it('of a wildcard are refused without a hook, and proved by DNS with one', async () => {
+describe('wildcard and uploaded certificates', { timeout: 400_000 }, () => {
+  it('rejects a wildcard domain without a DNS hook, and validates it by DNS with one', async () => {
     const refused = await cluster.trellis(0, [
       'site',
       'add',
@@ -145,7 +148,7 @@ describe('other certificates', { timeout: 400_000 }, () => {
     await cluster.json(0, ['env', 'set', 'acme.dnsHook', 'off']);
   });
 
-  it('that are uploaded on any host reach the balancers, and are replaced there', async () => {
+  it('distributes a certificate uploaded on any host to the load balancers, and replaces it there', async () => {
     await cluster.login(2);
     const upload = async (name: string): Promise<{ code: number; stderr: string }> => {
       await h3!.mustExec(
@@ -175,8 +178,8 @@ describe('other certificates', { timeout: 400_000 }, () => {
   });
 });
 
-describe('certificates of a minute', { timeout: 400_000 }, () => {
-  it('are renewed by themselves; of a name that leads elsewhere an alert has the words of the authority', async () => {
+describe('certificates that are valid for one minute', { timeout: 400_000 }, () => {
+  it('are renewed automatically, and an alert quotes the certificate authority if a domain points elsewhere', async () => {
     await outside.stopAuthority();
     const directory = await outside.startAuthority(60);
     await cluster.json(0, [
@@ -199,7 +202,7 @@ describe('certificates of a minute', { timeout: 400_000 }, () => {
   });
 });
 
-describe("an administrator's haproxy", { timeout: 400_000 }, () => {
+describe("an administrator's own haproxy", { timeout: 400_000 }, () => {
   const path = '/etc/haproxy/haproxy.cfg';
   const own = (text: string): string => `global
   crt-base /etc/ssl/private
@@ -215,7 +218,7 @@ backend old
   http-request return status 200 content-type text/plain string ${text}
 `;
 
-  it('is named where it has the port, and both are served once it is adopted', async () => {
+  it('is reported if it uses the port, and both its sites and ours are served after it is adopted', async () => {
     h3!.writeFile(path, own('mine'));
     const theirs = await h3!.spawn(['haproxy', '-db', '-f', path]);
     await cluster.json(0, ['role', 'add', 'edge', '--host', 'h3']);
@@ -243,12 +246,12 @@ backend old
       outside.host.writeFile('/run/edge.pem', h3!.readFile('/run/chain.pem'));
       return isServed('https://safe.test/', h3, ['--cacert', '/run/edge.pem']);
     };
-    // The first one comes by a reload, the second while haproxy runs.
+    // The first certificate is loaded by a reload, and the second is added to the running haproxy.
     expect([await upload(), await upload()]).toEqual([true, true]);
     await cluster.json(0, ['site', 'rm', 'safe.test', '--yes']);
   });
 
-  it('is followed when it is edited, and stays as it was when the edit is wrong', async () => {
+  it('is reloaded when its configuration is edited, and keeps the previous configuration if the edit is invalid', async () => {
     h3!.writeFile(path, own('edited'));
     await eventually(
       async () => (await outside.visit('http://old.test/', h3)).body === 'edited',
@@ -267,7 +270,7 @@ backend old
     expect((await outside.visit('http://old.test/', h3)).body).toBe('edited');
   });
 
-  it('and all else of the balancer is gone when the host leaves', async () => {
+  it('is removed, with all other load balancer state, when the host leaves the cluster', async () => {
     await cluster.json(2, ['leave', '--yes']);
     await eventually(
       async () => (await h3!.exec('pgrep -f "[h]aproxy|[t]rellis-lb"')).code === 1,

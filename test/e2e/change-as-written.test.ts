@@ -1,4 +1,7 @@
-/** Changes of services as people write them: Compose files that say nothing of restarts, slow programs, migrations that fail at first. */
+/**
+ * Tests rollouts of services as users typically write them: Compose files without a restart policy, processes that
+ * start slowly, and migrations that fail at first.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ChangeAnswer } from '../../daemon/operations/services/change-answers.ts';
 import { eventually } from '../await.ts';
@@ -48,7 +51,7 @@ describe('a Compose service without `restart`', { timeout: 300_000 }, () => {
     return cluster.trellis(0, ['apply', '-f', `/root/${project}`, '--wait']);
   }
 
-  it('with replicas changes in turns, and versions that end are taken back without a lost request', async () => {
+  it('updates replicas one at a time, and rolls back versions that exit without losing a request', async () => {
     const more = 'ports: ["8097:80"], deploy: { replicas: 2 }';
     expect((await up('pair', '1', more)).code).toBe(0);
     const requests = { part: '-pair-web-', url: 'http://127.0.0.1:8097/', isSlowAsked: false };
@@ -69,7 +72,7 @@ describe('a Compose service without `restart`', { timeout: 300_000 }, () => {
     expect(load.ok).toBeGreaterThan(100);
   });
 
-  it('that runs once comes back after a bad version, and the reason is kept', async () => {
+  it('rolls back a single instance after a bad version, and keeps the reason', async () => {
     const more = 'ports: ["8098:80"]';
     for (const version of ['1', '2']) expect((await up('one', version, more)).code).toBe(0);
     const bad = await up('one', 'exits', more);
@@ -83,7 +86,7 @@ describe('a Compose service without `restart`', { timeout: 300_000 }, () => {
     expect(down.code, said(down)).toBe(0);
   });
 
-  it('stays protected when a second bad version and a correction come during its way back', async () => {
+  it('keeps its last good version when a second bad version and a fix arrive during the rollback', async () => {
     const more = 'ports: ["8099:80"]';
     expect((await up('quick', '1', more)).code).toBe(0);
     for (const version of ['exits', 'done', 'exits']) {
@@ -96,9 +99,9 @@ describe('a Compose service without `restart`', { timeout: 300_000 }, () => {
   });
 });
 
-describe('a change', { timeout: 300_000 }, () => {
+describe('a rollout', { timeout: 300_000 }, () => {
   it.each(['start-first', 'stop-first'])(
-    'of a program that listens later than its check allows succeeds, %s',
+    'succeeds if the process starts listening later than its health check allows (%s)',
     async (order) => {
       const apply = (seconds: number): Promise<CliResult> =>
         cluster.apply(
@@ -123,7 +126,7 @@ services:
     },
   );
 
-  it('whose migration fails holds back what needs it, and goes on when that is corrected', async () => {
+  it('holds back dependent services when its migration fails, and continues once the migration is fixed', async () => {
     const apply = (version: string, exit: number): Promise<CliResult> =>
       cluster.apply(
         0,

@@ -1,4 +1,6 @@
-/** The host that gives turns dies in the middle of a change, and another one is cut off. */
+/**
+ * Tests a rollout during which the coordinating host loses power, and one during which another host is disconnected.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../await.ts';
 import { ChangingSite, instances } from '../testbed/changing-site.ts';
@@ -11,8 +13,8 @@ beforeAll(async () => {
 
 afterAll(() => site?.cluster.destroy());
 
-describe('ten instances that are half changed', { timeout: 900_000 }, () => {
-  it('are all changed when the host that gives the turns loses its power', async () => {
+describe('a half-finished rollout of ten instances', { timeout: 900_000 }, () => {
+  it('completes when the coordinating host loses power', async () => {
     const { cluster } = site;
     const driver = await site.driver();
     const others = [0, 1, 2, 3].filter((index) => index !== driver);
@@ -45,7 +47,7 @@ describe('ten instances that are half changed', { timeout: 900_000 }, () => {
     await cluster.waitReady(cluster.bed.hosts.length);
   });
 
-  it('stay as they are on a host that is cut off, and follow when it is back', async () => {
+  it('leaves the instances on a disconnected host unchanged, and updates them when the host reconnects', async () => {
     const { cluster } = site;
     const driver = await site.driver();
     const homes = new Set((await cluster.ps(driver, 'site')).map(({ host }) => host));
@@ -58,7 +60,7 @@ describe('ten instances that are half changed', { timeout: 900_000 }, () => {
     await site.apply({ version: '3', from });
     await site.untilReplaced(before, 2);
     await cluster.bed.switch.cut(lone);
-    // At most what it has begun there.
+    // The disconnected host may finish at most the one replacement that it has already started.
     const there = new Set(Object.keys(await site.serving([lone])));
     await eventually(
       async () => {

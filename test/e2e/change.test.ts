@@ -1,6 +1,6 @@
 /**
- * A service of ten instances changes while every host sends requests: none is lost, and no instance is ever missing. A bad version
- * reaches one instance and is rolled back automatically.
+ * Updates a service with ten instances while every host sends requests. No request may be lost, and no instance may
+ * ever be missing. A bad version reaches one instance and is rolled back automatically.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../await.ts';
@@ -8,7 +8,7 @@ import { ChangingSite, instances } from '../testbed/changing-site.ts';
 import type { Conduct } from '../testbed/site-image.ts';
 import type { UnderLoad } from '../testbed/under-load.ts';
 
-/** The service is watched for 5 s. */
+/** Shorter than the 5 s for which a new instance of the service is monitored. */
 const turnsBadMs = 2_500;
 const kinds: readonly (readonly [string, string, Conduct])[] = [
   ['whose program ends', 'ends', 'exits'],
@@ -25,7 +25,7 @@ beforeAll(async () => {
 
 afterAll(() => site?.cluster.destroy());
 
-/** All of it in one place, so that a failure says the whole of what happened. */
+/** Uses a single assertion, so that a failure shows everything that went wrong. */
 function expectNothingLost({ load, running }: UnderLoad): void {
   expect({ complaints: load.complaints, fewest: running.fewest }).toEqual({
     complaints: [],
@@ -34,7 +34,7 @@ function expectNothingLost({ load, running }: UnderLoad): void {
   expect(load.ok).toBeGreaterThan(500);
 }
 
-/** Until every instance has another container. */
+/** Runs the action under load, and waits until the container of every instance has been replaced. */
 const during = async (act: () => Promise<unknown>): Promise<UnderLoad> => {
   const before = await site.serving();
   return site.during(async () => {
@@ -43,7 +43,7 @@ const during = async (act: () => Promise<unknown>): Promise<UnderLoad> => {
   });
 };
 
-/** How often some host has said that the service goes back. */
+/** Counts the rollbacks of the service in the logs of all hosts. */
 const backs = (): number =>
   site.cluster.bed.hosts.reduce(
     (sum, { index }) => sum + site.cluster.log(index).split('site goes back').length - 1,
@@ -52,7 +52,7 @@ const backs = (): number =>
 
 describe('an image', { timeout: 900_000 }, () => {
   it.each(kinds)(
-    '%s is taken back, and every instance has served all the while',
+    '%s is rolled back, and every instance stays ready throughout',
     async (_, version) => {
       const [before, said] = [await site.serving(), backs()];
       const { load, running } = await site.during(async () => {
@@ -73,26 +73,26 @@ describe('an image', { timeout: 900_000 }, () => {
         fewest: instances,
       });
       expect(load.samples.filter(({ answer }) => !answer.startsWith('1 '))).toEqual([]);
-      // By container and start time.
+      // Compares container IDs and start times.
       expect(await site.serving()).toEqual(before);
     },
   );
 });
 
 describe('ten instances under load', { timeout: 900_000 }, () => {
-  it('get another image one after the other, and every request is answered', async () => {
+  it('are updated to a new image one at a time, and every request succeeds', async () => {
     const change = await during(() => site.apply({ version: '2' }));
     expectNothingLost(change);
     expect(change.running.started).toBe(instances);
     await site.untilAll('2');
   });
 
-  it('are restarted in the same way', async () => {
+  it('are restarted one at a time, and every request succeeds', async () => {
     const restart = ['service', 'restart', 'site'];
     expectNothingLost(await during(() => site.cluster.json(0, restart)));
   });
 
-  it('become the last of three versions that were asked for within seconds', async () => {
+  it('end up on the last of three versions that were applied within seconds', async () => {
     const change = await during(async () => {
       await site.apply({ version: '3' });
       await site.apply({ version: '1' });

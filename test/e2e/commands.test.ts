@@ -1,4 +1,4 @@
-/** The commands of people against real daemons and engines: two hosts, one image that only the first one has. */
+/** Tests CLI commands against real daemons and container engines on two hosts. Only the first host has the image. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { ApplyAnswer } from '../../daemon/operations/desired/desired-answers.ts';
 import type { InstanceRow } from '../../daemon/operations/services/service-answers.ts';
@@ -32,7 +32,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.destroy());
 
-test('apply copies a local image to both hosts and runs it there; a second apply changes nothing', async () => {
+test('apply copies a local image to both hosts and runs it, and a second apply changes nothing', async () => {
   const first = await cluster.apply(0, site(2));
   expect([first.code, first.stderr]).toEqual([0, expect.stringContaining('demo/site:1')]);
   const answer = first.data as ApplyAnswer;
@@ -54,7 +54,7 @@ async function instanceOn(host: string): Promise<InstanceRow> {
   return row;
 }
 
-test('logs and exec work on any host for instances on any other', async () => {
+test('logs and exec work from any host for instances on any other host', async () => {
   const { instance } = await instanceOn('h2');
   const logs = await cluster.json<{ host: string; stream: string; line: string }[]>(0, [
     'logs',
@@ -90,20 +90,20 @@ test('logs and exec work on any host for instances on any other', async () => {
   expect(json).toMatchObject({ host: 'h1', exitCode: 0, stdout: 'hi\n' });
 });
 
-test('a shell gets a terminal of the right size and gives its exit code back', async () => {
+test('an interactive shell gets a terminal of the right size and returns its exit code', async () => {
   const { instance } = await instanceOn('h2');
-  // An engine of this age learns the size only after the command has started; so the command looks until it is there.
+  // Older Docker versions set the terminal size only after the command has started, so the command polls for it.
   const look = `n=0; until [ "$(stty size 2>/dev/null)" = "33 99" ] || [ $n -gt 2000 ]; do n=$((n+1)); done; test -t 0 && stty size; exit 5`;
   const typed = `stty rows 33 cols 99; trellis exec site --instance ${instance} -- sh -c '${look}'`;
   const answer = await cluster.bed.host(0).exec(['script', '-qec', typed, '/dev/null']);
-  // The driver of the terminal echoes its own end of input before the command's words.
+  // The terminal driver echoes the end-of-input character before the command's output.
   expect([answer.code, answer.stdout]).toEqual([5, expect.stringContaining('33 99')]);
 });
 
-test('services are scaled, stopped, started and restarted', async () => {
+test('services can be scaled, stopped, started and restarted', async () => {
   const running = async () =>
     (await cluster.ps(0, 'site')).filter(({ state }) => state === 'running');
-  // The host that was asked has waited; another one hears of it a moment later.
+  // The host that ran the command has waited for the result, but other hosts learn of it slightly later.
   const runs = (count: number): Promise<boolean> =>
     eventually(async () => (await running()).length === count, {
       withinMs: 15_000,
@@ -127,7 +127,7 @@ test('services are scaled, stopped, started and restarted', async () => {
   expect((await running()).length).toBe(2);
 });
 
-test('instances that may move leave a drained host, and status says so', async () => {
+test('relocatable instances move off a drained host, and status reports it', async () => {
   const movable = site(2).replace('stopGrace', 'relocatable: yes\n    stopGrace');
   await cluster.mustApply(0, movable);
   const drained = await cluster.trellis(0, [
@@ -140,7 +140,7 @@ test('instances that may move leave a drained host, and status says so', async (
     '--json',
   ]);
   expect([drained.code, drained.stderr.includes('h2 is drained')]).toEqual([0, true]);
-  // Ended instances are removed a moment later.
+  // Exited instances are removed after a short delay.
   await eventually(
     async () => {
       const rows = await cluster.ps(0, 'site');
@@ -156,7 +156,7 @@ test('instances that may move leave a drained host, and status says so', async (
   });
 });
 
-test('every host answers errors with their codes', async () => {
+test('every host returns errors with the right codes', async () => {
   expect((await cluster.trellis(1, ['service', 'show', 'nope', '--json'])).code).toBe(4);
   expect(
     (await cluster.trellis(1, ['host', 'wait', 'h2', '--for', 'dead', '--timeout', '200ms'])).code,

@@ -30,7 +30,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.destroy());
 
-/** The response that `app` gets from `db` on h1; '' if it cannot connect. */
+/** Returns the response that `app` gets from `db` on h1, or '' if it cannot connect. */
 async function askDatabase(): Promise<string> {
   const app = '$(docker ps -qf label=trellis.service=vault-app)';
   const { stdout } = await cluster
@@ -39,10 +39,10 @@ async function askDatabase(): Promise<string> {
   return stdout.trim();
 }
 
-it("a project's containers reach each other again after nftables is restarted and ufw enabled", async () => {
+it("a project's containers reach each other again after nftables is restarted and ufw is enabled", async () => {
   const h1 = cluster.host(0);
   expect(await askDatabase()).toBe('rows');
-  // Without this the firewall never sees traffic within a bridge, and the test would show nothing.
+  // Without this setting, the firewall never sees traffic within a bridge, and the test would prove nothing.
   expect(await h1.mustExec('cat /proc/sys/net/bridge/bridge-nf-call-iptables')).toBe('1\n');
   const peers = [1, 2].map((index) => `ufw allow from ${cluster.host(index).ip}`).join(' && ');
   await h1.mustExec(`${peers} && systemctl restart nftables && ufw --force enable`);
@@ -60,7 +60,7 @@ it("a project's containers reach each other again after nftables is restarted an
   });
 }, 120_000);
 
-it('the journal has warnings under their priority, as plain lines', async () => {
+it('warnings appear in the journal as plain lines with the warning priority', async () => {
   const journal = (flags: string) =>
     cluster.host(0).mustExec(`journalctl -qu trellis -o cat ${flags}`);
   expect(await journal('-p info')).toMatch(
@@ -74,12 +74,12 @@ it('the journal has warnings under their priority, as plain lines', async () => 
   expect(await journal('')).not.toMatch(/^[{<]/m);
 });
 
-it('a bind mount pins the project until it is declared as the plan says; then the project fails over', async () => {
+it('a bind mount pins the project to its host until it is declared as the plan suggests, and then the project fails over', async () => {
   const { stdout, stderr } = await cluster.trellis(0, ['plan', '-f', file]);
   const [declaration = ''] = /x-trellis: \{ paths: [^`]*/.exec(stdout + stderr) ?? [];
   expect(declaration).toBe('x-trellis: { paths: { /mnt/backups: shared } }');
   cluster.host(0).writeFile(file, `${project}${declaration.replace('shared', 'local')}\n`);
-  // Without `--watch 0s` this also waits until the standbys can take over.
+  // Without `--watch 0s`, `apply` also waits until the standbys can take over.
   await cluster.json(0, ['apply', '-f', file, '--wait']);
   await cluster.waitVoters(3);
   await cluster.host(0).powerCut();

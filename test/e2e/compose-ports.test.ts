@@ -1,4 +1,4 @@
-/** A Compose project that publishes port 22 and a large range, and has labels for Traefik. */
+/** Tests a Compose project that publishes port 22 and a large port range, and has Traefik labels. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
@@ -37,9 +37,9 @@ function isServed(port: number): Promise<unknown> {
   });
 }
 
-it('port 22 is refused while SSH listens there, and published afterwards', async () => {
+it('port 22 is rejected while SSH listens on it, and is published once SSH has stopped', async () => {
   const host = cluster.bed.hosts[0]!;
-  // Listeners are recognized by the name of their program.
+  // Listeners are recognized by their process name.
   await host.mustExec(
     `cp "$(command -v busybox)" /root/sshd && bash -c 'exec -a httpd /root/sshd -p 22'`,
   );
@@ -53,7 +53,7 @@ it('port 22 is refused while SSH listens there, and published afterwards', async
   await isServed(5_100);
 });
 
-it('the command that `plan` prints for the labels creates the site', async () => {
+it('the command that `plan` suggests for the Traefik labels creates the site', async () => {
   const plan = async (): Promise<string> => {
     const { stdout, stderr } = await cluster.trellis(0, ['plan', '-f', file]);
     return stdout + stderr;

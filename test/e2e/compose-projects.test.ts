@@ -1,6 +1,7 @@
 /**
- * Twelve public Compose projects on three hosts, unchanged. Each container is compared with what Docker Compose makes of the same
- * file, and every stand-in ends where it lacks what the real program needs. Projects that want the same port take turns.
+ * Runs twelve unmodified public Compose projects on three hosts. Each container is compared with the one that Docker
+ * Compose creates from the same file. The images are mocks that exit if anything the real application needs is missing.
+ * Projects that use the same port run in separate rounds.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { TestCluster } from '../testbed/cluster.ts';
@@ -34,7 +35,7 @@ describe.each(rounds.map((names) => ({ names, title: names.join(', ') })))(
   ({ names }) => {
     const applied = new Map<ProjectName, Promise<unknown>>();
 
-    // Side by side, as by several people.
+    // Apply the projects concurrently, as several users would.
     beforeAll(() => {
       for (const name of names) {
         const said = projects.apply(name);
@@ -49,13 +50,16 @@ describe.each(rounds.map((names) => ({ names, title: names.join(', ') })))(
       for (const name of names) await projects.takeAway(name);
     }, 180_000);
 
-    it.each(names)('%s runs as its file says, and a second apply changes nothing', async (name) => {
-      await applied.get(name);
-      expect(await projects.differences(name)).toEqual([]);
-      expect(await projects.apply(name)).toContain('nothing had to change');
-    });
+    it.each(names)(
+      '%s runs as its file specifies, and a second apply changes nothing',
+      async (name) => {
+        await applied.get(name);
+        expect(await projects.differences(name)).toEqual([]);
+        expect(await projects.apply(name)).toContain('nothing had to change');
+      },
+    );
 
-    it('when their host is cut off, all projects continue elsewhere with their data', () =>
+    it('all projects fail over with their data when their host is disconnected', () =>
       projects.cutOff(names));
   },
 );

@@ -1,6 +1,6 @@
 /**
- * Compose files whose programs depend on what Docker Compose does without a word: jobs, restarts, names, networks, parts of the
- * host. Public projects, unchanged, are in compose-projects.test.ts.
+ * Tests Compose files that depend on implicit Docker Compose behavior: jobs, restarts, names, networks and access to
+ * the host. Unmodified public projects are tested in compose-projects.test.ts.
  */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -13,7 +13,7 @@ import { haveCopies } from '../testbed/copies.ts';
 import { makeImage } from '../testbed/image.ts';
 import { bringStandIns, trapNames } from '../testbed/stand-in/images.ts';
 
-/** `prepare` is a job, and `app` ends until its database answers, as many programs do. */
+/** `prepare` is a job. Like many applications, `app` exits if its database is not responding yet. */
 const shop = `
 services:
   prepare:
@@ -44,7 +44,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.destroy());
 
-/** Index of the only host on which the service runs. */
+/** Returns the index of the only host on which the service runs. */
 async function runsOn(service: string, from = 0): Promise<number> {
   const rows = await cluster.ps(from, service);
   const [row, ...others] = rows.filter(({ state }) => state === 'running');
@@ -52,7 +52,7 @@ async function runsOn(service: string, from = 0): Promise<number> {
   return cluster.bed.hosts.findIndex(({ name }) => name === row?.host);
 }
 
-/** Files by project. All are applied at the same time, on the first host. */
+/** Compose files by project name. All are applied at the same time on the first host. */
 const files = {
   blog: `
 services: { db: { image: "demo/store:1", volumes: ["data:/data"] } }
@@ -114,7 +114,7 @@ services:
     volumes: ["/var/run/docker.sock:/var/run/docker.sock"]
 `;
 
-describe('Compose projects with unusual needs', { timeout: 240_000 }, () => {
+describe('Compose projects with unusual requirements', { timeout: 240_000 }, () => {
   const said = new Map<Name, Promise<CliResult>>();
 
   beforeAll(async () => {
@@ -141,7 +141,7 @@ describe('Compose projects with unusual needs', { timeout: 240_000 }, () => {
   const inside = async (service: string, command: string): Promise<string> =>
     cluster.bed.host(0).mustExec(`trellis exec ${service} -- ${command}`);
 
-  it('two projects with a service called `db` have data of their own, and each finds its own', async () => {
+  it('two projects that both have a `db` service keep separate data, and each resolves its own `db`', async () => {
     for (const name of ['blog', 'news'] as const) {
       await applied(name);
       await running(`${name}-db`);
@@ -153,7 +153,7 @@ describe('Compose projects with unusual needs', { timeout: 240_000 }, () => {
     expect(again.stdout + again.stderr).toContain('nothing had to change');
   });
 
-  it('a program that exits until its database answers does not stop the other services', async () => {
+  it('a process that keeps exiting until its database responds does not stop the other services', async () => {
     await applied('forum');
     const app = await eventually(
       async () => {
@@ -166,7 +166,7 @@ describe('Compose projects with unusual needs', { timeout: 240_000 }, () => {
     expect([db.host, db.restarts]).toEqual([app.host, 0]);
   });
 
-  it('a program that never comes up is named, and its database stays where it runs', async () => {
+  it('a process that never starts successfully is reported, and its database stays on its host', async () => {
     await applied('broken');
     const db = await running('broken-db');
     await eventually(
@@ -180,7 +180,7 @@ describe('Compose projects with unusual needs', { timeout: 240_000 }, () => {
     expect((await cluster.trellis(0, ['status'])).stdout).toContain('broken-app');
   });
 
-  it('a finished job that others waited for is shown as done and does not run again', async () => {
+  it('a finished job that other services depend on is shown as done and does not run again', async () => {
     await applied('search');
     await running('search-node');
     const setup = (): Promise<InstanceRow | undefined> =>
@@ -195,7 +195,7 @@ describe('Compose projects with unusual needs', { timeout: 240_000 }, () => {
     expect(starts).toEqual(['search-setup-0', 'search-node-0']);
   });
 
-  it('a service has the fixed address of its file, and hosts that already use that range are passed over', async () => {
+  it('a service gets the fixed address from its file, and hosts that already use that range are skipped', async () => {
     await applied('mail');
     const at = await running('mail-names');
     expect(at.host).not.toBe('h2');
@@ -204,9 +204,9 @@ describe('Compose projects with unusual needs', { timeout: 240_000 }, () => {
     expect(await inside('mail-names', 'ip -4 addr')).toContain('172.30.9.53/24');
   });
 
-  it('the plan first names programs that need the host network or process 1, and two of them never share a host', async () => {
+  it('the plan warns about services that need the host network or PID 1, and two of them never share a host', async () => {
     await applied('home');
-    // Said on standard error while nothing is changed yet, and not again afterwards.
+    // The warning goes to stderr before anything is changed, and is not repeated afterwards.
     const { stdout, stderr } = (await said.get('home')) as CliResult;
     const power = 'home-hub uses the network of its host';
     expect([stderr.includes(power), stdout.includes(power)]).toEqual([true, false]);
@@ -216,7 +216,7 @@ describe('Compose projects with unusual needs', { timeout: 240_000 }, () => {
     expect(hosts).toContain('h1');
   });
 
-  it("a program in another container's network is reached through that container's port, also after a restart", async () => {
+  it("a process in another container's network is reachable through that container's port, even after a restart", async () => {
     await applied('media');
     const host = cluster.bed.host(0);
     const answers = async (): Promise<boolean> =>
@@ -233,7 +233,7 @@ describe('Compose projects with unusual needs', { timeout: 240_000 }, () => {
     expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining('other')]);
   });
 
-  it("the plan first names access to the engine's socket, and a missing required variable stops the command", async () => {
+  it('the plan warns about access to the Docker socket, and a missing required variable aborts the command', async () => {
     const host = cluster.bed.host(0);
     host.writeFile('/root/login/compose.yaml', login);
     const unset = await cluster.trellis(0, ['apply', '-f', '/root/login']);
@@ -246,7 +246,7 @@ describe('Compose projects with unusual needs', { timeout: 240_000 }, () => {
     expect(stdout + stderr).toContain('agent controls the engine of its host');
   });
 
-  it('single files travel to the host, directories beside them are data, and a service name may have a dot', async () => {
+  it('mounted files are copied to the host, directories next to them are treated as data, and a service name may contain a dot', async () => {
     await applied('base');
     const { host } = await running('base-db');
     expect(await inside('base-db', 'cat /init.sql')).toBe('select 1;\n');
@@ -262,7 +262,7 @@ describe('Compose projects with unusual needs', { timeout: 240_000 }, () => {
     ]);
   });
 
-  it('when their host is cut off, projects take their data along, and no host takes what it cannot run', async () => {
+  it('projects fail over with their data when their host is disconnected, and only to hosts that can run them', async () => {
     await running('base-db');
     await running('base-api');
     await inside('base-api', 'curl http://main.store:5432/cgi-bin/keep?before');
@@ -285,7 +285,7 @@ describe('Compose projects with unusual needs', { timeout: 240_000 }, () => {
         { withinMs: 120_000, everyMs: 250, what: `${service} runs elsewhere` },
       );
     const at = await elsewhere('base-db');
-    // On h2 the address range of mail-names is taken.
+    // The address range of mail-names is already in use on h2.
     const explain = async (error: unknown): Promise<never> => {
       const { stdout } = await cluster.bed.host(2).exec('trellis status; trellis lease show mail');
       throw new Error(stdout, { cause: error });
@@ -307,10 +307,10 @@ const isRunning = ({ state }: InstanceRow): boolean => state === 'running';
 const isOfLogin = ({ service }: InstanceRow): boolean => service.startsWith('login-');
 
 describe(
-  'a project with a job, and with a program that exits until its database answers',
+  'a project with a job and a process that exits until its database responds',
   { timeout: 240_000 },
   () => {
-    it('the job runs once and is shown as done; the exits of the program stop nothing else', async () => {
+    it('runs the job once and shows it as done, and the exits of the process stop nothing else', async () => {
       const host = cluster.bed.host(0);
       await makeImage(host, 'demo/tools:1');
       host.writeFile('/root/shop/compose.yaml', shop);
@@ -333,7 +333,7 @@ describe(
       }
     });
 
-    it('removed and applied again, the project continues with its data', async () => {
+    it('keeps its data when it is removed and applied again', async () => {
       const host = cluster.bed.host(0);
       const gone = await cluster.trellis(0, ['down', 'shop', '--yes']);
       const [, keeper = ''] =
@@ -347,7 +347,7 @@ describe(
       expect(database).toBe('started\nstarted\n');
     });
 
-    it('moved to another host, the project does not run its finished job again', async () => {
+    it('does not rerun its finished job when it moves to another host', async () => {
       const host = cluster.bed.host(0);
       const prepared = () => host.mustExec(['curl', '-fsS', 'http://127.0.0.1:8080/prepared']);
       const [before, runs] = [await runsOn('shop-db'), await prepared()];
@@ -356,13 +356,13 @@ describe(
       await eventually(moves, { withinMs: 60_000, everyMs: 1_000, what: 'another host is ready' });
       await cluster.waitAsDesired(0);
       expect(await runsOn('shop-db')).not.toBe(before);
-      // Where clients are, the new place is known a moment after it runs there.
+      // The hosts of clients learn the new location shortly after the project starts there.
       await eventually(async () => (await prepared()) === runs, { withinMs: 20_000, everyMs: 100 });
       const jobs = await cluster.ps(0, 'shop-prepare');
       expect(jobs.some(({ state, epoch }) => state === 'done' && epoch !== null)).toBe(true);
     });
 
-    it('removed, and applied again while its host is off, the project continues with a copy of its data', async () => {
+    it('continues from a replica of its data when it is removed and then applied again while its host is offline', async () => {
       await cluster.bed.switch.healAll();
       await cluster.waitAsDesired(0);
       const at = await runsOn('shop-db');

@@ -1,6 +1,7 @@
 /**
- * A daemon that sees its host's cgroups as a container does, read-only: ordinary services run, exclusive ones do not, and everybody
- * is told why. Nothing is taken from an earlier guard of this boot, for which gates worked.
+ * Tests a daemon that sees its host's cgroups read-only, as it would in a container. Regular services run, exclusive
+ * services do not, and the reason is reported. No state is reused from an earlier guard process of the same boot, for
+ * which cgroup gates worked.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { HostProcess } from '../../bootstrap/local-cluster/local-host.ts';
@@ -61,8 +62,8 @@ afterAll(async () => {
 });
 
 describe('a daemon in a container', { timeout: 120_000 }, () => {
-  it('has a guard that takes no lease which needs fencing, and doctor says so', async () => {
-    // The guard was started a moment ago, and tries its gates first.
+  it('does not acquire leases that need fencing, and doctor reports why', async () => {
+    // The guard process has only just started, and first tests whether cgroup gates work.
     await eventually(
       async () => {
         const { checks } = (await cluster.trellis(0, ['doctor', '--json'])).data as DoctorAnswer;
@@ -77,7 +78,7 @@ describe('a daemon in a container', { timeout: 120_000 }, () => {
     expect([locked.code, locked.stderr]).toEqual([1, expect.stringContaining('GATE_FAULT')]);
   });
 
-  it('runs ordinary services and refuses exclusive ones', async () => {
+  it('runs regular services and rejects exclusive ones', async () => {
     await cluster.mustApply(0, desired, []);
     await eventually(async () => (await cluster.containers(0)).some((name) => /many/.test(name)), {
       withinMs: 60_000,
