@@ -15,19 +15,19 @@ export const errorTable = {
   INTERNAL: {
     exit: 1,
     http: 500,
-    text: 'internal fault: {reason}; see the daemon log and report it',
+    text: 'internal error: {reason}; check the daemon log and report this as a bug',
   },
   USAGE: { exit: 2, http: 400, text: '{reason}; see `trellis help {command}`' },
   INVALID: { exit: 2, http: 400, text: '{reason}; correct it and try again' },
   WRONG_METHOD: {
     exit: 2,
     http: 405,
-    text: '{path} takes {allow}, not {method}; see GET /openapi.json',
+    text: '{path} does not support {method}, only {allow}; see GET /openapi.json',
   },
   WRONG_TYPE: {
     exit: 2,
     http: 415,
-    text: 'a body of type {type} is not read; send JSON, with the header `content-type: application/json`',
+    text: 'content type {type} is not supported; send JSON with the header `content-type: application/json`',
   },
   NOT_SUPPORTED: {
     exit: 2,
@@ -43,13 +43,13 @@ export const errorTable = {
   AMBIGUOUS: {
     exit: 3,
     http: 409,
-    text: '{name} means several {kind}s: {choices}; name one by its id',
+    text: '{name} matches more than one {kind}: {choices}; specify one by its ID',
   },
   TIMED_OUT: { exit: 5, http: 504, text: '{what} did not finish within {seconds} s; {todo}' },
   DAEMON_UNREACHABLE: {
     exit: 1,
     http: 503,
-    text: 'no daemon answers on {socket}; start it with `trellis daemon`, or set TRELLIS_SOCKET',
+    text: 'cannot connect to the daemon at {socket}; start it with `trellis daemon`, or set TRELLIS_SOCKET',
   },
   DAEMON_STARTING: {
     exit: 1,
@@ -64,17 +64,17 @@ export const errorTable = {
   ALREADY_MEMBER: {
     exit: 3,
     http: 409,
-    text: 'this host already belongs to cluster {cluster}; `trellis leave` it first',
+    text: 'this host already belongs to cluster {cluster}; run `trellis leave` first',
   },
   STATE_LOCKED: {
     exit: 1,
     http: 503,
-    text: 'state directory {dir} is in use by process {pid}; stop that daemon or choose another --state',
+    text: 'state directory {dir} is in use by process {pid}; stop that daemon or choose another directory with --state',
   },
   STATE_NEWER: {
     exit: 1,
     http: 503,
-    text: 'state directory {dir} has format {found}, this version reads up to {known}; run the newer version',
+    text: 'state directory {dir} uses format {found}, but this version supports only up to {known}; run a newer version of Trellis',
   },
   STATE_DAMAGED: {
     exit: 1,
@@ -84,7 +84,7 @@ export const errorTable = {
   ROSTER_LOST: {
     exit: 1,
     http: 503,
-    text: 'the list of members on this disk is lost and no other member answered within {seconds} s; start another member, then this daemon again',
+    text: "this host's list of cluster members is lost, and no other member responded within {seconds} s; start another member, then restart this daemon",
   },
   IDENTITY_DAMAGED: {
     exit: 1,
@@ -94,94 +94,106 @@ export const errorTable = {
   DISK_FULL: {
     exit: 1,
     http: 507,
-    text: 'cannot write to {dir}: {reason}; nothing was changed, make room and try again',
+    text: 'cannot write to {dir}: {reason}; nothing was changed, free up disk space and try again',
   },
-  LOGIN_REQUIRED: { exit: 3, http: 401, text: '{action} needs an operator; run `trellis login`' },
+  LOGIN_REQUIRED: {
+    exit: 3,
+    http: 401,
+    text: '{action} requires an operator login; run `trellis login`',
+  },
   LOGIN_REFUSED: {
     exit: 3,
     http: 401,
-    text: 'wrong passphrase for operator {operator}, or no such operator; try again',
+    text: 'the passphrase is wrong or operator {operator} does not exist; try again',
   },
   LOGIN_LINK_REFUSED: {
     exit: 3,
     http: 401,
-    text: 'this link does not log in: {reason}; make a new one with `trellis ui`, or log in with your passphrase',
+    text: 'this login link is not valid: {reason}; create a new one with `trellis ui`, or log in with your passphrase',
   },
-  LOGIN_THROTTLED: { exit: 3, http: 429, text: 'too many failed logins; wait {seconds} s' },
+  LOGIN_THROTTLED: { exit: 3, http: 429, text: 'too many failed logins; try again in {seconds} s' },
   PASSPHRASE_WEAK: {
     exit: 2,
     http: 400,
-    text: 'passphrase refused: {reason}; choose a longer one or let one be generated',
+    text: 'the passphrase is too weak: {reason}; choose a longer one or let Trellis generate one',
   },
-  RATE_LIMITED: { exit: 1, http: 429, text: 'too many requests from {address}; wait {seconds} s' },
-  BUSY: { exit: 1, http: 503, text: '{max} {what} are under way already; try again in a moment' },
+  RATE_LIMITED: {
+    exit: 1,
+    http: 429,
+    text: 'too many requests from {address}; try again in {seconds} s',
+  },
+  BUSY: {
+    exit: 1,
+    http: 503,
+    text: 'too many concurrent {what} (the limit is {max}); try again in a moment',
+  },
   SOCKET_IN_USE: {
     exit: 1,
     http: 503,
     text: 'cannot listen on {socket}: {reason}; stop the other daemon or set TRELLIS_SOCKET',
   },
-  CALL_REFUSED: { exit: 3, http: 403, text: 'host {host} refused the call: {reason}; {todo}' },
+  CALL_REFUSED: { exit: 3, http: 403, text: 'host {host} rejected the request: {reason}; {todo}' },
   FORBIDDEN: {
     exit: 3,
     http: 403,
-    text: 'operator {operator} may not {action}; ask an admin for the right',
+    text: 'operator {operator} is not allowed to {action}; ask an admin for permission',
   },
   INVITE_REFUSED: {
     exit: 3,
     http: 403,
-    text: 'the invitation code was refused: {reason}; ask for a new one with `trellis invite`',
+    text: 'the invitation code was rejected: {reason}; create a new one with `trellis invite` on a cluster host',
   },
   OPERATOR_CODE_REFUSED: {
     exit: 3,
     http: 403,
-    text: 'the code for a new operator was refused: {reason}; ask an admin for a new one, made with `trellis operator add`',
+    text: 'the operator enrollment code was rejected: {reason}; ask an admin to create a new one with `trellis operator add`',
   },
-  JOIN_REFUSED: { exit: 3, http: 403, text: 'could not join: {reason}; {todo}' },
+  JOIN_REFUSED: { exit: 3, http: 403, text: 'could not join the cluster: {reason}; {todo}' },
   JOIN_UNREACHABLE: {
     exit: 1,
     http: 503,
-    text: 'no peer answered at {peers}; check the addresses and that port 8443 is open',
+    text: 'no cluster host responded at {peers}; check the addresses and that port 8443 is open',
   },
   RELEASE_TOO_OLD: {
     exit: 3,
     http: 409,
-    text: 'this host needs a newer release to change environment {env}: it knows level {knows}, the environment is at {needs}; upgrade it, or run the command on another host',
+    text: "this host's release is too old to change environment {env}: it supports feature level {knows}, but the environment is at level {needs}; upgrade this host, or run the command on another host",
   },
   LEVEL_TOO_LOW: {
     exit: 3,
     http: 409,
-    text: '{field} needs level {needs}, environment {env} is at {level}; when every host has this release run `trellis env set level {needs}`',
+    text: '{field} requires feature level {needs}, but environment {env} is at level {level}; once every host has this release, run `trellis env set level {needs}`',
   },
   CONFLICT: { exit: 3, http: 409, text: '{reason}; {todo}' },
   STALE: {
     exit: 3,
     http: 409,
-    text: '{what} changed since {since}; look with `{look}`, or use {override}',
+    text: '{what} changed since {since}; review the change with `{look}`, or use {override}',
   },
   EDIT_TOO_LARGE: {
     exit: 2,
     http: 413,
-    text: 'the edit is {bytes} bytes, the limit is {max}; split it',
+    text: 'the configuration change is {bytes} bytes, which exceeds the limit of {max}; split it into smaller changes',
   },
   HOST_UNREACHABLE: {
     exit: 1,
     http: 503,
-    text: 'host {host} does not answer ({state}, last seen {ago}); try again or run it there',
+    text: 'host {host} is unreachable ({state}, last seen {ago}); try again or run the command on that host',
   },
   ENGINE_UNREACHABLE: {
     exit: 1,
     http: 503,
-    text: 'the container engine at {endpoint} does not answer: {reason}; start it or set DOCKER_HOST',
+    text: 'cannot connect to the container engine at {endpoint}: {reason}; start it or set DOCKER_HOST',
   },
   ENGINE_REFUSED: {
     exit: 1,
     http: 502,
-    text: 'the container engine refused to {action}: {reason}; see `trellis doctor`',
+    text: 'the container engine failed to {action}: {reason}; run `trellis doctor`',
   },
   CONTAINER_FOREIGN: {
     exit: 3,
     http: 409,
-    text: 'container {container} exists and is not ours; rename or remove it, Trellis will not touch it',
+    text: 'container {container} already exists and is not managed by Trellis; rename or remove it yourself',
   },
   PORT_TAKEN: {
     exit: 3,
@@ -191,18 +203,18 @@ export const errorTable = {
   PROGRAM_FAULT: {
     exit: 1,
     http: 500,
-    text: '{item} cannot start: {reason}; correct its command, or its image',
+    text: '{item} cannot start: {reason}; check its command and image',
   },
-  SERVICE_FAILED: { exit: 1, http: 502, text: 'the change is made, but {reason}; {todo}' },
+  SERVICE_FAILED: { exit: 1, http: 502, text: 'the change was applied, but {reason}; {todo}' },
   IMAGE_UNAVAILABLE: {
     exit: 1,
     http: 502,
-    text: 'image {image} is in no registry that answers and on no host: {reason}; build it on one host and run `trellis image push {image}`',
+    text: 'image {image} was not found in any reachable registry or on any host: {reason}; build it on one host and run `trellis image push {image}`',
   },
   BLOB_UNAVAILABLE: {
     exit: 1,
     http: 502,
-    text: 'blob {hash} is held by no reachable host; bring a host that has it back',
+    text: 'no reachable host has blob {hash}; bring a host that has it back online',
   },
   PLUGIN_CONFIG_INVALID: {
     exit: 2,
@@ -212,12 +224,12 @@ export const errorTable = {
   PLUGIN_FAILED: {
     exit: 1,
     http: 500,
-    text: 'plugin {plugin} failed: {reason}; see the daemon log',
+    text: 'plugin {plugin} failed: {reason}; check the daemon log',
   },
   GUARD_UNREACHABLE: {
     exit: 1,
     http: 503,
-    text: 'the guard of leases on host {host} does not answer: {reason}; nothing exclusive runs or moves there until it does, see `trellis doctor`',
+    text: 'cannot reach the lease guard (host: {host}): {reason}; exclusive services cannot run on that host or move until it is back, run `trellis doctor`',
   },
   LEASE_UNKNOWN: {
     exit: 4,
@@ -227,62 +239,62 @@ export const errorTable = {
   LEASE_NOT_HELD: {
     exit: 3,
     http: 409,
-    text: 'lease {name} is not held by {host}: {reason}; look with `trellis lease show`',
+    text: 'lease {name} is not held by {host}: {reason}; check it with `trellis lease show`',
   },
   LEASE_BUSY: {
     exit: 3,
     http: 409,
-    text: 'lease {name} is busy: {reason}; wait for it to end, or look with `trellis lease show`',
+    text: 'lease {name} is busy: {reason}; try again later, or check it with `trellis lease show`',
   },
   LEASE_TIMED_OUT: {
     exit: 5,
     http: 504,
-    text: 'lease {name} was not acquired within {seconds} s: {reason}; look with `trellis lease show`, or wait longer',
+    text: 'lease {name} was not acquired within {seconds} s: {reason}; check it with `trellis lease show`, or wait longer',
   },
   LEASE_FROZEN: {
     exit: 3,
     http: 409,
-    text: 'lease {name} is frozen: {reason}; `trellis lease unfreeze` it first, or `trellis env set frozen off` for the environment',
+    text: 'lease {name} is frozen: {reason}; run `trellis lease unfreeze` first, or `trellis env set frozen off` if the environment is frozen',
   },
   LEASE_PARKED: {
     exit: 3,
     http: 409,
-    text: 'lease {name} is parked by {host}; `trellis lease unpark` there, or `trellis lease force-active` when that host is gone for good',
+    text: 'lease {name} is parked by {host}; run `trellis lease unpark` on that host, or `trellis lease force-active` if it is permanently down',
   },
   LEASE_DENIED: {
     exit: 3,
     http: 403,
-    text: 'host {host} may not take lease {name}: {reason}; see its candidates with `trellis lease show`',
+    text: 'host {host} is not eligible for lease {name}: {reason}; list the candidates with `trellis lease show`',
   },
   NO_CANDIDATE: {
     exit: 3,
     http: 409,
-    text: 'no other host may take lease {name} now: {reason}; its holder goes on, see its candidates with `trellis lease show`',
+    text: 'no other host can take over lease {name} right now: {reason}; the current holder keeps it, list the candidates with `trellis lease show`',
   },
   LEASE_LOST: {
     exit: 1,
     http: 409,
-    text: 'lease {name} was lost: {reason}; what ran under it was killed, run it again',
+    text: 'lease {name} was lost: {reason}; the processes that ran under it were killed, run the command again',
   },
   START_FAILED: {
     exit: 1,
     http: 500,
-    text: '{item} did not start under its lease: {reason}; look with `trellis logs`; it is tried again',
+    text: '{item} did not start after its lease was acquired: {reason}; check `trellis logs`; Trellis will retry',
   },
   NO_QUORUM: {
     exit: 1,
     http: 503,
-    text: 'no majority of voters answers in environment {env}: {reason}; bring hosts back, or see `trellis help env force-voters`',
+    text: 'environment {env} has no quorum: {reason}; bring its voters back online, or see `trellis help env force-voters`',
   },
   HANDOVER_ABORTED: {
     exit: 1,
     http: 409,
-    text: 'the handover of lease {name} was given up: {reason}; the holder goes on, correct it and try again',
+    text: 'the handover of lease {name} was aborted: {reason}; the current holder keeps it, fix the problem and try again',
   },
   GATE_FAULT: {
     exit: 1,
     http: 503,
-    text: 'exclusive work cannot be fenced on host {host}: {reason}; nothing exclusive starts there, see `trellis doctor`',
+    text: 'cannot fence exclusive services (host: {host}): {reason}; none will start on that host, run `trellis doctor`',
   },
   STALE_COPY: {
     exit: 3,
@@ -292,44 +304,48 @@ export const errorTable = {
   CONFIRMATION_NEEDED: {
     exit: 3,
     http: 409,
-    text: '{action} needs two confirmations: {risk}; run it again with --yes --confirm {confirm}',
+    text: '{action} requires two confirmations: {risk}; run it again with --yes --confirm {confirm}',
   },
   VOTERS_REFUSED: {
     exit: 3,
     http: 409,
-    text: 'the voters of environment {env} were not changed: {reason}; look with `trellis env show`',
+    text: 'the voters of environment {env} were not changed: {reason}; check them with `trellis env show`',
   },
   STORAGE_FAILED: {
     exit: 1,
     http: 500,
-    text: 'storage {storage} cannot be kept on this host: {reason}; look at its directory and disk',
+    text: 'storage {storage} failed on this host: {reason}; check its directory and disk',
   },
   STORAGE_COPY_FAILED: {
     exit: 1,
     http: 502,
-    text: 'the copy of storage {storage} broke off: {reason}; it is tried again by itself',
+    text: 'replication of storage {storage} was interrupted: {reason}; Trellis will retry automatically',
   },
   STORAGE_NOT_ACTIVE: {
     exit: 3,
     http: 409,
-    text: 'storage {storage} is not active on the asked host: {reason}; it is tried again by itself',
+    text: 'the requested host is not the primary for storage {storage}: {reason}; Trellis will retry automatically',
   },
   HOST_REMOVED: {
     exit: 3,
     http: 409,
-    text: 'this host is no member of cluster {cluster} any more: {reason}; its services are stopped, its storage is kept; to use it again run `trellis leave`, then join with a new invitation',
+    text: 'this host is no longer a member of cluster {cluster}: {reason}; its services are stopped and its storage is kept; to use it again, run `trellis leave`, then join with a new invitation',
   },
-  TOOL_MISSING: { exit: 1, http: 503, text: '{tool} is missing on this host; install it: {how}' },
+  TOOL_MISSING: {
+    exit: 1,
+    http: 503,
+    text: '{tool} is not installed on this host; install it: {how}',
+  },
   COMMAND_FAILED: { exit: 1, http: 500, text: '{command} failed: {reason}' },
   BUILD_FAILED: {
     exit: 1,
     http: 500,
-    text: '{service}: image {image} was not built: {reason}; nothing was changed, {todo}',
+    text: '{service}: failed to build image {image}: {reason}; nothing was changed, {todo}',
   },
   REFUSED_UNCONFIRMED: {
     exit: 3,
     http: 409,
-    text: '{action} needs confirmation; run it again with --yes',
+    text: '{action} requires confirmation; run it again with --yes',
   },
 } as const satisfies Record<string, ErrorKind>;
 
@@ -360,7 +376,7 @@ export class ClusterError extends Error {
  * cluster.
  */
 export function invariant(holds: unknown, what: string): asserts holds {
-  if (!holds) throw new Error(`invariant broken: ${what}`);
+  if (!holds) throw new Error(`invariant violated: ${what}`);
 }
 
 /** Converts any thrown value to a ClusterError. Unexpected errors get the code INTERNAL. */
@@ -386,13 +402,13 @@ export function reasonOf(error: unknown): string {
 /** Returns the message template for an error code, with variants for cases where the default advice would be wrong. */
 function textOf(code: ErrorCode, details: ErrorDetails): string {
   if (code === 'ENGINE_UNREACHABLE' && typeof details['todo'] === 'string')
-    return 'the container engine at {endpoint} does not answer: {reason}; {todo}';
+    return 'cannot connect to the container engine at {endpoint}: {reason}; {todo}';
   if (code === 'FILE_INVALID' && details['isTaken'] === true)
-    return '{file} is not applied, because a port is taken: {reason}; nothing was changed';
+    return '{file} was not applied because a port is already in use: {reason}; nothing was changed';
   const { image } = details;
   // A local build cannot produce a pinned digest, so do not suggest building the image.
   if (code === 'IMAGE_UNAVAILABLE' && typeof image === 'string' && image.includes('@'))
-    return 'image {image} is in no registry that answers and on no host: {reason}; correct its name or digest';
+    return 'image {image} was not found in any reachable registry or on any host: {reason}; check its name and digest';
   return errorTable[code].text;
 }
 

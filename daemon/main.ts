@@ -112,7 +112,7 @@ function parse(argv: readonly string[]) {
 function logLevel(text: string): 'debug' | 'info' | 'warn' | 'error' {
   if (text === 'debug' || text === 'info' || text === 'warn' || text === 'error') return text;
   throw new ClusterError('USAGE', {
-    reason: `--log-level ${text} is none of debug, info, warn, error`,
+    reason: `invalid --log-level ${text}: expected debug, info, warn or error`,
     command: 'daemon',
   });
 }
@@ -130,7 +130,7 @@ function addressOrNull(text: string | undefined): string | null {
   if (text === undefined) return null;
   if (isIP(text) !== 0 && !text.includes('%')) return text;
   throw new ClusterError('USAGE', {
-    reason: `--advertise takes an address that other hosts can reach, not ${JSON.stringify(text)}`,
+    reason: `invalid --advertise ${JSON.stringify(text)}: expected an IP address that other hosts can reach`,
     command: 'daemon',
   });
 }
@@ -140,7 +140,7 @@ function parseListen(option: string, text: string): { address: string; port: num
   const port = Number(match?.[3]);
   if (match === null || port > 65_535) {
     throw new ClusterError('USAGE', {
-      reason: `${option} ${text} is not ADDRESS:PORT`,
+      reason: `invalid ${option} ${text}: expected ADDRESS:PORT`,
       command: 'daemon',
     });
   }
@@ -174,16 +174,18 @@ async function autoInit(daemon: Daemon, stateDir: string): Promise<void> {
   );
   const { name, env, operator } = outcome;
   say('');
-  say(`A cluster of one is running on ${hostname()}: name ${name}, environment ${env}.`);
+  say(`A single-host cluster is running on ${hostname()}: name ${name}, environment ${env}.`);
   say(`Operator ${operator} is logged in on this host for 12 hours.`);
   if (outcome.recoveryFile !== undefined) {
-    say(`Passphrase and recovery key are in ${outcome.recoveryFile}; move it to a safe place.`);
+    say(
+      `The passphrase and recovery key are in ${outcome.recoveryFile}; move that file to a safe place.`,
+    );
   } else {
-    say(`Passphrase (shown once, keep it): ${outcome.passphrase ?? ''}`);
-    say(`Recovery key (shown once, keep it apart): ${outcome.recovery ?? ''}`);
+    say(`Passphrase (shown only once): ${outcome.passphrase ?? ''}`);
+    say(`Recovery key (shown only once; store it outside the cluster): ${outcome.recovery ?? ''}`);
   }
   say('');
-  say('In another terminal:  npx trellis status    npx trellis help');
+  say('In another terminal, try:  npx trellis status    npx trellis help');
   say('');
 }
 
@@ -200,8 +202,8 @@ async function sayPage(socket: string): Promise<void> {
     const { code, message } = asClusterError(error);
     say(
       code === 'LOGIN_REQUIRED'
-        ? 'The web page:  npx trellis login, then npx trellis ui'
-        : `No address of the web page yet: ${message}`,
+        ? 'To open the web UI, run:  npx trellis login, then npx trellis ui'
+        : `Could not create a login link for the web UI: ${message}`,
     );
   }
   say('');

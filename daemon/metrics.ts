@@ -12,7 +12,11 @@ export function collectMetrics(parts: {
   const memory = process.memoryUsage();
   const base: Metric[] = [
     gauge('process_resident_memory_bytes', 'Resident memory of the daemon.', memory.rss),
-    gauge('process_cpu_seconds', 'Processor time used, user and system.', cpuSeconds()),
+    gauge(
+      'process_cpu_seconds',
+      'Total user and system CPU time used by the daemon.',
+      cpuSeconds(),
+    ),
     gauge(
       'trellis_api_connections',
       'Open API connections.',
@@ -20,7 +24,7 @@ export function collectMetrics(parts: {
     ),
     counter(
       'trellis_api_connections_refused_total',
-      'API connections refused by a limit.',
+      'API connections rejected because a connection limit was reached.',
       api.connectionsRefused,
     ),
     counter(
@@ -30,7 +34,7 @@ export function collectMetrics(parts: {
     ),
     counter(
       'trellis_api_requests_refused_total',
-      'HTTPS requests, logins and joins refused for what they showed, or because there were too many.',
+      'HTTPS requests, logins and joins rejected for invalid credentials or by a rate limit.',
       api.requestsRefused,
     ),
   ];
@@ -46,30 +50,34 @@ function memberMetrics({ member, blobs }: MemberLife): Metric[] {
   return [
     {
       name: 'trellis_members',
-      help: 'Members by liveness as seen from here.',
+      help: 'Number of cluster members in each liveness state, as seen by this host.',
       type: 'gauge',
       samples: [...liveness].map(([status, value]) => ({ labels: { liveness: status }, value })),
     },
-    gauge('trellis_connections', 'Connections to other members.', net.connections),
-    counter('trellis_network_sent_bytes_total', 'Frame bytes sent to members.', net.bytesSent),
+    gauge('trellis_connections', 'Open connections to other cluster members.', net.connections),
+    counter(
+      'trellis_network_sent_bytes_total',
+      'Message bytes sent to other cluster members.',
+      net.bytesSent,
+    ),
     counter(
       'trellis_network_received_bytes_total',
-      'Frame bytes received from members.',
+      'Message bytes received from other cluster members.',
       net.bytesReceived,
     ),
     counter(
       'trellis_network_frames_dropped_total',
-      'Frames not sent: no connection, full queue or too large.',
+      'Outgoing messages dropped because there was no connection, the queue was full or they were too large.',
       net.framesDroppedFull + net.framesDroppedUnconnected + net.framesDroppedTooLarge,
     ),
     counter(
       'trellis_strangers_refused_total',
-      'Connections of keys that are not in the roster.',
+      'Peer connections rejected because their key does not belong to a cluster member.',
       net.strangersRefused,
     ),
     counter(
       'trellis_connections_limited_total',
-      'Connections refused before any proof.',
+      'Peer connections rejected by a limit before authentication.',
       net.connectionsLimited,
     ),
     counter(
@@ -79,23 +87,27 @@ function memberMetrics({ member, blobs }: MemberLife): Metric[] {
     ),
     counter(
       'trellis_protocol_errors_total',
-      'Malformed or foreign messages of members.',
+      'Messages from cluster members that were malformed or not meant for this cluster.',
       net.protocolErrors,
     ),
     counter(
       'trellis_envelopes_rejected_total',
-      'Configuration edits refused.',
+      'Configuration changes rejected as invalid.',
       node.replica.documents.rejected,
     ),
     gauge(
       'trellis_envelopes_parked',
-      'Configuration edits waiting for what they build on.',
+      'Configuration changes waiting for earlier changes that they depend on.',
       node.replica.documents.parkedCount(),
     ),
-    counter('trellis_facts_rejected_total', 'Facts refused.', node.replica.facts.rejected),
+    counter(
+      'trellis_facts_rejected_total',
+      'Host status facts rejected as invalid.',
+      node.replica.facts.rejected,
+    ),
     gauge(
       'trellis_conflicts',
-      'Concurrent edits that nobody has settled yet.',
+      'Unresolved conflicts between concurrent configuration changes.',
       openChoices(node.conflicts()).length,
     ),
     counter(

@@ -224,7 +224,7 @@ export class Workload {
       member.node.emit({
         kind: 'plugin.disabled',
         severity: 'warn',
-        text: `plugin ${plugin} is off, and tried again by itself: ${reason}`,
+        text: `plugin ${plugin} failed to start and will be retried automatically: ${reason}`,
       });
     }
     this.#sight.start();
@@ -282,7 +282,7 @@ export class Workload {
     this.#options.member.node.emit({
       kind: 'plugin.started',
       severity: 'info',
-      text: `plugin ${started.name} runs`,
+      text: `plugin ${started.name} started`,
     });
     if (this.#reconciler === null) return;
     this.#attachLeases();
@@ -313,7 +313,11 @@ export class Workload {
     // that lead to running services.
     return withReconcile(running, async (view, signal) =>
       view.isEarly === true
-        ? { changes: [], failures: [], pending: ['waiting for what others run'] }
+        ? {
+            changes: [],
+            failures: [],
+            pending: ['waiting for other hosts to report their instances'],
+          }
         : await running.reconcile(view, signal),
     );
   }
@@ -440,7 +444,10 @@ export class Workload {
   /** Refreshes the host inventory. Throws PLUGIN_FAILED if the inventory plugin is not running. */
   async rescan(): ReturnType<RunningInventory['rescan']> {
     if (this.#inventory === null)
-      throw new ClusterError('PLUGIN_FAILED', { plugin: 'inventory', reason: 'it is not running' });
+      throw new ClusterError('PLUGIN_FAILED', {
+        plugin: 'inventory',
+        reason: 'the plugin is not running',
+      });
     return this.#inventory.rescan();
   }
 
