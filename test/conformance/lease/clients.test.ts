@@ -1,4 +1,4 @@
-/** A program that may open the guard's socket can send anything: nonsense, too much of it, or nothing. */
+/** Tests how the guard handles socket clients that send invalid input, too much input, or nothing. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ beforeEach(async () => {
 afterEach(() => guard.stop());
 
 async function holding(): Promise<void> {
-  // One that stands still for a moment keeps it.
+  // The `wan` profile keeps the lease through a brief stall of the test process.
   daemon = guard.daemon([guard.lease(planner, { profile: 'wan' })]);
   await eventually(() => daemon.lease(planner)?.state === 'active', { withinMs: 30_000 });
 }
@@ -32,7 +32,7 @@ const acquire = (name: string) => ({
   waitMs: 60_000,
 });
 
-describe('messages that a guard cannot understand', () => {
+describe('invalid client messages', () => {
   test.each([
     ['no command', undefined],
     ['one of a later release', { kind: 'dance', name: planner }],
@@ -40,7 +40,7 @@ describe('messages that a guard cannot understand', () => {
     ['one for a lease that is none', { kind: 'acquire', waitMs: 10 }],
     ['one for ever', { kind: 'acquire', waitMs: Infinity, lease: {} }],
     ['one with a list that is none', { kind: 'force-voters' }],
-  ])('%s is refused, and the guard goes on', async (_what, command) => {
+  ])('rejects an invalid command (%s) and keeps running', async (_what, command) => {
     await holding();
     const client = guard.client();
     client.say({ kind: 'command', id: 1, command });
@@ -58,7 +58,7 @@ describe('messages that a guard cannot understand', () => {
   });
 
   test.each(['[]', '{"kind":"command"}', '{"kind":"status","id":"x"}', 'trash', '{"kind":7}'])(
-    '%s ends the connection',
+    'closes the connection on %s',
     async (text) => {
       const client = guard.client();
       client.write(`${text}\n`);
@@ -66,7 +66,7 @@ describe('messages that a guard cannot understand', () => {
     },
   );
 
-  test('a list of desired leases is followed as a whole or not at all, and a refused one is never stored', async () => {
+  test('applies a desired state entirely or not at all, and never stores a rejected one', async () => {
     await holding();
     const good = guard.desired([guard.lease(planner)]);
     const bad: Record<string, unknown>[] = [
@@ -97,7 +97,7 @@ describe('messages that a guard cannot understand', () => {
     expect(faultOf(JSON.parse(kept))).toBeNull();
   });
 
-  test('a lease with a profile of a later release is skipped; all other leases go on', async () => {
+  test('skips a lease with a profile from a newer release and keeps serving the others', async () => {
     await holding();
     const client = guard.client();
     client.say({ kind: 'hello', v: 1, version: 'test' });
@@ -120,7 +120,7 @@ describe('messages that a guard cannot understand', () => {
     client.say({ kind: 'desired', desired: guard.desired([held]) });
   });
 
-  test('answers of a guard hold all fields that daemons of the first release look for', async () => {
+  test('responds with all fields that daemons of the first release expect', async () => {
     await holding();
     const file = new URL('../../fixtures/golden/spoken-v1.json', import.meta.url);
     const { guard: said } = JSON.parse(readFileSync(file, 'utf8')) as {
@@ -131,7 +131,7 @@ describe('messages that a guard cannot understand', () => {
     expect(lacking(hello, said.hello)).toEqual([]);
   });
 
-  test('a line of a later release is skipped; a question of one is answered', async () => {
+  test('ignores an unknown message from a newer release, and replies if it expects a response', async () => {
     const client = guard.client();
     client.say({ kind: 'greet-warmly', how: [1] });
     client.say({ kind: 'weather', id: 4 });
@@ -139,7 +139,7 @@ describe('messages that a guard cannot understand', () => {
     expect(client.isOpen).toBe(true);
   });
 
-  test('a stored list of desired leases that cannot be followed is set aside at the start', async () => {
+  test('quarantines an invalid stored desired state at startup', async () => {
     const other = new GuardAlone('no gates in this test');
     const wish = { ...other.desired([other.lease(planner)]), peers: [{}] };
     writeFileSync(join(other.stateDir, 'desired.json'), JSON.stringify(wish));
@@ -152,7 +152,7 @@ describe('messages that a guard cannot understand', () => {
 });
 
 describe('a flood of messages', () => {
-  test('is handled bit by bit, and every line gets its turn', async () => {
+  test('is processed in small batches without losing any line', async () => {
     const dir = mkdtempSync(join(tmpdir(), 'trellis-flood-'));
     let pass = 0;
     const perPass = new Map<number, number>();
@@ -175,7 +175,7 @@ describe('a flood of messages', () => {
     for (const client of clients) client.write('{"kind":"status","id":1}\n'.repeat(400));
     const total = () => [...perPass.values()].reduce((sum, lines) => sum + lines, 0);
     await eventually(() => total() === 1_200, { withinMs: 60_000 });
-    // A renewal's timer comes between: 5 ms of lines that take one each, and what was read in that moment.
+    // Timers can fire between batches: each has 5 ms of lines at 1 ms each, plus any lines read in the meantime.
     expect(Math.max(...perPass.values())).toBeLessThanOrEqual(12);
     clearInterval(counting);
     for (const client of clients) client.close();
@@ -183,7 +183,7 @@ describe('a flood of messages', () => {
     rmSync(dir, { recursive: true });
   });
 
-  test('of waiting commands leaves room for a daemon', async () => {
+  test('leaves capacity for a daemon to connect while many commands are pending', async () => {
     await holding();
     const tools = Array.from({ length: 80 }, (_, n) => {
       const tool = guard.client();

@@ -1,4 +1,4 @@
-/** The shell that closes gates in a dead guard's place, on the real kernel. */
+/** Tests the deadman process, which closes gates when the guard is dead, on the real kernel. */
 import { execFileSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -37,7 +37,7 @@ describe.each(cgroupRoots())('the deadman on cgroup $version at $root', ({ root 
     world.remove();
   });
 
-  test('closes a gate at its deadline when nobody extends it', async () => {
+  test('closes a gate at its deadline if the deadline is not extended', async () => {
     const { make } = begin();
     await world.gates.thaw(gate);
     const deadlineMs = nowMs() + 700;
@@ -46,14 +46,14 @@ describe.each(cgroupRoots())('the deadman on cgroup $version at $root', ({ root 
     expect(nowMs()).toBeGreaterThanOrEqual(deadlineMs - 20);
   });
 
-  test('leaves a gate open while its deadline is extended, and after the gate was taken off the list', async () => {
+  test('leaves a gate open while its deadline is extended, and after it is removed from the list', async () => {
     const { make } = begin();
     const taken = `${gate}-taken`;
     for (const one of [gate, taken]) await world.gates.thaw(one);
     const deadman = make('one');
     const entry = (one: string): DeadmanEntry => ({ gate: one, deadlineMs: nowMs() + 6_000 });
     deadman.arm([entry(gate), entry(taken)]);
-    // All rounds together are longer than one deadline.
+    // The rounds add up to more than one deadline.
     for (let round = 0; round < 16; round += 1) {
       await measureFor(400);
       deadman.arm([entry(gate)]);
@@ -63,7 +63,7 @@ describe.each(cgroupRoots())('the deadman on cgroup $version at $root', ({ root 
     await world.gates.clear(taken);
   });
 
-  test('keeps a gate on the list until it is closed, as the guard may be killed in between', async () => {
+  test('keeps a gate on its list until the gate is closed, in case the guard is killed in between', async () => {
     begin();
     await world.gates.thaw(gate);
     const armed: { readonly gates: number; readonly isFrozen: boolean }[] = [];
@@ -99,7 +99,7 @@ describe.each(cgroupRoots())('the deadman on cgroup $version at $root', ({ root 
     ]);
   });
 
-  test('keeps working when somebody fills the file system', async () => {
+  test('keeps working when the file system is full', async () => {
     const { make } = begin();
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=64k', 'tmpfs', world.dir]);
     try {
@@ -123,7 +123,7 @@ describe.each(cgroupRoots())('the deadman on cgroup $version at $root', ({ root 
     }
   });
 
-  test('of an earlier guard ends when there is a new one', async () => {
+  test('exits when a newer guard starts its own deadman', async () => {
     const { path, make } = begin();
     await world.gates.thaw(gate);
     make('one').arm([{ gate, deadlineMs: nowMs() + 600_000 }]);

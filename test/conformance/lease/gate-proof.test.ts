@@ -1,4 +1,4 @@
-/** A host where gates do not work now, and do later. */
+/** Tests a host whose cgroup gates fail at first and work later. */
 import { mkdirSync, mkdtempSync, rmdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ import { cgroupRoots, quietLog, scratch } from './scratch-gates.ts';
 const secondMs = 1_000;
 
 test.each(cgroupRoots())(
-  'a gate that failed on cgroup $version is tested again, less and less often, until it works',
+  'retries a failed gate self-test on cgroup $version with exponential backoff until it passes',
   async ({ root }) => {
     const place = join(root, `trellis-test-proof-${process.pid}`);
     mkdirSync(place);
@@ -32,7 +32,7 @@ test.each(cgroupRoots())(
       rmdirSync(place);
       rmSync(runDir, { recursive: true });
     });
-    // Nothing was tried: nothing is repeated.
+    // There is nothing to retry before the first test has run.
     expect(await proof.again(null, 0)).toBe(false);
     expect(tries).toBe(0);
 
@@ -45,7 +45,7 @@ test.each(cgroupRoots())(
       expect(await proof.again(null, second * secondMs)).toBe(false);
       if (tries > before) triedAtS.push(second);
     }
-    // 15 s, 30 s, ... after the one before was noticed, and then every ten minutes.
+    // Retries come 15 s, 30 s and so on after the previous failure was noticed, and eventually every ten minutes.
     expect(triedAtS.slice(0, 6)).toEqual([15, 46, 107, 228, 469, 950]);
     expect(triedAtS[7]! - triedAtS[6]!).toBe(601);
 
@@ -58,7 +58,7 @@ test.each(cgroupRoots())(
   },
 );
 
-/** Gates of a machine that is too busy to freeze them in time. */
+/** Simulates gates on a machine that is too busy to freeze them in time. */
 class SlowGates extends Gates {
   isBusy = true;
 
@@ -67,7 +67,7 @@ class SlowGates extends Gates {
   }
 }
 
-test('a guard whose gate failed at the start takes its leases as soon as the gate works', async () => {
+test('a guard whose gate self-test failed at startup acquires its leases once the test passes', async () => {
   const { root } = cgroupRoots()[0]!;
   const world = scratch(root);
   const gates = new SlowGates(world.gates.tree, { log: quietLog, driver: 'cgroupfs' });

@@ -1,4 +1,4 @@
-/** The gate on the real kernel: one suite for both cgroup interfaces. */
+/** Tests cgroup gates on the real kernel, with the same suite for cgroup v1 and v2. */
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -14,7 +14,7 @@ test('this machine has at least one cgroup interface to test', () => {
   expect(roots.length).toBeGreaterThan(0);
 });
 
-test("systemd places a gate's slice one level below the top", () => {
+test("escapes a gate's slice name so that systemd places it directly under the root", () => {
   expect(sliceName('trellis-x-ab')).toBe('trellis\\x2dx\\x2dab.slice');
 });
 
@@ -28,7 +28,7 @@ describe.each(roots)('a gate on cgroup $version at $root', ({ root }) => {
     world.remove();
   });
 
-  test('is closed when it is made, and a process that enters does not run', async () => {
+  test('is created closed, so that a process added to it does not run', async () => {
     const { gates, dir, run } = enter();
     const mark = join(dir, 'ran');
     await run(gate, `: > ${mark}`);
@@ -38,7 +38,7 @@ describe.each(roots)('a gate on cgroup $version at $root', ({ root }) => {
     await eventually(() => existsSync(mark), { withinMs: 5_000 });
   });
 
-  test('stops its processes when it is frozen and lets them continue when it is thawed', async () => {
+  test('stops its processes when frozen and resumes them when thawed', async () => {
     const { gates, dir, run } = enter();
     await gates.thaw(gate);
     const file = join(dir, 'lines');
@@ -52,7 +52,7 @@ describe.each(roots)('a gate on cgroup $version at $root', ({ root }) => {
     await eventually(() => linesOf(file) > before, { withinMs: 5_000 });
   });
 
-  test('is emptied of running and frozen processes, and is closed afterwards', async () => {
+  test('is closed after its running and frozen processes are killed', async () => {
     const { gates, dir, run, pids } = enter();
     for (const act of ['thaw', 'freeze'] as const) {
       await gates[act](gate);
@@ -67,7 +67,7 @@ describe.each(roots)('a gate on cgroup $version at $root', ({ root }) => {
     expect(existsSync(mark)).toBe(false);
   });
 
-  test('lets no process run again before it dies', async () => {
+  test('does not let a frozen process run again before it dies', async () => {
     const { gates, dir, run } = enter();
     await gates.thaw(gate);
     const file = join(dir, 'lines');
@@ -79,17 +79,17 @@ describe.each(roots)('a gate on cgroup $version at $root', ({ root }) => {
     expect(linesOf(file)).toBe(before);
   });
 
-  test('lets no process escape by forking while it is killed', async () => {
+  test('does not let a process escape by forking while it is being killed', async () => {
     const { gates, run } = enter();
     await gates.thaw(gate);
-    // A few generations at a time: each process starts two more and ends.
+    // Each process starts two more and exits, so a few generations are alive at a time.
     const script = 'f() { sleep 0.02; f & f & wait; }; f';
     await run(gate, `ulimit -u 4000; ${script}`);
     expect(await gates.clear(gate)).toBe('empty');
     expect(gates.look(gate)).toBe('empty');
   });
 
-  test('also closes cgroups that an engine puts below it, paused or not', async () => {
+  test("also kills the processes in a container engine's child cgroups, even paused ones", async () => {
     const { gates, run } = enter();
     await gates.thaw(gate);
     await run(gate, 'while :; do :; done', 'container-one');
@@ -103,7 +103,7 @@ describe.each(roots)('a gate on cgroup $version at $root', ({ root }) => {
     expect(readFileSync(join(paused, 'cgroup.procs'), 'utf8')).toBe('');
   });
 
-  test('ends processes that enter while it is closed, paused or not, and stays closed', async () => {
+  test('kills processes that enter while it is closed, even paused ones, and stays closed', async () => {
     const { gates, dir, run } = enter();
     const file = join(dir, 'lines');
     const busy = `while :; do echo x >> ${file}; done`;
@@ -121,7 +121,7 @@ describe.each(roots)('a gate on cgroup $version at $root', ({ root }) => {
     expect(gates.stands(gate)).toBe('closed');
     expect(gates.look(gate)).toBe('empty');
     expect(linesOf(file)).toBe(0);
-    // Cgroups that the kill needed are removed by the next attempt at the latest.
+    // The helper cgroups used for the kill are removed by the next attempt at the latest.
     await eventually(() => gates.tree.freezer.tidyExpelled(gates.dirOf(gate)), {
       withinMs: 5_000,
     });
@@ -130,7 +130,7 @@ describe.each(roots)('a gate on cgroup $version at $root', ({ root }) => {
     ).toEqual([]);
   });
 
-  test('gives up an action when a newer one begins', async () => {
+  test('abandons an operation when a newer one starts', async () => {
     const { gates, run } = enter();
     await gates.thaw(gate);
     await run(gate, 'while :; do :; done');
@@ -140,7 +140,7 @@ describe.each(roots)('a gate on cgroup $version at $root', ({ root }) => {
     expect(await clearing).toBe('failed');
   });
 
-  test('can be found and removed again', async () => {
+  test('can be listed and removed', async () => {
     const { gates } = enter();
     gates.ensure(gate);
     expect(gates.list((name) => name.startsWith('trellis-x-'))).toEqual([gate]);
@@ -160,7 +160,7 @@ describe.each(roots)('a gate on cgroup $version at $root', ({ root }) => {
     expect(await gates.clear(gate)).toBe('empty');
   });
 
-  test('tests itself for real and says how long that takes', async () => {
+  test('passes the self-test and reports its timings', async () => {
     const { gates, dir } = enter();
     const result = await testGate(gates, `${gate}-test`, dir);
     expect(result.fault).toBeNull();

@@ -1,4 +1,4 @@
-/** One guard in this process, on real cgroups, with no peers; and what a daemon and others say to it. */
+/** Runs a single guard in the test process, on real cgroups and without peers, and provides clients for its socket. */
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
@@ -72,7 +72,7 @@ export class GuardAlone {
     await this.#guard.start();
   }
 
-  /** As after SIGTERM. */
+  /** Stops the guard as SIGTERM would. */
   async end(): Promise<void> {
     for (const client of this.#clients) client.close();
     await this.#guard?.stop();
@@ -90,7 +90,7 @@ export class GuardAlone {
     return client;
   }
 
-  /** Connects as a daemon that wants these leases, and waits for the greeting. */
+  /** Connects as a daemon and sends a desired state with these leases. */
   daemon(leases: readonly LeaseDesired[]): Client {
     const client = this.client();
     client.say({ kind: 'hello', v: 1, version: 'test' });
@@ -125,7 +125,7 @@ export class GuardAlone {
   }
 }
 
-/** A connection to the guard's socket. */
+/** A client connection to the guard's socket. */
 export class Client {
   readonly #socket: Socket;
   readonly lines: FromGuard[] = [];
@@ -137,7 +137,7 @@ export class Client {
     this.#socket.on('error', () => this.#socket.destroy());
     this.#socket.on('close', () => (this.isOpen = false));
     const reader = createInterface({ input: this.#socket });
-    // The socket's own, which ends it.
+    // Ignore errors forwarded from the socket, whose own handler closes it.
     reader.on('error', () => undefined);
     reader.on('line', (text) => {
       const line = JSON.parse(text) as FromGuard;
@@ -146,7 +146,7 @@ export class Client {
     });
   }
 
-  /** Anything, as one line. */
+  /** Sends any value as one line of JSON. */
   say(line: unknown): void {
     this.write(`${JSON.stringify(line)}\n`);
   }
@@ -165,7 +165,7 @@ export class Client {
     );
   }
 
-  /** Codes of refusals, and 'ok', by number of the question. */
+  /** Returns the error code of the reply to a request, 'ok' on success, or null if there is no reply yet. */
   reply(id: number): string | null {
     const line = this.lines.find((one) => one.kind === 'reply' && one.id === id);
     if (line?.kind !== 'reply') return null;

@@ -1,4 +1,4 @@
-/** The shell that starts a killed guard again, with a program in the guard's place. */
+/** Tests the supervisor shell that restarts a killed guard, using a stand-in program. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,7 +20,7 @@ beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'trellis-keeper-'));
 });
 afterEach(async () => {
-  // Kills the whole process group: the keeper, and the program that it may be starting.
+  // Kill the whole process group, which includes the supervisor and any program that it is starting.
   if (keeper.exitCode === null && keeper.signalCode === null)
     process.kill(-(keeper.pid ?? 0), 'SIGKILL');
   await eventually(() => keeper.exitCode !== null || keeper.signalCode !== null, {
@@ -29,7 +29,7 @@ afterEach(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-/** The program says who it is and what it was told, then does `then`. */
+/** Starts a supervised program that logs its PID and restart details, and then runs the script `then`. */
 function keep(then: string): void {
   const guard = `echo $$ "$${restartVariable}" >>"$1/starts"; ${then}`;
   const { program, args } = keeperCommand(dir, ['/bin/sh', '-c', guard, 'guard', dir]);
@@ -53,8 +53,8 @@ const started = (count: number): Promise<boolean> =>
 
 const sleeping = 'exec sleep 1000';
 
-describe('a keeper', () => {
-  test('starts a killed program again and reports it', async () => {
+describe("the guard's supervisor", () => {
+  test('restarts a killed program and passes it the restart count and exit status', async () => {
     keep(sleeping);
     await started(1);
     expect(isKept(dir)).toBe(true);
@@ -70,7 +70,7 @@ describe('a keeper', () => {
     ['exit 2', 2],
     [`exit ${lockedStatus}`, lockedStatus],
     ['kill -TERM $$', 143],
-  ])('ends when its program has ended in order: %s', async (how, status) => {
+  ])('exits when its program exits cleanly: %s', async (how, status) => {
     keep(how);
     await eventually(() => keeper.exitCode !== null, { withinMs: 5_000 });
     expect(keeper.exitCode).toBe(status);
@@ -78,7 +78,7 @@ describe('a keeper', () => {
     expect(isKept(dir)).toBe(false);
   });
 
-  test('does not restart a program without end', async () => {
+  test('limits the restart rate of a crashing program', async () => {
     keep('exit 1');
     await started(restartsAtOnceMax + 1);
     const before = starts().length;
@@ -87,7 +87,7 @@ describe('a keeper', () => {
     expect(isKept(dir)).toBe(true);
   });
 
-  test('that is stopped or killed restarts nothing, and leaves its program running', async () => {
+  test('does not count as running once stopped or killed, and leaves its program running', async () => {
     keep(sleeping);
     await started(1);
     const pid = starts().at(-1)?.pid ?? 0;
@@ -102,7 +102,7 @@ describe('a keeper', () => {
     process.kill(pid, 'SIGKILL');
   });
 
-  test('is not recognised by its process number alone', async () => {
+  test('is not identified by its PID alone', async () => {
     keep(sleeping);
     await started(1);
     writeFileSync(join(dir, guardRunFiles.keeper), `${process.pid}\n`);

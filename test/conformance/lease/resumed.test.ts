@@ -1,4 +1,4 @@
-/** Gates that a guard finds when it goes on from its memory, or that were closed behind its back. */
+/** Tests how a guard handles the gates that it finds after a restart, and gates that were closed externally. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { LeaseDesired } from '../../../daemon/lease/guard-api.ts';
 import { Clocks } from '../../../daemon/guard/clocks.ts';
@@ -15,7 +15,7 @@ const desired = desiredOf();
 const gate = `trellis-x-${desired.cluster8}-0-${desired.self.slice(0, 6)}`;
 const name = 'service/prod/a';
 
-describe.each(cgroupRoots())('a guard that returns on cgroup $version at $root', ({ root }) => {
+describe.each(cgroupRoots())('a restarted guard on cgroup $version at $root', ({ root }) => {
   let world: Scratch;
   beforeEach(() => {
     world = scratch(root);
@@ -38,7 +38,7 @@ describe.each(cgroupRoots())('a guard that returns on cgroup $version at $root',
     ['keep', 'open'],
     ['stop', 'closed'],
   ] as const)(
-    'finds a workload whose lease has run out with onLoss %s, and leaves its gate %s',
+    'finds a workload with an expired lease and onLoss %s, and leaves its gate %s',
     async (onLoss, stands) => {
       const { table, effects } = partsOf(onLoss);
       const log = quietLog;
@@ -63,7 +63,7 @@ describe.each(cgroupRoots())('a guard that returns on cgroup $version at $root',
     ['in time', 0, 'open'],
     ['too late, since this process stood still', 5_000, 'closed'],
   ] as const)(
-    'opens a gate again that somebody closed, unless it is too late: %s',
+    'reopens an externally closed gate unless the lease is about to expire: %s',
     async (_, lateMs, stands) => {
       const { effects } = partsOf('stop');
       effects.resumeOpen([{ name, untilMs: 2_000 }]);

@@ -1,4 +1,4 @@
-/** Somebody removes the directory that the guard shares with its daemon. */
+/** Tests recovery after the run directory that the guard shares with its daemon is deleted. */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -30,7 +30,7 @@ test.each([
   ['its socket', guardRunFiles.socket],
   ['its run directory', ''],
 ])(
-  'a guard whose %s was removed accepts a daemon again, and keeps its memory',
+  'a guard accepts a daemon again and keeps its state after %s was deleted',
   async (_what, file) => {
     const before = daemon();
     await eventually(() => epochOf(before) === 1, { withinMs: 15_000 });

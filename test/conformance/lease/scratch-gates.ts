@@ -1,4 +1,4 @@
-/** Real cgroups for tests: both kernel interfaces of this machine, and processes that are busy in them. */
+/** Provides real cgroups for tests, for each cgroup version on this machine, and runs processes in them. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, rmdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,7 +15,7 @@ export const quietLog: Log = {
   error: () => undefined,
 };
 
-/** Roots of the interfaces that this kernel has: v1's freezer, and v2 alone or beside it. */
+/** Returns the available cgroup roots: the v1 freezer, and v2 either alone or alongside it. */
 export function cgroupRoots(): { readonly version: 'v1' | 'v2'; readonly root: string }[] {
   const all = [
     { version: 'v1', root: '/sys/fs/cgroup/freezer' },
@@ -30,13 +30,13 @@ export function cgroupRoots(): { readonly version: 'v1' | 'v2'; readonly root: s
 export interface Scratch {
   readonly gates: Gates;
   readonly dir: string;
-  /** A shell inside the gate, or in a cgroup below it. Resolves when it is in. */
+  /** Runs a shell script in the gate or in a child cgroup, and resolves once the process has entered it. */
   readonly run: (gate: string, script: string, below?: string) => Promise<ChildProcess>;
   readonly pids: (gate: string) => number[];
   readonly remove: () => void;
 }
 
-/** Ends every process that it started. */
+/** Creates a scratch cgroup tree. Its `remove` kills every process that it started. */
 export function scratch(root: string): Scratch {
   const top = join(root, `trellis-test-${process.pid}-${Math.floor(performance.now())}`);
   mkdirSync(top);
@@ -80,7 +80,7 @@ export function scratch(root: string): Scratch {
   };
 }
 
-/** Lines of a file that a process in a gate appends to. */
+/** Counts the lines in a file that a process in a gate appends to. */
 export function linesOf(file: string): number {
   return existsSync(file) ? readFileSync(file, 'utf8').split('\n').length - 1 : 0;
 }

@@ -1,4 +1,4 @@
-/** Gates that somebody else opens, closes or takes away. */
+/** Tests gates that another process opens, closes or removes. */
 import { once } from 'node:events';
 import { existsSync, mkdirSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,12 +18,12 @@ describe.each(cgroupRoots())('a guard on cgroup $version at $root', ({ root }) =
   });
   afterEach(async () => {
     await guard.stop();
-    // Killed processes leave the cgroup a moment later.
+    // Killed processes take a moment to leave the cgroup.
     await world.gates.clear(guard.gate());
     world.remove();
   });
 
-  /** Waits until the lease is not held and its gate is there. */
+  /** Configures a lease that this host may not acquire, and waits until its gate exists and is closed. */
   async function passive() {
     const gate = guard.gate();
     const daemon = guard.daemon([guard.lease('service/prod/a', { gate, mayAcquire: false })]);
@@ -37,18 +37,18 @@ describe.each(cgroupRoots())('a guard on cgroup $version at $root', ({ root }) =
     return { daemon, gate };
   }
 
-  test('closes a gate that somebody opened while no lease is held', async () => {
+  test('closes a gate that was opened externally while its lease is not held', async () => {
     const { daemon, gate } = await passive();
     world.gates.tree.freezer.thaw(world.gates.dirOf(gate));
     await eventually(() => world.gates.stands(gate) === 'closed', { withinMs: 10_000 });
     await eventually(() => daemon.events().includes('lease.gate-tampered'), { withinMs: 10_000 });
   });
 
-  test('stops processes behind a gate that somebody removed and made again', async () => {
+  test('freezes the processes in a gate that was removed and recreated externally', async () => {
     const { gate } = await passive();
     const dir = world.gates.dirOf(gate);
     rmdirSync(dir);
-    // An engine makes a missing parent as well; the guard may be first.
+    // A container engine also creates a missing parent cgroup. The guard may have recreated it first.
     mkdirSync(dir, { recursive: true });
     const file = join(world.dir, 'written');
     await world.run(gate, `while :; do echo x >> ${file}; done`);
@@ -61,7 +61,7 @@ describe.each(cgroupRoots())('a guard on cgroup $version at $root', ({ root }) =
     world.gates.tree.freezer.thaw(dir);
   });
 
-  test('ends processes that somebody started behind a closed gate, before they run', async () => {
+  test('kills processes that were started in a closed gate before they can run', async () => {
     const { daemon, gate } = await passive();
     const file = join(world.dir, 'written');
     const intruder = await world.run(gate, `echo x > ${file}`);
@@ -76,7 +76,7 @@ describe.each(cgroupRoots())('a guard on cgroup $version at $root', ({ root }) =
     expect(existsSync(file)).toBe(false);
   });
 
-  test('makes a gate again that somebody removed while its lease is held', async () => {
+  test('recreates a gate that was removed while its lease is held', async () => {
     const gate = guard.gate();
     const name = 'service/prod/a';
     const daemon = guard.daemon([guard.lease(name, { gate, profile: 'wan' })]);
@@ -89,7 +89,7 @@ describe.each(cgroupRoots())('a guard on cgroup $version at $root', ({ root }) =
   test.each([
     ['keep', 'open'],
     ['stop', 'closed'],
-  ] as const)('leaves a gate with onLoss %s %s when it ends', async (onLoss, stands) => {
+  ] as const)('leaves a gate with onLoss %s %s when it exits', async (onLoss, stands) => {
     const gate = guard.gate();
     const name = 'service/prod/a';
     const daemon = guard.daemon([guard.lease(name, { gate, onLoss })]);

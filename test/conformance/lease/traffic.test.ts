@@ -1,4 +1,7 @@
-/** The kernel's traffic gate with real packets: a client, a host that forwards, and a container, each a network namespace. */
+/**
+ * Tests the traffic gate with real packets, using separate network namespaces for a client, a forwarding host and a
+ * container.
+ */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { TrafficGate } from '../../../daemon/guard/gates/traffic.ts';
@@ -30,7 +33,7 @@ beforeAll(() => {
   join(client, '10.98.0');
   join(container, '10.99.0');
   execFileSync('nsenter', [...inside(host), 'sysctl', '-qw', 'net.ipv4.ip_forward=1']);
-  // As engines and firewalls do: whatever is established passes.
+  // Accept established connections, as container engines and firewalls do.
   const accept = 'FORWARD -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT';
   execFileSync('nsenter', [...inside(host), 'iptables', '-I', ...accept.split(' ')]);
 });
@@ -54,7 +57,7 @@ function start(log: Log = quietLog, until?: ReadonlyMap<string, number>): Traffi
   return gate;
 }
 
-/** From the client through the host, and from the host itself. */
+/** Whether a ping from the given network namespace reaches the container. */
 function passes(from: string): boolean {
   const args = [...inside(from), 'busybox', 'ping', '-c', '1', '-W', '1', address];
   return spawnSync('nsenter', args, { stdio: 'ignore' }).status === 0;
@@ -78,7 +81,7 @@ test('traffic passes only while the lease is held', async () => {
   await through(false);
 });
 
-test('the kernel cuts established connections, too, when nobody refreshes their deadline', async () => {
+test('the kernel also blocks established connections when their deadline is not refreshed', async () => {
   const { set, flush } = bound(start());
   set(nowMs() + 60_000);
   flush();
@@ -93,7 +96,8 @@ test('the kernel cuts established connections, too, when nobody refreshes their 
 
 test('repeated refreshes keep traffic open beyond a single deadline', async () => {
   const { set, flush } = bound(start());
-  // Each is far longer than a busy machine takes to the next one, and all of them together are longer than any.
+  // Each deadline is far longer than a busy machine needs for one round, but the rounds add up to more than one
+  // deadline.
   for (let round = 0; round < 9; round += 1) {
     set(nowMs() + 3_000);
     flush();
@@ -103,17 +107,17 @@ test('repeated refreshes keep traffic open beyond a single deadline', async () =
   expect(gate?.fault).toBeNull();
 });
 
-test('a restarted guard that continues its lease cuts no traffic', async () => {
+test('a restarted guard that resumes its lease does not interrupt traffic', async () => {
   const before = bound(start());
   before.set(nowMs() + 60_000);
   before.flush();
-  // Before the table is there everything passes.
+  // Wait for the table, because all traffic passes until it exists.
   await eventually(isMade, { withinMs: 10_000 });
   await through(true);
   gate?.close();
   start(quietLog, new Map([['web', nowMs() + 60_000]]));
   for (let round = 0; round < 10; round += 1) expect(passes(client)).toBe(true);
-  // A guard that hears of the address long after the gate opened cuts nothing either.
+  // Traffic is not interrupted either if the guard learns the address long after the gate opened.
   gate?.setLeases(new Map());
   gate?.setLeases(new Map([['web', [address]]]), new Map([['web', nowMs() + 60_000]]));
   for (let round = 0; round < 10; round += 1) expect(passes(client)).toBe(true);
@@ -121,7 +125,7 @@ test('a restarted guard that continues its lease cuts no traffic', async () => {
   expect(passes(client)).toBe(true);
 });
 
-test('traffic of parked work has no deadline, and neither has work that is not exclusive any more', async () => {
+test('traffic passes without a deadline for a parked lease and for a service that is no longer exclusive', async () => {
   const { set, flush } = bound(start());
   set(1e15);
   flush();
@@ -133,14 +137,14 @@ test('traffic of parked work has no deadline, and neither has work that is not e
   await through(true);
 });
 
-/** The kernel has the table and lets the address pass. */
+/** Whether the nftables table exists and allows the container's address. */
 function isMade(): boolean {
   const list = ['nft', 'list', 'set', 'ip', 'trellis_x_0a0a0a0a_0102', 'live'];
   const { stdout } = spawnSync('nsenter', [...inside(host), ...list], { encoding: 'utf8' });
   return stdout.includes(address);
 }
 
-test('a packet filter table that somebody flushed is made again', async () => {
+test('recreates the packet filter table after it was flushed externally', async () => {
   const of = start();
   const { set, flush } = bound(of);
   set(nowMs() + 60_000);

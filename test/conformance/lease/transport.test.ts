@@ -1,4 +1,4 @@
-/** Connections between guards over real sockets on loopback. */
+/** Tests connections between guards over real loopback sockets. */
 import { randomBytes } from 'node:crypto';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
@@ -96,7 +96,7 @@ async function pair(): Promise<[Node, Node]> {
   return [a, b];
 }
 
-/** Passes bytes on until it is cut; what was under way then hangs, as on a dead link. */
+/** Starts a TCP proxy that can be cut. It then drops data without closing connections, like a dead network link. */
 async function middle(target: number): Promise<{ port: number; cut(): void; heal(): void }> {
   let isCut = false;
   const server = createServer((inbound) => {
@@ -125,7 +125,8 @@ describe('frames', () => {
     const ofRound = (node: Node, round: number): typeof node.got =>
       node.got.filter(({ text }) => text.startsWith(`${round}:`));
     let rounds = 0;
-    // Nothing waits for longer than a second: what is sent while the machine stands still may be lost, and is sent again.
+    // Frames are queued for at most a second, so a round may lose some if the machine stalls. The round is then
+    // repeated.
     const round = async (): Promise<number> => {
       const number = ++rounds;
       for (let n = 0; n < 100; n += 1) {
@@ -142,7 +143,7 @@ describe('frames', () => {
     );
   });
 
-  test('up to the size limit arrive', async () => {
+  test('are delivered up to the size limit', async () => {
     const [a, b] = await pair();
     const names = Array.from({ length: 1_024 }, (_, n) => `${n}${'x'.repeat(150)}`);
     const before = a.transport.counters.bytesOut;
@@ -152,7 +153,7 @@ describe('frames', () => {
     expect(a.transport.counters.bytesOut - before).toBeGreaterThan(150_000);
   });
 
-  test('are small when the names in them were sent before', async () => {
+  test('are small when their lease names were already sent', async () => {
     const [a, b] = await pair();
     const sent = (): number => a.transport.counters.bytesOut;
     a.send(b, 'service/prod/0123456789abcdef');
@@ -163,7 +164,7 @@ describe('frames', () => {
     expect(b.got[1]).toEqual(b.got[0]);
   });
 
-  test('that wait for a connection are limited in number, and the oldest are dropped first', async () => {
+  test('are queued up to a limit while there is no connection, dropping the oldest first', async () => {
     const a = await new Node().start();
     const b = await new Node().start();
     a.transport.setPeers([b.entry()]);
@@ -174,14 +175,14 @@ describe('frames', () => {
     expect(a.transport.counters.framesDropped).toBeGreaterThanOrEqual(24);
   });
 
-  test('to a host that is no peer are dropped', async () => {
+  test('are dropped if the destination is not a peer', async () => {
     const a = await new Node().start();
     a.transport.send('00'.repeat(16) as HostId, [messageOf('x')]);
     expect(a.transport.counters.framesDropped).toBe(1);
   });
 });
 
-/** A member that does as it is told: certificate first, then frames. */
+/** Connects as a member that sends its certificate and then whatever frames the test provides. */
 async function raw(
   node: Node,
   target: Node,
@@ -208,29 +209,32 @@ describe('members', () => {
   test.each([
     ['of another version of frames', [5, 6]],
     ['of before versions were named', undefined],
-  ])('%s are told our version and disconnected, and the log says so once', async (_what, wire) => {
-    const a = await new Node().start();
-    const b = new Node();
-    a.transport.setPeers([b.entry('127.0.0.1:1')]);
-    for (let round = 1; round <= 2; round += 1) {
-      const { frames, isClosed } = await raw(b, a, wire);
-      await eventually(isClosed, { withinMs: 10_000 });
-      const hello = JSON.parse(Buffer.from(frames[0]!.body).toString()) as { wire: unknown };
-      expect(hello).toMatchObject({ host: a.host, wire: [2, 2] });
-      expect(a.transport.counters).toMatchObject({ otherVersions: round, strangers: 0 });
-    }
-    expect(a.errors).toEqual(['guard.other-version']);
-    expect(a.transport.isReachable(b.host)).toBe(false);
-  });
+  ])(
+    'with an incompatible wire version (%s) receive our version and are disconnected, which is logged once',
+    async (_what, wire) => {
+      const a = await new Node().start();
+      const b = new Node();
+      a.transport.setPeers([b.entry('127.0.0.1:1')]);
+      for (let round = 1; round <= 2; round += 1) {
+        const { frames, isClosed } = await raw(b, a, wire);
+        await eventually(isClosed, { withinMs: 10_000 });
+        const hello = JSON.parse(Buffer.from(frames[0]!.body).toString()) as { wire: unknown };
+        expect(hello).toMatchObject({ host: a.host, wire: [2, 2] });
+        expect(a.transport.counters).toMatchObject({ otherVersions: round, strangers: 0 });
+      }
+      expect(a.errors).toEqual(['guard.other-version']);
+      expect(a.transport.isReachable(b.host)).toBe(false);
+    },
+  );
 
-  test('whose frames cannot be read are disconnected, and heard again on a new connection', async () => {
+  test('are disconnected after an invalid frame and can reconnect', async () => {
     const a = await new Node().start();
     const b = new Node();
     a.transport.setPeers([b.entry('127.0.0.1:1')]);
     const first = await raw(b, a, [2, 3]);
     await a.reaches(b);
     const [body] = new FrameEncoder().encode([messageOf('one')]);
-    // The second names what the first, which is missing, would have said.
+    // Cut off the definition that the rest of the frame refers to.
     first.channel.send({ kind: frameKinds.messages, body: body!.subarray(6) });
     await eventually(first.isClosed, { withinMs: 10_000 });
     expect(a.transport.counters.framesRejected).toBe(1);
@@ -242,7 +246,7 @@ describe('members', () => {
   });
 });
 
-describe('strangers', () => {
+describe('unauthenticated peers', () => {
   test.each([
     ['who is not listed', (b: Node) => b.certificate(), false],
     [
@@ -261,7 +265,7 @@ describe('strangers', () => {
       (b: Node) => b.certificate({ host: '12'.repeat(16) as HostId }),
       true,
     ],
-  ] as const)('%s are refused', async (_what, certificateOf, isListed) => {
+  ] as const)('are rejected: %s', async (_what, certificateOf, isListed) => {
     const a = await new Node().start();
     const b = new Node();
     await b.start(certificateOf(b));
@@ -274,7 +278,7 @@ describe('strangers', () => {
     expect(b.transport.isReachable(a.host)).toBe(false);
   });
 
-  test('a member that answers in the place of another one is not believed', async () => {
+  test("include a member that responds at another member's address", async () => {
     const [a, b, c] = [
       await new Node().start(),
       await new Node().start(),
@@ -289,7 +293,7 @@ describe('strangers', () => {
     expect(a.transport.isReachable(c.host)).toBe(false);
   });
 
-  test('that send nothing, or garbage, are disconnected and keep nobody out', async () => {
+  test('are disconnected if they send nothing or garbage, and do not block members', async () => {
     const [a, b] = [await new Node().start(), await new Node().start()];
     const silent = Array.from({ length: 100 }, () => connect(a.port, '127.0.0.1'));
     const ended = new Set<Socket>();
@@ -311,7 +315,7 @@ describe('strangers', () => {
 });
 
 describe('connections', () => {
-  test('of a removed member are closed, and it cannot connect again', async () => {
+  test('to a removed member are closed, and it cannot reconnect', async () => {
     const [a, b] = await pair();
     a.transport.setPeers([]);
     await eventually(() => !b.transport.isReachable(a.host), { withinMs: 10_000 });
@@ -320,7 +324,7 @@ describe('connections', () => {
     expect(a.got).toEqual([]);
   });
 
-  test('come back after the other end was started again', async () => {
+  test('are reestablished after the peer restarts', async () => {
     const [a, b] = await pair();
     const { port } = b;
     b.transport.close();
@@ -332,7 +336,7 @@ describe('connections', () => {
     await eventually(() => b.got.some(({ text }) => text === 'again'), { withinMs: 10_000 });
   });
 
-  test('over a dead link are given up after about a second, and return soon after the link does', async () => {
+  test('over a dead link time out after about a second, and are reestablished soon after it recovers', async () => {
     const [a, b] = [await new Node().start(), await new Node().start()];
     const link = await middle(b.port);
     a.transport.setPeers([b.entry(`127.0.0.1:${link.port}`)]);
@@ -351,7 +355,7 @@ describe('connections', () => {
     await eventually(() => b.got.some(({ text }) => text === 'three'), { withinMs: 10_000 });
   });
 
-  test('that are idle need next to nothing', async () => {
+  test('cause almost no traffic when idle', async () => {
     const [a, b] = await pair();
     const before = { ...a.transport.counters };
     await measureFor(1_500);

@@ -1,4 +1,4 @@
-/** Any message that a guard may send. */
+/** Generators for every message that a guard can send. */
 import fc from 'fast-check';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Message } from '../../../daemon/lease/wire/messages.ts';
@@ -75,7 +75,7 @@ const step = fc.constantFrom(
   'here',
 );
 
-/** Rebuilds with the fields of a header first, as plain objects. */
+/** Merges a generated header and fields into one plain object, with the header first. */
 function withHeader<H extends object, F extends object>(
   head: fc.Arbitrary<H>,
   fields: fc.Arbitrary<F>,

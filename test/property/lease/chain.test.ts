@@ -1,7 +1,7 @@
 /**
- * Chains under any sequence of loss, repetition, reordering, crashes and competing wishes. Besides what the world checks at every
- * step: leases are granted by majorities of whoever is in one link, and no link that is two behind may still grant, nor
- * may an epoch come again.
+ * Tests the voter chain under arbitrary message loss, duplication and reordering, crashes and competing proposals. In
+ * addition to the simulation's per-step invariants, a majority of one configuration grants leases. A configuration that
+ * is two behind must never grant, and no epoch may be reused.
  */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -37,12 +37,14 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 2, arbitrary: fc.record({ kind: of('meet'), letter, other: letter }) },
 ) as fc.Arbitrary<Step>;
 
-/** A lease, as far as it depends on the chain: epochs, and which link granted last. */
+/**
+ * Models the parts of a lease that depend on the voter chain: its epoch, and the configuration that last granted it.
+ */
 class Grants {
   epoch = 0;
   last: { readonly generation: number; readonly n: number } | null = null;
 
-  /** A majority of the voters in one link agrees on the next epoch; null: there is none. */
+  /** Grants the next epoch if a majority of the requester's voters share its configuration. */
   grant(world: ChainWorld, asker: ChainHost): void {
     const chosen = asker.chain.current();
     if (chosen === null || !asker.isUp) return;
@@ -137,7 +139,7 @@ function play(voters: string, steps: readonly Step[], forgets: ChainWorld['forge
   grants.grant(world, world.host('a'));
 }
 
-test('a voter with a slow disk does not replace a newer link by an older one that it hears of meanwhile', () => {
+test('a voter with a slow disk does not overwrite a newer configuration with an older one that arrives during the write', () => {
   const heard = (other: string): Step[] => [
     { kind: 'meet', letter: 'a', other },
     { kind: 'deliver', at: 0 },
@@ -161,7 +163,7 @@ test('a voter with a slow disk does not replace a newer link by an older one tha
   ]);
 });
 
-test('in any schedule there is one link of each number, nobody votes too early, epochs only rise, and the chain goes on', () => {
+test('in any schedule, each configuration number is unique, no voter votes early, epochs only increase, and the chain makes progress', () => {
   const start = fc.constantFrom('a', 'ab', 'abc', 'abcd');
   fc.assert(
     fc.property(start, fc.array(step, { maxLength: 250, size: 'max' }), (voters, steps) => {

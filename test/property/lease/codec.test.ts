@@ -6,7 +6,7 @@ import type { Message } from '../../../daemon/lease/wire/messages.ts';
 import { message } from './arbitraries.ts';
 
 const messages = fc.array(message, { maxLength: 6 });
-/** Messages of one connection, turn by turn. */
+/** Generates successive batches of messages for one connection. */
 const turns = fc.array(messages, { minLength: 1, maxLength: 6 });
 const where = fc.double({ min: 0, max: 1, noNaN: true });
 
@@ -21,7 +21,7 @@ function framesOf(all: readonly (readonly Message[])[]): Uint8Array[] {
   return all.flatMap((each) => encoder.encode(each));
 }
 
-test('all kinds of messages are read as they were written, turn after turn of a connection', () => {
+test('all kinds of messages survive a round trip across successive batches on a connection', () => {
   fc.assert(
     fc.property(turns, (all) => {
       const encoder = new FrameEncoder();
@@ -35,7 +35,7 @@ test('all kinds of messages are read as they were written, turn after turn of a 
   );
 });
 
-test('a message that was read is written with the same bytes', () => {
+test('reencoding a decoded message produces the same bytes', () => {
   fc.assert(
     fc.property(turns, (all) => {
       const decoder = new FrameDecoder();
@@ -47,7 +47,7 @@ test('a message that was read is written with the same bytes', () => {
   );
 });
 
-test('a frame that was cut short gives the beginning of its messages', () => {
+test('a truncated frame yields a prefix of its messages or is rejected', () => {
   fc.assert(
     fc.property(messages, where, (all, at) => {
       for (const frame of framesOf([all])) {
@@ -60,7 +60,7 @@ test('a frame that was cut short gives the beginning of its messages', () => {
   );
 });
 
-test('a connection of which a frame is missing is read or rejected, and nothing throws', () => {
+test('decoding never throws when a frame of the connection is missing', () => {
   fc.assert(
     fc.property(turns, fc.nat(), (all, missing) => {
       const frames = framesOf(all);
@@ -71,7 +71,7 @@ test('a connection of which a frame is missing is read or rejected, and nothing 
   );
 });
 
-test('changed bytes are read or rejected, and nothing throws', () => {
+test('decoding never throws on corrupted bytes', () => {
   const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 8 });
   fc.assert(
     fc.property(turns, changes, (all, list) => {
@@ -85,7 +85,7 @@ test('changed bytes are read or rejected, and nothing throws', () => {
   );
 });
 
-test('any bytes are read or rejected', () => {
+test('decoding never throws on arbitrary bytes', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
       expect(isResult(new FrameDecoder().decode(bytes))).toBe(true);
@@ -94,7 +94,7 @@ test('any bytes are read or rejected', () => {
   );
 });
 
-test('parts with the right kinds and any fields are read or rejected', () => {
+test('decoding never throws on parts with valid kinds and arbitrary fields', () => {
   const kind = fc.oneof(
     fc.integer({ min: 1, max: 17 }),
     fc.constantFrom(...Object.values(definitions)),
@@ -111,7 +111,7 @@ test('parts with the right kinds and any fields are read or rejected', () => {
   fc.assert(
     fc.property(messages, fc.array(part, { maxLength: 5 }), (all, parts) => {
       const decoder = new FrameDecoder();
-      // The decoder knows some names already, so that references to them mean something.
+      // Give the decoder some definitions first, so that random references can be valid.
       for (const frame of framesOf([all])) decoder.decode(frame);
       expect(isResult(decoder.decode(Uint8Array.from(parts.flat())))).toBe(true);
     }),

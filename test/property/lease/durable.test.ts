@@ -34,13 +34,13 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
   return Uint8Array.from(parts.flatMap((part) => [...part]));
 }
 
-/** How many whole batches stand before `bytes`. */
+/** Counts the complete batches within the first `bytes` bytes. */
 function wholeBefore(frames: readonly Uint8Array[], bytes: number): number {
   let end = 0;
   return frames.filter((frame) => (end += frame.length) <= bytes).length;
 }
 
-test('a log cut at any byte gives the batches before it, and is never called corrupt', () => {
+test('a log truncated at any byte yields the complete batches and is never reported as corrupt', () => {
   fc.assert(
     fc.property(batches, where, (all, at) => {
       const frames = all.map((batch) => encodeBatch(batch));
@@ -55,7 +55,7 @@ test('a log cut at any byte gives the batches before it, and is never called cor
   );
 });
 
-test('a log that grew before its bytes were written is cut there', () => {
+test('a log that grew before its contents were written is truncated there', () => {
   fc.assert(
     fc.property(
       batches,
@@ -76,7 +76,7 @@ test('a log that grew before its bytes were written is cut there', () => {
   );
 });
 
-test('a log is also cut where only some bytes of the first word were written', () => {
+test("a log is also truncated if only part of a frame's header was written", () => {
   const before = encodeBatch([{ kind: 'intent', n: 1, isOn: true }]);
   for (let written = 0; written <= 20; written++) {
     const frame = encodeBatch([{ kind: 'intent', n: 2, isOn: false }]);
@@ -86,7 +86,7 @@ test('a log is also cut where only some bytes of the first word were written', (
   }
 });
 
-test('one changed byte loses its batch and all that follow, and is reported', () => {
+test('a corrupted byte is reported and loses its batch and all later ones', () => {
   fc.assert(
     fc.property(batches, fc.nat(), fc.integer({ min: 1, max: 255 }), (all, position, change) => {
       const frames = all.map((batch) => encodeBatch(batch));
@@ -103,7 +103,7 @@ test('one changed byte loses its batch and all that follow, and is reported', ()
   );
 });
 
-test('any bytes can be read as a log', () => {
+test('decoding a log never throws on arbitrary bytes', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       const read = decodeLog(bytes);
@@ -112,7 +112,7 @@ test('any bytes can be read as a log', () => {
   );
 });
 
-test('a compacted log says the same, and nothing twice', () => {
+test('a compacted log has the same meaning and no duplicate records', () => {
   const meaning = (records: readonly DurableRecord[]) => {
     const last = new Map<string, DurableRecord>();
     for (const one of records) {
@@ -140,7 +140,7 @@ test('a compacted log says the same, and nothing twice', () => {
   );
 });
 
-test('a guard that is killed at any byte of a write finds its last complete state', () => {
+test('a guard that is killed at any byte of a write recovers its last complete state', () => {
   const states = fc.array(fc.jsonValue({ maxDepth: 2 }), { minLength: 1, maxLength: 6 });
   const dir = mkdtempSync(join(tmpdir(), 'trellis-slots-'));
   const file = join(dir, 'lease.state');
@@ -156,7 +156,7 @@ test('a guard that is killed at any byte of a write finds its last complete stat
         store.write('next');
         store.close();
         const next = sized(readFileSync(file));
-        // The kill: some bytes of the last write are there, the rest are as they were.
+        // Simulate the kill: only some bytes of the last write are applied.
         const start = next.findIndex((byte, index) => byte !== whole[index]);
         const cut = start + Math.floor(at * 60);
         writeFileSync(file, Buffer.concat([next.subarray(0, cut), whole.subarray(cut)]));
@@ -174,7 +174,7 @@ test('a guard that is killed at any byte of a write finds its last complete stat
 
 const slotBytes = 1 << 16;
 
-/** Both slots in full length: parts that were never written are zeros. */
+/** Pads the file with zeros to the full length of both slots. */
 function sized(bytes: Buffer): Buffer {
   return Buffer.concat([bytes, Buffer.alloc(2 * slotBytes - bytes.length)]);
 }
