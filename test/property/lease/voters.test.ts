@@ -44,7 +44,7 @@ const world = anyHosts.chain((hosts) =>
     operatorChoice: fc.constant(null),
   }),
 );
-/** The same, where operators have chosen any of them. */
+/** Generates the same inputs with an optional operator selection of voters. */
 const chosenWorld = world.chain((input) =>
   fc.record({
     hosts: fc.constant(input.hosts),
@@ -61,7 +61,7 @@ const chosenWorld = world.chain((input) =>
 const mayVote = ({ isNever, isMute, isLeaving }: VoterHost): boolean =>
   !isNever && !isMute && !isLeaving;
 
-describe('the choice of voters', () => {
+describe('voter selection', () => {
   test('does not depend on the order of hosts', () => {
     fc.assert(
       fc.property(world, fc.infiniteStream(fc.nat()), (input, numbers) => {
@@ -76,7 +76,7 @@ describe('the choice of voters', () => {
     );
   });
 
-  test('does not change when it is made again', () => {
+  test('is idempotent', () => {
     fc.assert(
       fc.property(world, (input) => {
         const chosen = chooseVoters(input);
@@ -85,7 +85,7 @@ describe('the choice of voters', () => {
     );
   });
 
-  test('is odd, sorted, of members that may vote, and no more than the hosts ask for', () => {
+  test('returns an odd, sorted set of eligible members that is no larger than the host count calls for', () => {
     fc.assert(
       fc.property(world, (input) => {
         const able = input.hosts.filter(mayVote);
@@ -101,7 +101,7 @@ describe('the choice of voters', () => {
     );
   });
 
-  test('keeps every voter that is not gone for long, while their number is right', () => {
+  test('keeps every voter that has not been dead for long if the number of voters is right', () => {
     fc.assert(
       fc.property(world, (input) => {
         const able = input.hosts.filter(mayVote);
@@ -116,7 +116,7 @@ describe('the choice of voters', () => {
     );
   });
 
-  test('gives no new vote to dead hosts, or to those without a guard, whoever chose them', () => {
+  test('never adds a dead host or one without a guard, even if an operator selected it', () => {
     fc.assert(
       fc.property(chosenWorld, (input) => {
         const dead = input.hosts.filter(({ deadForMs, isMute }) => deadForMs !== null || isMute);
@@ -129,8 +129,8 @@ describe('the choice of voters', () => {
   });
 });
 
-describe('the steps to the chosen voters', () => {
-  test('lead there, and remove no live voter while a dead one may go', () => {
+describe('the steps toward the selected voters', () => {
+  test('converge, and never remove a live voter while a dead one could be removed', () => {
     fc.assert(
       fc.property(chosenWorld, (input) => {
         const isAlive = (host: HostId): boolean =>
@@ -148,7 +148,7 @@ describe('the steps to the chosen voters', () => {
     );
   });
 
-  test('from three to one remove dead voters first, then those that leave', () => {
+  test('remove dead voters first and then leaving ones when shrinking from three to one', () => {
     const voters = [0, 1, 2].map(hostOf);
     const step = (hosts: readonly VoterHost[], current: readonly HostId[] = voters) =>
       nextWanted({ hosts, current, operatorChoice: null });
@@ -164,7 +164,7 @@ describe('the steps to the chosen voters', () => {
   });
 });
 
-describe('voters by the number of hosts', () => {
+describe('voter selection by number of hosts', () => {
   const founder = [hostOf(0)];
   const choose = (hosts: readonly VoterHost[], current: readonly HostId[] = founder) =>
     chooseVoters({ hosts, current, operatorChoice: null });
@@ -178,20 +178,20 @@ describe('voters by the number of hosts', () => {
     [5, 5],
     [99, 5],
     [100, 7],
-  ])('%i hosts choose %i voters', (hosts, votes) => {
+  ])('%i hosts get %i voters', (hosts, votes) => {
     const chosen = choose(some(hosts));
     expect(chosen.length).toBe(votes);
     expect(chosen).toContain(hostOf(0));
   });
 
-  test('two hosts keep the voter that they have, and do as the operator says', () => {
+  test('two hosts keep their current voter unless an operator selects others', () => {
     expect(choose(some(2), [hostOf(1)])).toEqual([hostOf(1)]);
     const pair = [hostOf(0), hostOf(1)];
     const input = { hosts: some(2), current: founder, operatorChoice: pair };
     expect(chooseVoters(input)).toEqual(pair);
   });
 
-  test("an operator's choice waits for hosts that are away, and a pair for both", () => {
+  test("an operator's selection waits for offline hosts, and a pair waits for both", () => {
     const all = [0, 1, 2].map(hostOf);
     const choose2 = (hosts: readonly VoterHost[], current: readonly HostId[], of: number[]) =>
       chooseVoters({ hosts, current, operatorChoice: of.map(hostOf) });
@@ -199,7 +199,7 @@ describe('voters by the number of hosts', () => {
     expect(choose2([member(0), dead], founder, [0, 1])).toEqual(founder);
     expect(choose2([member(0), member(1, { isMute: true })], founder, [0, 1])).toEqual(founder);
     expect(choose2([member(0), dead, member(2)], founder, [0, 1, 2])).toEqual(founder);
-    // A choice with a dead voter in it: a pair waits for that voter; one voter alone, or three, do not.
+    // If the selection includes a dead voter, a pair waits for it, but selections of one or three do not.
     expect(choose2([member(0), dead, member(2)], all, [0, 1])).toEqual(all);
     expect(choose2([member(0), dead, member(2)], all, [0])).toEqual(founder);
     expect(choose2([member(0), dead, member(2), member(3)], all, [0, 1, 3])).toEqual(
@@ -207,13 +207,13 @@ describe('voters by the number of hosts', () => {
     );
   });
 
-  test('a witness makes three voters of two hosts', () => {
+  test('two hosts and a witness get three voters', () => {
     expect(choose([...some(2), member(7, { isWitness: true })]).length).toBe(3);
     const chosen = choose([...some(3), member(7, { isWitness: true })]);
     expect(chosen).not.toContain(hostOf(7));
   });
 
-  test('a voter that lost memory is removed by a majority of the others, and asked for again', () => {
+  test('a voter that lost state is removed by a majority of the others and then added again', () => {
     const voters = [0, 1, 2].map(hostOf);
     const forgot = (index: number) =>
       some(3).map((one) => ({ ...one, hasForgotten: one.host === hostOf(index) }));
@@ -221,10 +221,10 @@ describe('voters by the number of hosts', () => {
     expect(choose(forgot(1), voters)).toEqual(rest);
     const operatorChoice = voters;
     expect(chooseVoters({ hosts: forgot(1), current: voters, operatorChoice })).toEqual(rest);
-    // Once it is out, the voter that had lost its memory may be chosen anew.
+    // Once removed, the voter that lost state can be selected again.
     expect(choose(forgot(1), rest)).toEqual(voters);
     expect(choose(some(3), rest)).toEqual(voters);
-    // The only other one of a pair is no majority.
+    // In a pair, the remaining voter is not a majority.
     const pair = [hostOf(0), hostOf(1)];
     const input = { hosts: forgot(1).slice(0, 2), current: pair, operatorChoice: pair };
     expect(chooseVoters(input)).toEqual(pair);
@@ -238,12 +238,12 @@ describe('voters by the number of hosts', () => {
     expect(choose(dead(voterReplaceMs).slice(0, 3), voters)).toEqual(voters);
   });
 
-  test('a voter that left is replaced at once', () => {
+  test('a voter that is leaving is replaced immediately', () => {
     const hosts = [...some(2), member(2, { isLeaving: true }), member(3)];
     expect(choose(hosts, [0, 1, 2].map(hostOf))).toEqual([0, 1, 3].map(hostOf));
   });
 
-  test('hosts in other places are preferred', () => {
+  test('hosts in other locations are preferred', () => {
     const east = [0, 1, 2, 3].map((index) => member(index, { location: 'east' }));
     const west = member(8, { location: 'west' });
     const north = member(9, { location: 'north' });
@@ -252,12 +252,12 @@ describe('voters by the number of hosts', () => {
     expect(chosen).toEqual([0, 8, 9].map(hostOf));
   });
 
-  test('hosts that have run for long are preferred to those that have just started', () => {
+  test('hosts with a long uptime are preferred to recently started ones', () => {
     const hosts = [member(0), member(1), member(2), member(3, { uptimeMs: 9e8 })];
     expect(choose(hosts)).toContain(hostOf(3));
   });
 
-  test('without any host left that may vote the present voters stay', () => {
+  test('the current voters stay if no eligible host is left', () => {
     expect(chooseVoters({ hosts: [], current: founder, operatorChoice: null })).toEqual(founder);
     const gone = { hosts: some(2), current: founder, operatorChoice: [hostOf(9)] };
     expect(chooseVoters(gone)).toEqual(founder);

@@ -1,4 +1,4 @@
-/** The daemon tells its guard which leases it may hold, and judges what other hosts say of theirs. */
+/** Tests the desired state that the daemon sends to its guard, and how it evaluates other hosts' lease facts. */
 import { describe, expect, test } from 'vitest';
 import type { ClusterId, HostId, NodeId, ObjectId } from '../../../crdt/ids.ts';
 import { leaseDefaults } from '../../../crdt/kinds/lease.ts';
@@ -166,8 +166,8 @@ function chosen(n: number, generation = 0, voters: readonly HostId[] = [h1]): Ch
   return { config, electorate: [], votes: [] };
 }
 
-describe('leases that a guard is told', () => {
-  test('come with their candidates in order and their gate, and the planner is one of them', () => {
+describe("the guard's desired state", () => {
+  test('lists the planner lease and each lease with its ordered candidates and gate', () => {
     const desired = guardDesired(input());
     expect(desired.leases.map(({ name }) => name)).toEqual(['planner/prod', db]);
     expect(leaseIn({})).toMatchObject({
@@ -184,7 +184,7 @@ describe('leases that a guard is told', () => {
     expect([...(planner?.candidates ?? [])].toSorted()).toEqual([h1, h2, h3]);
   });
 
-  test('are the planner alone before anything was committed', () => {
+  test('has only the planner lease before the first commit', () => {
     const { leases } = guardDesired(input({ inputs: null }));
     expect(leases.map(({ name }) => name)).toEqual(['planner/prod']);
   });
@@ -210,14 +210,14 @@ describe('leases that a guard is told', () => {
       },
       'this host is drained',
     ],
-  ])('say that this host would not take them: %j', (changes, why) => {
+  ])('gives the reason why this host may not acquire a lease: %j', (changes, why) => {
     expect(leaseIn(changes)).toMatchObject({
       mayAcquire: false,
       why: expect.stringContaining(why),
     });
   });
 
-  test('may be taken again after a failure here when no other host has them or would take them', () => {
+  test('allows a retry after a failed start if no other host holds or could acquire the lease', () => {
     const startFailures = new Map([[db, 'exit code 1']]);
     const unfit = fact({ unfit: [{ name: db, why: 'it did not start here' }] });
     const leaseFacts = [h2, h3].map((host) => ({ host, fact: unfit }));
@@ -231,21 +231,21 @@ describe('leases that a guard is told', () => {
     expect(leaseIn({ ...held, hosts })).toMatchObject({ mayAcquire: true });
   });
 
-  test('stay where their service has written into a volume of its image', () => {
+  test('keeps a lease on the host where its service wrote to an image volume', () => {
     const kept = { hostsOf: () => [h2] };
     expect(leaseIn({ kept })).toMatchObject({
       mayAcquire: false,
       why: 'this host has no data of db: it is on h2',
       candidates: [h2],
     });
-    // An earlier holder left some, too: that of the last one counts.
+    // If an earlier holder also has data, the last holder's data takes precedence.
     const holders = new Map([[db, { host: h2, epoch: 3 }]]);
     const both = { hostsOf: () => [h1, h2] };
     expect(leaseIn({ kept: both, holders })).toMatchObject({ mayAcquire: false });
     expect(leaseIn({ kept: { hostsOf: () => [] } })).toMatchObject({ mayAcquire: true });
   });
 
-  test('are not taken here because of one service that cannot be made, but only while another host may run all', () => {
+  test('blocks a lease with one uncreatable service only while another host could run all of its services', () => {
     const unready = new Map([[db, 'web-0 cannot be made: image web:l is not to be had']]);
     const unfit = fact({ unfit: [{ name: db, why: 'web-0 cannot be made' }] });
     const of = (other: LeaseFact) => [h2, h3].map((host) => ({ host, fact: other }));
@@ -259,30 +259,30 @@ describe('leases that a guard is told', () => {
     expect(asked).toEqual([[h2, h3]]);
   });
 
-  test('count as failing on a host while any of their services has failed there', () => {
+  test('treats a lease as failing on a host if any of its services has failed there', () => {
     const saying = (...states: readonly string[]) => ({
       name: 'h2',
       docker: { instances: states.map((state) => ({ lease: db, state })) },
     });
     expect(failsWith(db, saying('created', 'failed'))).toBe(true);
-    // Still fetching: it may be the one that gets it.
+    // A host that is still pulling the image may yet succeed.
     expect(failsWith(db, saying('created', 'pulling'))).toBe(false);
     expect(failsWith('service/prod/other', saying('failed'))).toBe(false);
     expect(failsWith(db, { name: 'h2', docker: undefined })).toBe(false);
     expect(failsWith(db, null)).toBe(true);
   });
 
-  test('are kept while their container is being recreated', () => {
+  test('keeps a held lease while its container is being recreated', () => {
     const changes = { ownHeld: new Set([db]), unready: new Map([[db, 'being made']]) };
     expect(leaseIn(changes)).toMatchObject({ mayAcquire: true });
   });
 
-  test('keep the network open for work that may go on without them', () => {
+  test('does not filter the traffic of a workload that may keep running without its lease', () => {
     const keep = service({ lease: { ...leaseDefaults, onLoss: 'keep' } });
     expect(leaseIn({ inputs: inputs([keep]) })).toMatchObject({ onLoss: 'keep', traffic: [] });
   });
 
-  test('have no gate on a host that may not have them', () => {
+  test('has no gate for a lease that this host is not eligible for', () => {
     const roles = [planHost(h1, 'h1', { roles: [] }), planHost(h2, 'h2')];
     expect(leaseIn({ inputs: inputs([service()], roles) })).toMatchObject({
       gate: null,
@@ -291,7 +291,7 @@ describe('leases that a guard is told', () => {
     });
   });
 
-  test('are frozen and thawed without a commit', () => {
+  test('freezes and unfreezes leases without a commit', () => {
     const frozen = service({ lease: { ...leaseDefaults, isFrozen: true } });
     const view = { ...input().view, services: new Map([['db', frozen]]) };
     expect(leaseIn({ view })).toMatchObject({ isFrozen: true, mayAcquire: true });
@@ -302,7 +302,7 @@ describe('leases that a guard is told', () => {
     });
   });
 
-  test('include held ones that nobody wants any more until they are given up, on every host', () => {
+  test('lists a removed lease on every host until its holder releases it', () => {
     const holders = new Map([[db, { host: h2, epoch: 4 }]]);
     const gone = { inputs: inputs([]), holders };
     expect(leaseIn(gone)).toMatchObject({ candidates: [h2], mayAcquire: false, gate: null });
@@ -312,7 +312,7 @@ describe('leases that a guard is told', () => {
     expect(leaseIn({ ...gone, hosts: dead })).toBeUndefined();
   });
 
-  test('are none on a host whose metadata says witness, which only votes', () => {
+  test('marks a host as a witness if its metadata says so', () => {
     expect(guardDesired(input()).isWitness).toBe(false);
     const hosts = input().hosts.map((host) =>
       host.id === h1 ? { ...host, meta: { witness: 'true' } } : host,
@@ -320,7 +320,7 @@ describe('leases that a guard is told', () => {
     expect(guardDesired(input({ hosts })).isWitness).toBe(true);
   });
 
-  test('come with all addresses of peers, at their own port or the default one', () => {
+  test('lists all addresses of each peer, with its reported port or the default one', () => {
     const facts = [{ host: h2, fact: fact({ leasePort: 7999 }) }];
     const { peers } = guardDesired(input({ leaseFacts: facts }));
     expect(peers.map(({ host }) => host)).toEqual([h2, h3]);
@@ -328,7 +328,7 @@ describe('leases that a guard is told', () => {
     expect(guardDesired(input()).peers[0]?.addresses[0]).toBe('10.0.0.2:7441');
   });
 
-  test('come with wanted voters only from the holder of the planner, and with the newest configuration from everybody', () => {
+  test('includes desired voters only on the planner, and the newest voter configuration from any host', () => {
     expect(guardDesired(input({ votersWanted: [h1] })).votersWanted).toBeNull();
     const ownHeld = new Set(['planner/prod']);
     expect(guardDesired(input({ votersWanted: [h1], ownHeld })).votersWanted).toEqual([h1]);
@@ -344,16 +344,19 @@ describe('leases that a guard is told', () => {
     { prevHash: 'x' },
     { voters: [] },
     { floors: [{ name: db }] },
-  ])('come without malformed voters, %j, for which the guard would refuse everything', (odd) => {
-    const theirs = chosen(3, 9);
-    const facts = [
-      { host: h2, fact: fact({ chosen: { ...theirs, config: { ...theirs.config, ...odd } } }) },
-    ];
-    const desired = guardDesired(input({ leaseFacts: facts, ownChosen: chosen(2) }));
-    expect([faultOf(desired), desired.chosen]).toEqual([null, chosen(2)]);
-  });
+  ])(
+    'ignores a malformed voter configuration (%j) that would make the guard reject everything',
+    (odd) => {
+      const theirs = chosen(3, 9);
+      const facts = [
+        { host: h2, fact: fact({ chosen: { ...theirs, config: { ...theirs.config, ...odd } } }) },
+      ];
+      const desired = guardDesired(input({ leaseFacts: facts, ownChosen: chosen(2) }));
+      expect([faultOf(desired), desired.chosen]).toEqual([null, chosen(2)]);
+    },
+  );
 
-  test('exclude hosts whose copy lags, unless there is no copy at all', () => {
+  test('excludes hosts with a lagging replica, unless no host has a replica', () => {
     const storage = {
       id: '00000000000000bb' as ObjectId,
       name: 'data',
@@ -394,25 +397,25 @@ describe('leases that a guard is told', () => {
     const lease = leaseIn({ inputs: wanted, storageFacts }, name);
     expect(lease).toMatchObject({ candidates: [h2], mayAcquire: false });
     expect(lease?.why).toContain('in sync');
-    // An operator may prefer an old copy to none: it has a gate, and acceptors are told.
+    // An operator may prefer a stale replica to an outage, so the host has a gate and is listed as forceable.
     expect(lease).toMatchObject({ gate: expect.stringContaining('trellis-x-') });
     expect(lease?.forceable).toContain(h1);
     expect(lease?.forceable).not.toContain(h2);
     expect(leaseIn({ inputs: wanted, storageFacts: said }, name)?.forceable).toBeUndefined();
-    // The word of h2 is from before h1 had the storage.
+    // The report from h2 predates h1 becoming the primary.
     const former = new Map([
       [h1, copyOf(2, true)],
       [h2, copyOf(1, true)],
     ]);
     expect(leaseIn({ inputs: wanted, storageFacts: former }, name)?.candidates).toEqual([h1]);
-    // All hosts were off, and the last holder is not back yet.
+    // All hosts were shut down, and the last holder has not returned yet.
     const storageEpochs = new Map([[storage.id, 3]]);
     const back = leaseIn({ inputs: wanted, storageFacts: former, storageEpochs }, name);
     expect([back?.candidates, back?.forceable]).toEqual([[], expect.arrayContaining([h1, h2])]);
   });
 });
 
-describe('facts about leases', () => {
+describe('lease status facts', () => {
   const lease = (changes: Partial<LeaseStatus>): LeaseStatus => ({
     name: db,
     title: 'service db',
@@ -432,7 +435,7 @@ describe('facts about leases', () => {
   const status = (leases: readonly LeaseStatus[]) =>
     ({ chosen: null, hasQuorum: true, gateFault: null, leases }) as unknown as GuardStatus;
 
-  test('tell what a host holds, and what it would not take', () => {
+  test('list the leases that a host holds and those that it is ineligible for', () => {
     const leases = [
       lease({ state: 'active' }),
       lease({ name: 'a', mayAcquire: false, why: 'the container engine is hung' }),
@@ -452,7 +455,7 @@ describe('facts about leases', () => {
     });
   });
 
-  test('name the voters by the word of voters, and by that of others only while no voter speaks', () => {
+  test('include the voter configuration on voters, and on other hosts only while no voter publishes it', () => {
     const two = [h1, h3];
     const own = chosen(4, 0, two);
     const says = (self: HostId, known: HostLeaseFact[], what = own) =>
@@ -467,11 +470,11 @@ describe('facts about leases', () => {
     expect(says(h2, [said(h1, chosen(3, 0, two))])).toBe(own);
     expect(says(h2, [said(h1, chosen(9, 1, two))])).toBeNull();
     expect(says(h2, [said(h1, chosen(4, 0, two))])).toBeNull();
-    // When the only voter forgets, somebody else must know that there was one.
+    // If the only voter loses its state, another host must know that a configuration existed.
     expect(says(h2, [said(h1, chosen(4))], chosen(4))).toEqual(chosen(4));
   });
 
-  test('count by the highest epoch, and are ignored when they make no sense', () => {
+  test('identify the holder by the highest epoch, and are ignored when invalid', () => {
     const holders = holdersOf([
       { host: h1, fact: fact({ held: [{ name: db, epoch: 3, state: 'active' }] }) },
       { host: h2, fact: fact({ held: [{ name: db, epoch: 4, state: 'active' }] }) },
@@ -483,13 +486,13 @@ describe('facts about leases', () => {
     expect(readLeaseFact(odd)).toMatchObject({ held: [], unfit: [], chosen: null });
   });
 
-  test('about voters count by generation before number, and only for this environment', () => {
+  test('compare voter configurations by generation and then number, within this environment only', () => {
     expect(newestChosen(chosen(9), [chosen(1, 1), null], 'prod')?.config.generation).toBe(1);
     expect(newestChosen(null, [chosen(1, 1), chosen(9)], 'prod')?.config.generation).toBe(1);
     expect(newestChosen(chosen(9), [chosen(9)], 'dev')).toBeNull();
   });
 
-  test('tell the guard about the other of two sets of voters with one number', () => {
+  test('pass a conflicting voter configuration with the same number to the guard', () => {
     const [own, other] = [chosen(2, 1), chosen(2, 1, [h2])];
     const told = (facts: readonly ChosenConfig[]) =>
       guardDesired(
@@ -507,7 +510,7 @@ describe('facts about leases', () => {
   });
 });
 
-describe('healthy work', () => {
+describe('a running workload', () => {
   const decide = (
     moves: LeaseMoves,
     nowMs: number,
@@ -528,7 +531,7 @@ describe('healthy work', () => {
   const preempting = (afterMs: number | null) =>
     inputs([service({ lease: { ...leaseDefaults, preemptAfterMs: afterMs } })]);
 
-  test('moves from a drained holder to the best host that would take it, and is offered again later', () => {
+  test('moves from a drained holder to the best eligible host, and the move is retried later', () => {
     const hosts = [planHost(h1, 'h1', { isDrained: true }), planHost(h2, 'h2'), planHost(h3, 'h3')];
     const drained = { inputs: inputs([service()], hosts) };
     const moves = new LeaseMoves();
@@ -542,7 +545,7 @@ describe('healthy work', () => {
     expect(decide(new LeaseMoves(), 0, drained, { isFit, isFrozen: true })).toEqual([]);
   });
 
-  test('waits for the run of a job, and keeps the next one from beginning for a short while only', () => {
+  test('waits for a running job before moving, and blocks the next run only briefly', () => {
     const hosts = [planHost(h1, 'h1', { isDrained: true }), planHost(h2, 'h2')];
     const drained = { inputs: inputs([service()], hosts) };
     const moves = new LeaseMoves();
@@ -554,7 +557,7 @@ describe('healthy work', () => {
     }
   });
 
-  test('waits for its maintenance window, unless it fails or may not stay', () => {
+  test('waits for its maintenance window unless it is failing or its host is no longer eligible', () => {
     const hosts = [planHost(h1, 'h1', { isDrained: true }), planHost(h2, 'h2')];
     const drained = { inputs: inputs([service()], hosts) };
     const isWaiting = (): boolean => true;
@@ -567,7 +570,7 @@ describe('healthy work', () => {
     expect(decide(new LeaseMoves(), 0, roleless, { isWaiting })).toHaveLength(1);
   });
 
-  test('moves in order to a host that would try it when it does not come up here, else it stays', () => {
+  test('is handed over after a failed start if another host could try, and otherwise stays', () => {
     const failing = new Map([[db, 'exit code 1']]);
     expect(decide(new LeaseMoves(), 0, {}, { failing })).toMatchObject([
       { kind: 'switch', to: h2, reason: 'it does not start on its holder: exit code 1' },
@@ -576,7 +579,7 @@ describe('healthy work', () => {
     expect(decide(new LeaseMoves(), 0, {})).toEqual([]);
   });
 
-  test('that was stopped gives its lease up; when it was started again a drain is followed at once', () => {
+  test('releases its lease when stopped, and follows a drain immediately once restarted', () => {
     const stopped = { inputs: inputs([service({ isEnabled: false })]) };
     const moves = new LeaseMoves();
     expect(decide(moves, 0, stopped)).toMatchObject([{ kind: 'release', lease: db }]);
@@ -586,7 +589,7 @@ describe('healthy work', () => {
     expect(decide(moves, 2_000, drained)).toMatchObject([{ kind: 'switch', to: h2 }]);
   });
 
-  test('that was restarted is a new wish, so that a guard tries again at once', () => {
+  test('gets a new fingerprint when restarted, so that the guard retries immediately', () => {
     const wishOf = (restarts: number) =>
       guardDesired(input({ inputs: inputs([service({ restarts })]) })).leases.map(
         ({ wish }) => wish,
@@ -595,14 +598,14 @@ describe('healthy work', () => {
     expect(wishOf(1)).not.toEqual(wishOf(0));
   });
 
-  test('moves to a better candidate only after a waiting time, and not too often', () => {
+  test('moves to a better candidate only after a delay, and at a limited rate', () => {
     const moves = new LeaseMoves();
     expect(decide(new LeaseMoves(), 0, { self: h2, inputs: preempting(null) })).toEqual([]);
     const better = { self: h2, inputs: preempting(1_000) };
     expect(decide(moves, 0, better)).toEqual([]);
     expect(decide(moves, 999, better)).toEqual([]);
     expect(decide(moves, 1_000, better)).toMatchObject([{ kind: 'switch', to: h1 }]);
-    // Gone for a moment: its time begins anew.
+    // The better candidate is briefly unavailable, which restarts the delay.
     expect(decide(moves, 20_000, better, { isFit: (host) => host !== h1 })).toEqual([]);
     expect(decide(moves, 20_500, better)).toEqual([]);
     const asked = Array.from({ length: 20 }, (_, index) =>
@@ -611,7 +614,7 @@ describe('healthy work', () => {
     expect(asked).toHaveLength(movesPerHourMax - 1);
   });
 
-  test('waits anew for a better candidate that was away, also with two hosts', () => {
+  test('restarts the delay for a better candidate that was offline, even with only two hosts', () => {
     const hosts = [planHost(h1, 'h1'), planHost(h2, 'h2')];
     const wanted = inputs(
       [service({ lease: { ...leaseDefaults, preemptAfterMs: 10_000 } })],
@@ -626,7 +629,7 @@ describe('healthy work', () => {
     expect(decide(moves, 20_000, better)).toMatchObject([{ kind: 'switch', to: h1 }]);
   });
 
-  test('is moved again after a failed move, however often somebody looked meanwhile', () => {
+  test('retries a failed move regardless of how often it is evaluated', () => {
     const better = { self: h2, inputs: preempting(1_000) };
     const moves = new LeaseMoves();
     const asked = Array.from({ length: 40 }, (_, second) =>
@@ -635,7 +638,7 @@ describe('healthy work', () => {
     expect(asked).toEqual([1, 11, 21]);
   });
 
-  test('is given up by a host that may not have it any more, even when nobody else is there', () => {
+  test('is released by a host that is no longer eligible, even if no other host is available', () => {
     const hosts = [
       planHost(h1, 'h1', { roles: [] }),
       planHost(h2, 'h2', { isAlive: false }),
@@ -646,12 +649,12 @@ describe('healthy work', () => {
     });
     expect(decide(new LeaseMoves(), 0, taken({}))).toMatchObject([{ kind: 'release', lease: db }]);
     expect(decide(new LeaseMoves(), 0, taken({}), { isFrozen: true })).toEqual([]);
-    // A reason that will pass does not end the lease.
+    // A temporary reason does not release the lease.
     const drained = taken({ roles: ['data'], isDrained: true });
     expect(decide(new LeaseMoves(), 0, drained, { isFit: () => false })).toEqual([]);
   });
 
-  test('does not go to and fro between two hosts, as moves of others count too', () => {
+  test('does not flap between two hosts, because moves by other hosts also count', () => {
     const better = { self: h2, inputs: preempting(1_000) };
     const entry = (what: LeaseHistory['what'], host: HostId, atWallMs: number): LeaseHistory => ({
       what,
@@ -698,7 +701,7 @@ describe('healthy work', () => {
   });
 });
 
-describe('work that did not start here', () => {
+describe('a workload that failed to start on this host', () => {
   const failure = { epoch: 3, why: 'it ended', item: 'db-0', spec: 's1' };
   const reasons = (wanted: readonly Service[], specs: [string, string][], nowMs = 1_000) => {
     const failures = new StartFailures();
@@ -709,17 +712,17 @@ describe('work that did not start here', () => {
     );
   };
 
-  test('is not tried again until its waiting time is over or it was changed', () => {
+  test('is not retried until its backoff ends or its spec changes', () => {
     expect([...reasons([service()], [['db-0', 's1']])]).toEqual([[db, 'it ended']]);
     expect([...reasons([service()], [])]).toEqual([[db, 'it ended']]);
     expect(reasons([service()], [['db-0', 's2']]).size).toBe(0);
     expect(reasons([service()], [['db-0', 's1']], startFailureMsMin).size).toBe(0);
   });
 
-  test('is tried again soon, then ever more rarely, until it was changed or ran well for long', () => {
+  test('is retried with exponential backoff, which resets after a spec change or a long time without failures', () => {
     const failures = new StartFailures();
     let epoch = 0;
-    /** Fails at `nowMs`; returns when it may be tried again. */
+    /** Records a failure at `nowMs` and returns the time at which a retry is allowed. */
     const failAt = (nowMs: number, spec = 's1'): number => {
       epoch += 1;
       expect(failures.add(db, { ...failure, epoch, spec }, nowMs)).toBe(true);
@@ -743,14 +746,14 @@ describe('work that did not start here', () => {
     expect(failAt(laterMs, 's2') - laterMs).toBe(startFailureMsMin);
   });
 
-  test('does not hold up anything else once it is stopped, renamed or removed', () => {
+  test('no longer blocks its lease once it is stopped, renamed or removed', () => {
     expect(reasons([service({ isEnabled: false })], []).size).toBe(0);
     expect(reasons([service({ name: 'other' })], []).size).toBe(0);
     expect(reasons([], []).size).toBe(0);
   });
 });
 
-describe('a host that was away', () => {
+describe('a host that was offline', () => {
   const lease = 'storage/prod/00000000000000bb';
   const storage = { id: '00000000000000bb', name: 'pg', driver: 'sync' };
   const outlooks = [{ subject: { lease, storage } }] as unknown as readonly LeaseOutlook[];
@@ -761,7 +764,7 @@ describe('a host that was away', () => {
       storageEpochs: new Map([[storage.id, newest]]),
     }).has(lease);
 
-  test('does not use its copy before it has heard what was written meanwhile', () => {
+  test('does not use its replica until it has had time to learn of newer writes', () => {
     const hearing = new Hearing();
     expect(hearing.look(false, 0)).toBe(false);
     expect(hearing.look(true, 1_000)).toBe(false);
@@ -771,7 +774,7 @@ describe('a host that was away', () => {
     expect(hearing.look(true, 9_100)).toBe(false);
   });
 
-  test('uses the newest original, and storage that nobody had yet, at once', () => {
+  test('immediately uses storage for which it was the last primary, or that never had one', () => {
     expect([waits('replica', 4, 4), waits('active', 3, 4)]).toEqual([true, true]);
     expect([waits('active', 4, 4), waits('absent', 0, 0)]).toEqual([false, false]);
   });

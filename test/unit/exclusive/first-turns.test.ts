@@ -30,7 +30,7 @@ const docker = (state: InstanceFact['state'], more: Partial<InstanceFact> = {}):
     ],
   }) as unknown as InstancesFact;
 
-/** h3 asks; `said`: of each host that could begin. */
+/** Returns the reason why h3 defers the lease, given the 'docker' fact of each host that could start it. */
 function turnOf(
   turns: FirstTurns,
   said: ReadonlyMap<HostId, unknown>,
@@ -49,8 +49,8 @@ function turnOf(
   return refusals.get(lease) ?? null;
 }
 
-describe('a lease that nobody has held yet', () => {
-  test('is left to others by a host that may not begin because it lacks the files', () => {
+describe('a lease that has never been held', () => {
+  test('is deferred by a host that cannot start it because it is missing the files', () => {
     const { subject } = outlook;
     const candidates = { hosts: [h1], passedOver: [], leaving: null };
     const refusals = new FirstTurns().refusals([{ subject, candidates } as never], {
@@ -64,7 +64,7 @@ describe('a lease that nobody has held yet', () => {
     expect(refusals.get(lease)).toBe('h1 comes first, and gets ready');
   });
 
-  test('goes to the best host that is there, for which the others wait while it gets ready', () => {
+  test('goes to the best available host, and the others wait while it prepares', () => {
     const turns = new FirstTurns();
     const said = new Map<HostId, unknown>([
       [h1, docker('pulling')],
@@ -75,7 +75,7 @@ describe('a lease that nobody has held yet', () => {
     expect(turnOf(turns, said, 30_000)).toBeNull();
   });
 
-  test('waits only a moment for a host that does not mention it, or is ready and does not begin', () => {
+  test('waits only briefly for a host that reports no progress, or is ready and does not start', () => {
     for (const fact of [undefined, docker('created'), docker('running', { lease: 'another' })]) {
       const turns = new FirstTurns();
       const said = new Map([[h2, fact]]);
@@ -84,12 +84,12 @@ describe('a lease that nobody has held yet', () => {
     }
   });
 
-  test('waits for no host that is away, or says that it fails', () => {
+  test('does not wait for a host that is offline or reports a failure', () => {
     expect(turnOf(new FirstTurns(), new Map(), 0)).toBeNull();
     expect(turnOf(new FirstTurns(), new Map([[h1, docker('failed')]]), 0)).toBeNull();
   });
 
-  test('goes to the host where its service ran before it had a lease, and where the files are', () => {
+  test('goes to the host that has the files from before the service became exclusive', () => {
     const placements = [{ service, host: h2 }];
     const said = new Map<HostId, unknown>([
       [h1, docker('created')],
@@ -101,7 +101,7 @@ describe('a lease that nobody has held yet', () => {
     expect(turnOf(turns, said, 29_000, { placements, self: h2 })).toBeNull();
     expect(turnOf(turns, said, 39_000, { placements })).toBe('h2 comes first, and gets ready');
     expect(turnOf(turns, said, 40_000, { placements })).toBeNull();
-    // A host that says nothing of the work is not waited for so long.
+    // The wait is shorter for a host that does not report the service at all.
     const silent = new Map<HostId, unknown>([[h2, undefined]]);
     expect(turnOf(new FirstTurns(), silent, 0, { placements })).toBe(
       'h2 comes first, and gets ready',
@@ -111,7 +111,7 @@ describe('a lease that nobody has held yet', () => {
     expect(turnOf(later, silent, 6_000, { placements })).toBeNull();
   });
 
-  test('goes to the host with the files also when the old instance takes its time to end there', () => {
+  test('goes to the host with the files even if the old instance is slow to stop', () => {
     const placements = [{ service, host: h2 }];
     const turns = new FirstTurns();
     const turnAt = (fact: unknown, nowMs: number) =>
@@ -119,20 +119,20 @@ describe('a lease that nobody has held yet', () => {
     const h2First = 'h2 comes first, and gets ready';
     expect(turnAt(docker('running', { lease: null }), 0)).toBe(h2First);
     expect(turnAt(docker('running', { lease: null }), 35_000)).toBe(h2First);
-    // The old one is removed, the new one not there yet.
+    // The old container has been removed, and the new one does not exist yet.
     expect(turnAt(undefined, 36_000)).toBe(h2First);
     expect(turnAt(docker('created'), 37_000)).toBe(h2First);
     expect(turnAt(docker('created'), 64_000)).toBe(h2First);
     expect(turnAt(docker('created'), 65_000)).toBeNull();
   });
 
-  test('is taken at once by the host that is first in order', () => {
+  test('is acquired immediately by the preferred host', () => {
     expect(
       turnOf(new FirstTurns(), new Map([[h2, docker('pulling')]]), 0, { self: h1 }),
     ).toBeNull();
   });
 
-  test('makes hosts wait only for its first holder, not for a takeover', () => {
+  test('delays only the first start, not a failover', () => {
     const said = new Map([[h1, docker('pulling')]]);
     const entry = { epoch: 1, host: h1, what: 'acquired', why: '', atWallMs: 0 } as const;
     for (const more of [

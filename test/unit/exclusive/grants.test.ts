@@ -1,4 +1,4 @@
-/** Which claims to leases and storage are believed. */
+/** Tests which claims about leases and storage are trusted. */
 import { describe, expect, test } from 'vitest';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import { placementDefault } from '../../../crdt/kinds/placement.ts';
@@ -49,7 +49,7 @@ function planHost(id: HostId, roles: readonly string[]): PlanHost {
   return { id, name: id, roles, meta: {}, isAlive: true, isDrained: false, ...size };
 }
 
-/** Hosts 1 to 3 have the role of the service; host 4 has not. */
+/** Hosts 1 to 3 have the service's role, and host 4 does not. */
 const inputs: PlanInputs = {
   v: 1,
   env: 'prod',
@@ -73,7 +73,7 @@ const inputs: PlanInputs = {
   previous: [],
 };
 
-/** The host that has the service, by what all of them say. */
+/** Returns the service's holder according to the trusted claims of all hosts. */
 function holderBy(facts: readonly HostLeaseFact[], alive = voters): HostId | undefined {
   const grants = grantsOf(
     voters,
@@ -89,34 +89,34 @@ describe('the holder of a lease', () => {
     said(h3, granted(7, h1)),
   ];
 
-  test('is not a host that claims an epoch which most voters never granted', () => {
+  test('is not a host that claims an epoch that a majority of voters never granted', () => {
     expect(holderBy([...world, said(h4, held(9_000))])).toBe(h1);
     const liar = said(h3, { ...held(9_000), ...granted(9_000, h3) });
     expect(holderBy([world[0]!, world[1]!, liar])).toBe(h1);
     expect(holderBy([world[0]!, world[1]!, said(h3, held(7))])).toBe(h1);
   });
 
-  test('is the next host as soon as most voters granted it the lease, whatever a dead one said last', () => {
+  test("is the next host once a majority granted it the lease, regardless of a dead host's last claim", () => {
     const [dead] = world;
     const next = said(h2, { ...held(8), ...granted(8, h2) });
     expect(holderBy([dead!, next, said(h3, granted(8, h2))], [h2, h3])).toBe(h2);
-    // One voter has not heard of it yet.
+    // One voter has not seen the new grant yet.
     expect(holderBy([dead!, next, said(h3, granted(7, h1))], [h2, h3])).toBe(h2);
   });
 
-  test('must have the role where voters granted nothing, and may have lost it where they name that host', () => {
+  test('must have the role if the voters granted nothing, but need not if they name that host', () => {
     const none = { granted: [] };
     const idle = [said(h2, none), said(h3, none), said(h4, held(3))];
     expect(holderBy([said(h1, none), ...idle])).toBeUndefined();
     expect(holderBy([said(h1, { ...none, ...held(2) }), ...idle])).toBe(h1);
-    // After a restart of the holder's guard they know of a later epoch than it shows.
+    // After the holder's guard restarts, the voters may know a later epoch than it reports.
     for (const epoch of [3, 4]) {
       const named = voters.map((host) => said(host, granted(epoch, h4)));
       expect(holderBy([...named, said(h4, held(3))])).toBe(h4);
     }
   });
 
-  test('is the host that claims it while most voters say nothing, since they are older or away', () => {
+  test('is the host that claims it if most voters report nothing because they are older or offline', () => {
     const all = [said(h1, { ...held(7), ...granted(7, h1) }), said(h2), said(h3)];
     expect(holderBy([...all, said(h4, held(9))])).toBe(h4);
     expect(holderBy([...world, said(h4, held(9))], [h1])).toBe(h4);
@@ -135,7 +135,7 @@ describe('voters', () => {
       ...changes,
     }) as unknown as GuardStatus;
 
-  test('say what they granted; hosts that do not vote, and voters that lost their memory, do not', () => {
+  test('publish their grants, unlike non-voters and voters that lost state', () => {
     const fact = leaseFactOf(status({}), 1, h2, []);
     expect(fact.granted).toEqual([{ name: db, epoch: 7, host: h1 }]);
     expect(readLeaseFact(structuredClone(fact))?.granted).toEqual(fact.granted);
@@ -143,7 +143,7 @@ describe('voters', () => {
     expect(leaseFactOf(status({ hasForgotten: true }), 1, h2, [])).not.toHaveProperty('granted');
   });
 
-  test('count while they are alive', () => {
+  test('count only while they are alive', () => {
     const values = new Map(voters.map((host) => [host, said(host, granted(7, h1)).fact]));
     const states = new Map<HostId, string>(voters.map((host) => [host, 'alive']));
     const node = {
@@ -161,7 +161,7 @@ describe('voters', () => {
   });
 });
 
-test('facts about a storage are ignored when voters never granted that epoch, or not to that host', () => {
+test('ignores storage facts whose epoch the voters never granted, or granted to another host', () => {
   const row = (changes: object) => ({
     id: files.slice(-16) as ObjectId,
     state: 'replica',
@@ -182,6 +182,6 @@ test('facts about a storage are ignored when voters never granted that epoch, or
   expect(left(h2, { epoch: 6 })).toEqual([]);
   expect(left(h2, { newest: { epoch: 6, version: 1 } })).toEqual([row({})]);
   expect(left(h2, { newest: { epoch: 5, version: 9 } })).toHaveLength(1);
-  // An earlier original is what it is, wherever it is.
+  // A primary from an earlier epoch is accepted on any host.
   expect(left(h2, { state: 'active', epoch: 4 })).toHaveLength(1);
 });

@@ -1,4 +1,4 @@
-/** Work under a lease, against a guard that says what the test wants. */
+/** Tests running daemon tasks under a lease, against a scripted guard. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { Hold, HoldOptions } from '../../../daemon/exclusive/hold.ts';
 import { holdLimits, LeaseHolds } from '../../../daemon/exclusive/hold.ts';
@@ -14,7 +14,7 @@ let guard: FakeLeases;
 let holds: LeaseHolds;
 let epoch: number;
 
-/** As a guard does it: one at a time for each name. */
+/** Responds like a guard, which allows one holder per lease name at a time. */
 function answer(command: GuardCommand): GuardReply {
   if (command.kind === 'release') {
     const at = guard.leases.findIndex((lease) => lease.name === command.name);
@@ -51,7 +51,7 @@ beforeEach(() => {
   });
 });
 
-/** Work that ends when the test says so. */
+/** Starts a task that finishes when the test tells it to. */
 function working(options: HoldOptions = {}, of = name) {
   const end = Promise.withResolvers<string>();
   const begun = Promise.withResolvers<Hold>();
@@ -66,8 +66,8 @@ function working(options: HoldOptions = {}, of = name) {
 
 const kinds = () => guard.commands.map(({ kind }) => kind);
 
-describe('a lease that is granted', () => {
-  test('covers the work, and is given back after it', async () => {
+describe('a granted lease', () => {
+  test('is held during the task and released afterward', async () => {
     const work = working({ title: 'job sweep', epochMin: 40 });
     const hold = await work.hold;
     expect([hold.epoch, hold.signal.aborted]).toEqual([40, false]);
@@ -82,7 +82,7 @@ describe('a lease that is granted', () => {
     expect(kinds()).toEqual(['acquire', 'release']);
   });
 
-  test('goes on for as long as the guard renews it', async () => {
+  test('stays valid for as long as the guard renews it', async () => {
     const work = working();
     const hold = await work.hold;
     await clock.advance(60_000);
@@ -92,14 +92,14 @@ describe('a lease that is granted', () => {
     expect(clock.pending()).toEqual([]);
   });
 
-  test('is given back before the caller gets the error of its work', async () => {
+  test("is released before the caller receives the task's error", async () => {
     const failing = holds.withLease(name, {}, () => Promise.reject(new Error('no')));
     await expect(failing).rejects.toThrow('no');
     expect(kinds()).toEqual(['acquire', 'release']);
   });
 });
 
-describe('a lease that is lost', () => {
+describe('a lost lease', () => {
   const ways: readonly (readonly [string, () => void])[] = [
     ['ran out', () => void guard.leases.splice(0)],
     ['is another’s of this host', () => Object.assign(guard.leases[0] as object, { epoch: 8 })],
@@ -112,7 +112,7 @@ describe('a lease that is lost', () => {
   ];
 
   test.each(ways)(
-    '%s: the work is told at once, and has failed whatever its result',
+    'aborts the task immediately and fails it regardless of its result: %s',
     async (_, go) => {
       const work = working();
       const hold = await work.hold;
@@ -127,7 +127,7 @@ describe('a lease that is lost', () => {
     },
   );
 
-  test('under a silent guard ends the work in time, counted from before the question', async () => {
+  test('aborts the task in time if the guard stops responding, measured from before the last request', async () => {
     const asked = Promise.withResolvers<void>();
     const look = guard.look.bind(guard);
     guard.look = async () => {
@@ -137,15 +137,15 @@ describe('a lease that is lost', () => {
     };
     const work = working();
     await settled();
-    // The answer takes two seconds; then there is none.
+    // The first response takes two seconds, and no further ones arrive.
     await clock.advance(2_000);
     guard.look = () => new Promise(() => {});
     asked.resolve();
     const hold = await work.hold;
-    // The lease has 4,600 ms in all, 800 of them for stopping the work.
+    // The lease lasts 4,600 ms, of which 800 ms are reserved for stopping the task.
     await clock.advance(1_700);
     hold.assertHeld();
-    // No timer has fired yet: the clock alone says so.
+    // No timer has fired yet, so the check must rely on the clock alone.
     clock.nowMs += 100;
     expect(() => hold.assertHeld()).toThrow(expect.objectContaining({ code: 'LEASE_LOST' }));
     expect(hold.signal.aborted).toBe(true);
@@ -153,7 +153,7 @@ describe('a lease that is lost', () => {
     await expect(work.done).rejects.toMatchObject({ code: 'LEASE_LOST' });
   });
 
-  test('in the moment in which it was granted does not begin the work', async () => {
+  test('does not start the task if it was lost right after being granted', async () => {
     guard.look = () => Promise.reject(new Error('gone'));
     const work = working();
     await expect(work.done).rejects.toMatchObject({ code: 'LEASE_LOST' });
@@ -171,17 +171,17 @@ describe('a lease that is not granted', () => {
     ['SOMETHING_NEW', 'INTERNAL'],
   ];
 
-  test.each(refusals)('%s of the guard is %s', async (code, expected) => {
+  test.each(refusals)("maps the guard's %s error to %s", async (code, expected) => {
     guard.answer = () => ({ isOk: false, code, details: { reason: 'so' } });
     await expect(working().done).rejects.toMatchObject({ code: expected });
   });
 
-  test('fails at once without a guard', async () => {
+  test('fails immediately without a guard', async () => {
     guard.isConnected = false;
     await expect(working().done).rejects.toMatchObject({ code: 'GUARD_UNREACHABLE' });
   });
 
-  test('is asked for again while this very host is still giving it back', async () => {
+  test('is requested again while this host is still releasing it', async () => {
     let left = 3;
     guard.answer = (command) => (command.kind === 'acquire' && left-- > 0 ? busy : answer(command));
     const work = working({ waitMs: 1_000 });
@@ -194,7 +194,7 @@ describe('a lease that is not granted', () => {
     ]);
   });
 
-  test('is given up when nobody waits for it any more', async () => {
+  test('is canceled when the caller aborts', async () => {
     guard.command = (command, signal?: AbortSignal) => {
       guard.commands.push(command);
       if (command.kind === 'release') return Promise.resolve({ isOk: true });
@@ -211,8 +211,8 @@ describe('a lease that is not granted', () => {
   });
 });
 
-describe('several pieces of work', () => {
-  test('under one name on one host run one after the other', async () => {
+describe('multiple tasks', () => {
+  test('with the same lease on one host run sequentially', async () => {
     const first = working();
     const second = working({ waitMs: 5_000 });
     const third = working();
@@ -229,7 +229,7 @@ describe('several pieces of work', () => {
     expect(kinds()).toEqual(['acquire', 'release', 'acquire', 'release']);
   });
 
-  test('under different names run side by side, up to a limit', async () => {
+  test('with different leases run concurrently, up to a limit', async () => {
     const works = Array.from({ length: holdLimits.holdsMax }, (_, index) =>
       working({}, `lock/${index}`),
     );
@@ -243,7 +243,7 @@ describe('several pieces of work', () => {
     expect(await next.done).toBe('ok');
   });
 
-  test('all end with the daemon', async () => {
+  test('are all aborted when the daemon stops', async () => {
     const works = [working(), working({}, 'lock/a')];
     const [hold] = await Promise.all(works.map((work) => work.hold));
     holds.stop();

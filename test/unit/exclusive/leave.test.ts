@@ -1,4 +1,4 @@
-/** A host that leaves gives up the leases that it holds. */
+/** Tests that a leaving host gives up the leases that it holds. */
 import { expect, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
 import { giveUpLeases } from '../../../daemon/exclusive/leave.ts';
@@ -6,7 +6,7 @@ import type { GuardCommand, GuardReply, GuardStatus } from '../../../daemon/leas
 
 const self = '1'.repeat(32) as HostId;
 
-/** Leases that it holds, and those that somebody is ready to take. */
+/** Simulates a host leaving. `held` lists its leases, and `wanted` those that another host is ready to take over. */
 async function leave(
   held: readonly string[],
   wanted: readonly string[],
@@ -53,20 +53,20 @@ async function leave(
   return { asked, said, left: [...left] };
 }
 
-test('a host that leaves hands its leases over, so that the last changes of copied storage can be fetched', async () => {
+test('a leaving host hands its leases over, so that the final changes to replicated storage are transferred', async () => {
   const { asked, said, left } = await leave(['storage/prod/a', 'planner/prod'], ['storage/prod/a']);
   expect(asked).toEqual(['switch storage/prod/a', 'release planner/prod']);
   expect([said, left]).toEqual([[], []]);
 });
 
-test('no lease stays parked for a host that is gone', async () => {
+test('a leaving host unparks its leases before handing them over', async () => {
   const [a] = ['storage/prod/a'];
   const { asked, said, left } = await leave([a], [a], [a]);
   expect(asked).toEqual([`unpark ${a}`, `switch ${a}`]);
   expect([said, left]).toEqual([[], []]);
 });
 
-test('a lease is given up even when no other host is ready for it', async () => {
+test('a lease is released if no other host is ready for it', async () => {
   const { asked, said, left } = await leave(
     ['storage/prod/a', 'service/prod/b', 'lock/x'],
     ['service/prod/b', 'lock/x'],

@@ -1,4 +1,4 @@
-/** The daemon's end of the guard's socket, against a guard that says what the test wants. */
+/** Tests the daemon's client for the guard's socket, against a scripted guard. */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
@@ -27,7 +27,7 @@ const db = 'service/prod/00000000000000aa';
 const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 let dir: string;
 
-/** Listens like a guard and keeps what it hears. */
+/** A fake guard that listens on the socket and records the messages it receives. */
 class FakeGuard {
   readonly heard: ToGuard[] = [];
   readonly #server: Server;
@@ -51,7 +51,7 @@ class FakeGuard {
   }
 
   hello(v = 1): void {
-    // A process number beyond those that a kernel gives out.
+    // Use a PID that is higher than any that the kernel assigns.
     this.say({ kind: 'hello', v, version: '1.0.0', pid: 2 ** 30, leasePort: 7441 });
   }
 
@@ -77,7 +77,7 @@ function status(lease: Partial<LeaseStatus> = {}): GuardStatus {
 
 const desired = (env: string): GuardDesired => ({ env }) as unknown as GuardDesired;
 
-describe("the daemon's link to its guard", () => {
+describe("the daemon's connection to its guard", () => {
   let guard: FakeGuard;
   let link: LeaseLink;
   let notices: GuardNotice[];
@@ -118,7 +118,7 @@ describe("the daemon's link to its guard", () => {
     await eventually(() => link.guard !== null, { withinMs: 5_000 });
   };
 
-  test('sends the wanted leases after every connect, and then only when they have changed', async () => {
+  test('sends the desired state after every connect, and then only when it changes', async () => {
     link.push(desired('a'));
     link.push(desired('b'));
     await connected();
@@ -140,7 +140,7 @@ describe("the daemon's link to its guard", () => {
     expect(wishes().at(-1)).toBe('c');
   });
 
-  test('lets a host that goes down soon acquire nothing until that is over', async () => {
+  test('prevents acquisitions for a limited time when the host is about to go down', async () => {
     const lease = { name: db, mayAcquire: true, why: '' };
     link.push({ env: 'a', leases: [lease] } as unknown as GuardDesired);
     await connected();
@@ -156,12 +156,12 @@ describe("the daemon's link to its guard", () => {
     expect(wishes()).toEqual([true, false, true]);
   });
 
-  test('takes gates from the newest message, and for closed while the guard is silent', async () => {
+  test('tracks gates from the newest message, and treats them as closed while the guard is unreachable', async () => {
     await connected();
     guard.say({ kind: 'status', id: null, status: status() });
     await eventually(() => link.gates().get(db), { withinMs: 5_000 });
     expect(link.gates().get(db)).toEqual({ epoch: 4, mayStart: true });
-    // Work that may go on without its lease keeps its gate as long as it runs.
+    // A workload that may run without its lease keeps its gate for as long as it runs.
     const kept = status({ state: 'waiting', onLoss: 'keep', epoch: 6 });
     guard.say({ kind: 'status', id: null, status: kept });
     await eventually(() => link.gates().get(db)?.epoch === 6, { withinMs: 5_000 });
@@ -198,7 +198,7 @@ describe("the daemon's link to its guard", () => {
     expect([link.gates().size, link.unguarded()]).toEqual([0, []]);
   });
 
-  test('learns the port of a guard that starts to listen after its greeting', async () => {
+  test('learns the port of a guard that starts listening after its hello message', async () => {
     await connected();
     guard.say({ kind: 'status', id: null, status: { ...status(), leasePort: 0 } });
     await eventually(() => link.leasePort === 0, { withinMs: 5_000 });
@@ -208,7 +208,7 @@ describe("the daemon's link to its guard", () => {
     expect(changes).toBe(before + 1);
   });
 
-  test('reports no changes of values that change by themselves', async () => {
+  test('does not notify listeners when only countdown values change', async () => {
     await connected();
     guard.say({ kind: 'status', id: null, status: status({ remainMs: 1_000 }) });
     await eventually(() => link.status() !== null, { withinMs: 5_000 });
@@ -218,7 +218,7 @@ describe("the daemon's link to its guard", () => {
     expect(changes).toBe(before);
   });
 
-  test('matches answers to commands, and lets commands fail when the guard goes', async () => {
+  test('matches replies to commands, and fails pending commands when the guard disconnects', async () => {
     await expect(link.testGate(signal)).rejects.toMatchObject({ code: 'GUARD_UNREACHABLE' });
     await connected();
     const release = link.command({ kind: 'release', name: db, reason: '' }, signal);
@@ -247,7 +247,7 @@ describe("the daemon's link to its guard", () => {
     await expect(lost).rejects.toMatchObject({ code: 'GUARD_UNREACHABLE' });
   });
 
-  test('starts no other guard in the place of one that was told to end', async () => {
+  test('does not start a replacement for a guard that was told to exit', async () => {
     const started: unknown[] = [];
     const info = (event: string, values?: Record<string, unknown>): void => {
       if (event === 'guard.starting') started.push(values?.['pid']);
@@ -266,7 +266,7 @@ describe("the daemon's link to its guard", () => {
     const [id = 0] = await commands(1);
     guard.say({ kind: 'reply', id, reply: { isOk: true } });
     await exit;
-    // Guard and keeper are gone before the daemon that asked for it hears of it.
+    // The guard and its supervisor exit before the daemon that requested it finishes stopping.
     const stopped = link.stop();
     await commands(2);
     guard.drop();
@@ -275,7 +275,7 @@ describe("the daemon's link to its guard", () => {
     expect(started).toEqual([]);
   });
 
-  test('does not talk to a guard with another version of the protocol', async () => {
+  test('disconnects from a guard with an incompatible protocol version', async () => {
     link.start();
     await eventually(() => guard.kinds().includes('hello'), { withinMs: 5_000 });
     guard.hello(3);
@@ -286,7 +286,7 @@ describe("the daemon's link to its guard", () => {
   });
 });
 
-describe('the key of the guard', () => {
+describe("the guard's key", () => {
   const hostKeys = keyPairFromSeed(new Uint8Array(32).fill(1));
   const member = {
     clusterId: 'c'.repeat(32) as ClusterId,
@@ -301,7 +301,7 @@ describe('the key of the guard', () => {
   });
   afterEach(() => rmSync(dir, { recursive: true }));
 
-  test('is made once, is readable only to its owner, and is certified by the host', () => {
+  test('is created once, readable only by its owner, and certified by the host', () => {
     const at = join(dir, 'lease');
     ensureLeaseIdentity(at, member, systemRandom);
     const [key, first] = [readFileSync(join(at, 'key'), 'utf8'), certificate(at)];
@@ -316,7 +316,7 @@ describe('the key of the guard', () => {
     expect(readFileSync(join(at, 'key'), 'utf8')).toBe(key);
   });
 
-  test('is made again when it is damaged; a changed certificate is not accepted', () => {
+  test('is recreated when corrupt, and a modified certificate is rejected', () => {
     const at = join(dir, 'lease');
     mkdirSync(at);
     writeFileSync(join(at, 'key'), 'torn');

@@ -12,7 +12,7 @@ const replica = (version: number) => ({ ...storage, state: 'replica', epoch: 4, 
 const primary = { ...replica(7), state: 'active' };
 
 interface World {
-  /** The report of each host. h1 is the host that decides. */
+  /** Each host's reported replica. The decision is made on h1. */
   readonly copies: Readonly<Record<string, object>>;
   readonly dead?: readonly string[];
   readonly reachable?: readonly string[];
