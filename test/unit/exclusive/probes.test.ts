@@ -1,4 +1,4 @@
-/** Probes that make a holder hand over: on real directories, with a clock of the test. */
+/** Tests the health probes that trigger a handover, with real directories and a manual clock. */
 import { execFileSync } from 'node:child_process';
 import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'trellis-probes-'));
   isHeld = true;
 });
-// A write may be under way.
+// Retry the removal, because a write may still be in progress.
 afterEach(() => rmSync(dir, { recursive: true, force: true, maxRetries: 3 }));
 
 function start(
@@ -45,7 +45,7 @@ test.each([
   ['state', 'disk'],
   ['run', 'run directory'],
 ])(
-  'a %s directory that cannot be written is reported until it can, also when no lease is held any more',
+  'an unwritable %s directory is reported until it recovers, even after the last lease is gone',
   async (bad, name) => {
     for (const one of ['state', 'run']) {
       if (one === bad) writeFileSync(join(dir, one), 'a file in its place');
@@ -60,7 +60,7 @@ test.each([
     isHeld = false;
     for (let round = 0; round < 3; round += 1) {
       await look();
-      // A write that takes longer than this clock lets it may be said too.
+      // A slow write may also be reported, because the manual clock runs faster than real time.
       expect(probes.failing()).toContain(name);
     }
     await eventually(isSaid(name), { withinMs: 10_000 });
@@ -71,9 +71,9 @@ test.each([
   },
 );
 
-test('a busy disk does not count as failing as long as it finishes anything', async () => {
+test('a busy disk does not count as failing while it completes any I/O', async () => {
   for (const one of ['state', 'run']) mkdirSync(join(dir, one));
-  // Nobody reads from this pipe: to open it for writing takes for ever, as on a disk that hangs.
+  // Opening a pipe that has no reader blocks forever, which simulates a hung disk.
   const pipe = join(dir, 'state/lease-probe');
   execFileSync('mkfifo', [pipe]);
   let finished = 0;
@@ -84,7 +84,7 @@ test('a busy disk does not count as failing as long as it finishes anything', as
   isBusy = false;
   for (let second = 0; second < 6; second += 1) await look();
   expect(probes.failing()).toEqual(['disk']);
-  // A minute is too long for anything.
+  // A write that is pending for a minute fails the probe even if the disk is making progress.
   isBusy = true;
   for (let second = 0; second < 15; second += 1) await look();
   expect(probes.failing()).toEqual(['disk']);
@@ -92,14 +92,14 @@ test('a busy disk does not count as failing as long as it finishes anything', as
   closeSync(openSync(pipe, 'r+'));
 });
 
-test('the disk below a directory reports more finished work after each write', () => {
+test("the I/O count of a directory's disk never decreases, and is null for a missing directory", () => {
   const progress = diskProgress('/');
   const before = progress();
   if (before !== null) expect(progress()).toBeGreaterThanOrEqual(before);
   expect(diskProgress(join(dir, 'not-there'))()).toBeNull();
 });
 
-test('an engine that is starting gets its time, also while it does not answer yet', async () => {
+test('a starting container engine gets the longer timeout, even while it does not respond', async () => {
   for (const one of ['state', 'run']) mkdirSync(join(dir, one));
   let engine: 'ok' | 'absent' | 'hung' = 'absent';
   const { probes, look } = start(() => engine);

@@ -18,7 +18,7 @@ const said = (serviceId: ObjectId, more: Partial<InstanceFact> = {}): Partial<In
   ...more,
 });
 
-/** As h2 sees a project with `db` and `app` that h1 holds; `instances`: what h1 says of them. */
+/** Builds h2's view of a project with `db` and `app` that h1 holds. `instances` is what h1 reports about them. */
 function seen(
   instances: readonly Partial<InstanceFact>[],
   more: Partial<StandbyInput> & { readonly isOnPlan?: boolean } = {},
@@ -38,11 +38,11 @@ function seen(
 
 const starting = [said(db), said(app, { state: 'created' })];
 
-describe('a host that may take over', () => {
+describe('a standby host', () => {
   const laterOf = (input: StandbyInput, standbys = new Standbys()): string | null =>
     standbys.later(new Set([lease]), input).get(lease) ?? null;
 
-  test('gets ready once all of the work runs on the host that starts it', () => {
+  test('prepares once all services are running on the holder', () => {
     const standbys = new Standbys();
     expect(laterOf(seen(starting), standbys)).toBe(why);
     expect(standbys.isDue(seen([said(db), said(app, { health: 'starting' })]))).toBe(false);
@@ -55,14 +55,14 @@ describe('a host that may take over', () => {
     expect(laterOf(seen([said(db), said(app, { state: 'created', isDone: true })]))).toBeNull();
   });
 
-  test('does not take instances from before a change for the wanted ones', () => {
+  test('does not mistake instances from before a configuration change for current ones', () => {
     const up = [said(db), said(app)];
     expect(laterOf(seen(up))).toBeNull();
     expect(laterOf(seen(up, { isOnPlan: false }))).toBe(why);
     expect(laterOf(seen([said(db), said(app, { isDue: true })]))).toBe(why);
   });
 
-  test('gets ready at once where the work is in trouble, or its host is lost', () => {
+  test('prepares immediately if the workload is failing or its holder is lost', () => {
     for (const trouble of [{ state: 'failed' }, { health: 'unhealthy' }, { restarts: 3 }] as const)
       expect(laterOf(seen([said(db, trouble), said(app, { state: 'created' })]))).toBeNull();
     expect(laterOf(seen(starting, { rival: () => null }))).toBeNull();
@@ -70,14 +70,14 @@ describe('a host that may take over', () => {
     expect(laterOf(seen(starting, { self: h1 }))).toBeNull();
   });
 
-  test('waits for a bounded time, and does not begin to wait again', () => {
+  test('waits for a limited time and does not restart the wait', () => {
     const standbys = new Standbys();
     const at = (nowMs: number): string | null => laterOf(seen(starting, { nowMs }), standbys);
     expect([at(0), at(59_999)]).toEqual([why, why]);
     expect([at(60_000), at(60_001)]).toEqual([null, null]);
   });
 
-  test('waits less long for a host that should begin and does not', () => {
+  test('waits for less time if the preferred host does not acquire the lease', () => {
     const standbys = new Standbys();
     const turnsOfOthers = new Map([[lease, 'h1 comes first']]);
     const at = (nowMs: number): string | null =>

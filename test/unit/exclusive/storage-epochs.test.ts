@@ -13,10 +13,10 @@ const idOf = (number: number): string => number.toString(16).padStart(16, '0');
 const db = idOf(1);
 
 let dir: string;
-/** Facts that hosts publish now, by topic. */
+/** The facts that hosts currently publish, by topic. */
 let said: Map<string, unknown[]>;
 let published: unknown[];
-/** Last grants of the voters, by lease. */
+/** The voters' latest grants, by lease. */
 let granted: Map<string, { epoch: number; host: null }>;
 
 beforeEach(() => {
@@ -25,7 +25,7 @@ beforeEach(() => {
   published = [];
   granted = new Map();
 });
-// A write may be under way.
+// Retry the removal, because a write may still be in progress.
 afterEach(() => rmSync(dir, { recursive: true, force: true, maxRetries: 3 }));
 
 function begin(): StorageEpochs {
@@ -50,7 +50,7 @@ function storage(epochs: Readonly<Record<string, number>>): unknown {
   return { v: 1, storage: rows };
 }
 
-test('the last holder of a storage is remembered when everything was off, also by hosts without a copy', async () => {
+test("a storage's last epoch survives a shutdown of all hosts, even on hosts without a replica", async () => {
   const before = begin();
   expect([...before.look()]).toEqual([]);
   said.set('storage', [storage({ [db]: 5 }), storage({ [db]: 6 })]);
@@ -59,12 +59,12 @@ test('the last holder of a storage is remembered when everything was off, also b
   expect(published).toEqual([{ v: 1, epochs: { [db]: 6 } }]);
   const file = join(dir, 'storage-epochs.json');
   await eventually(() => existsSync(file), { withinMs: 5_000 });
-  // Only the old original is back.
+  // Only the previous primary has returned.
   said.set('storage', [storage({ [db]: 5 })]);
   expect([...begin().look()]).toEqual([[db, 6]]);
 });
 
-test('epochs that other hosts remember are accepted and passed on, unless they make no sense', () => {
+test('accepts and republishes the epochs that other hosts remember, unless they are invalid', () => {
   const epochs = { [db]: 7, x: 9, [idOf(2)]: 1.5, [idOf(3)]: '4' };
   said.set(storageEpochsTopic, [{ v: 1, epochs }, { v: 2, epochs: { [db]: 8 } }, null, { v: 1 }]);
   writeFileSync(join(dir, 'storage-epochs.json'), '{"v":1,"ep');
@@ -72,19 +72,19 @@ test('epochs that other hosts remember are accepted and passed on, unless they m
   expect(published).toEqual([{ v: 1, epochs: { [db]: 7 } }]);
 });
 
-test('an epoch that no voter granted is neither remembered nor passed on', () => {
+test('neither stores nor republishes an epoch that no voter granted', () => {
   granted.set(`storage/prod/${db}`, { epoch: 6, host: null });
   said.set('storage', [storage({}), storage({ [db]: 6 }), storage({ [db]: 9_000 })]);
   said.set(storageEpochsTopic, [{ v: 1, epochs: { [db]: 8_000 } }]);
   const memory = begin();
   expect([...memory.look()]).toEqual([[db, 6]]);
   expect(published.at(-1)).toEqual({ v: 1, epochs: { [db]: 6 } });
-  // An epoch that was granted a moment ago is in the host's own facts first, one above what voters are known to have granted.
+  // A newly granted epoch appears in the host's own facts before the voters report it.
   said.set('storage', [storage({ [db]: 7 })]);
   expect([...memory.look()]).toEqual([[db, 7]]);
 });
 
-test('storages that are gone make room for others, once', () => {
+test('evicts deleted storages to fit new ones, and publishes the change only once', () => {
   const all = Object.fromEntries(Array.from({ length: storageMax }, (_, i) => [idOf(i + 1), 1]));
   said.set(storageEpochsTopic, [{ v: 1, epochs: all }]);
   const memory = begin();

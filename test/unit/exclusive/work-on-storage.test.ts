@@ -22,7 +22,7 @@ const view = {
   ],
 } as unknown as DesiredView;
 
-/** Instances as the engine is told to run them, and those that are left alone. */
+/** Summarizes the instances that the engine is told to run and those that are left alone. */
 function on(ground: Ground): string {
   const now = onStorageAsItIs(view, { groundOf: () => ground });
   const told = now.instances.map(
@@ -31,10 +31,10 @@ function on(ground: Ground): string {
   return `${told.join(', ')} | ${now.keep.join(', ')}`;
 }
 
-test('work that needs no lease of its storage starts on the files that were there, and on no others', () => {
+test('a workload without a storage lease starts only if its storage is on the expected disk', () => {
   const others = 'other-0 unless-stopped, leased-0 no';
   expect(on('same')).toBe(`db-0 unless-stopped, ${others}, once-0 no | `);
-  // The engine would start it after a boot before anybody has looked whether the disk is there.
+  // After a boot, the engine would otherwise start the container before the disk has been checked.
   expect(on('own-disk')).toBe(`db-0 on-failure, ${others}, once-0 no | `);
   expect(on('wrong')).toBe(`db-0 stopped, ${others}, once-0 stopped | `);
   expect(on('unknown')).toBe(`${others} | db-0, once-0`);

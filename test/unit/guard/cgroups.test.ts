@@ -1,4 +1,4 @@
-/** Both interfaces of cgroups, on directories that look like the kernel's: what not every kernel has, or lists. */
+/** Tests kernel differences in cgroup v1 and v2, using ordinary directories that imitate the kernel's. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-/** A process, and how it ended. It ends by itself with this one. */
+/** Starts a child process and returns its PID and exit result. It exits when the test process does. */
 async function started(): Promise<{ readonly pid: number; readonly ended: Promise<unknown[]> }> {
   const child = spawn('/bin/cat', { stdio: ['pipe', 'ignore', 'ignore'] });
   await once(child, 'spawn');
@@ -27,7 +27,7 @@ async function started(): Promise<{ readonly pid: number; readonly ended: Promis
 test.each([
   ['without cgroup.kill, as before Linux 5.14', false],
   ['where cgroup.kill passes over one', true],
-])('cgroup v2 kills every process of the gate and below it %s', async (_, hasKill) => {
+])('cgroup v2 kills every process in the gate and its descendants %s', async (_, hasKill) => {
   const [first, second] = [await started(), await started()];
   mkdirSync(join(dir, 'container'));
   writeFileSync(join(dir, 'cgroup.procs'), `${first.pid}\n`);
@@ -38,12 +38,12 @@ test.each([
     [null, 'SIGKILL'],
     [null, 'SIGKILL'],
   ]);
-  // Nothing is made where the kernel has nothing.
+  // The file must not be created if the kernel does not provide it.
   expect(existsSync(join(dir, 'cgroup.kill'))).toBe(hasKill);
   if (hasKill) expect(readFileSync(join(dir, 'cgroup.kill'), 'utf8')).toBe('1');
 });
 
-test('a cgroup v1 with processes left only in `tasks` is not empty, and these are killed', async () => {
+test('a cgroup v1 with processes listed only in `tasks` counts as populated, and they are killed', async () => {
   const left = await started();
   writeFileSync(join(dir, 'cgroup.procs'), '');
   writeFileSync(join(dir, 'tasks'), `${left.pid}\n`);
@@ -55,11 +55,11 @@ test('a cgroup v1 with processes left only in `tasks` is not empty, and these ar
   expect(freezer.isPopulated(dir)).toBe(false);
 });
 
-test('a kernel that cannot freeze is named as the reason against exclusive work', async () => {
+test('the self-test reports a kernel that has no cgroup freezer', async () => {
   const root = join(dir, 'root');
   mkdirSync(join(root, 'gate'), { recursive: true });
   const refusing = new CgroupV2();
-  // The kernel lets nobody make a file.
+  // The kernel does not allow creating files in a cgroup directory.
   refusing.thaw = () => {
     throw new Error('EACCES: permission denied');
   };

@@ -16,7 +16,7 @@ test('the guard logs to the journal with priorities, and does not block if the j
   const log = createGuardLog(() => (nowMs += 1_000));
   log.toJournal(openSync(fifo, 'w'));
   log.warn('lease.lost', { name: 'db', text: 'epoch 2 ran out' });
-  // Far more than the pipe holds.
+  // Write far more than the pipe's capacity.
   for (let line = 0; line < 3_000; line += 1) log.info('filler', { text: 'x'.repeat(1_000) });
   const head = Buffer.alloc(100);
   readSync(reader, head);

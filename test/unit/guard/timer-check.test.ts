@@ -1,4 +1,4 @@
-/** The report of `trellis doctor` about the hardware timer. */
+/** Tests what `trellis doctor` reports about the hardware watchdog. */
 import { expect, test } from 'vitest';
 import type { GuardTimer } from '../../../daemon/lease/guard-api.ts';
 import { timerCheck } from '../../../daemon/operations/doctor/doctor-leases.ts';
@@ -10,7 +10,7 @@ const timer: GuardTimer = {
   isStoppable: true,
 };
 
-test('doctor fails for a timer that another program has, and warns of one that cannot be stopped', () => {
+test('doctor fails if another process has the watchdog, and warns if it cannot be disarmed', () => {
   expect(timerCheck(timer).result).toBe('ok');
   const held = timerCheck({ ...timer, fault: 'another program has /dev/watchdog' });
   expect(held).toMatchObject({ result: 'fail' });

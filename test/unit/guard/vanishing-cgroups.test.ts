@@ -1,11 +1,11 @@
-/** Cgroups that an engine removes between two looks. */
+/** Tests cgroups that the container engine removes while they are being listed. */
 import { mkdirSync, mkdtempSync, rmdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { cgroupsOf, directoriesIn } from '../../../daemon/guard/gates/freezer.ts';
 
-test('one that is gone hides no other, and a missing gate is still an error', () => {
+test('a removed cgroup does not hide the others, and a missing gate is still an error', () => {
   const gate = mkdtempSync(join(tmpdir(), 'trellis-gate-'));
   onTestFinished(() => rmSync(gate, { recursive: true }));
   for (const one of ['gone', 'alive/inner']) mkdirSync(join(gate, one), { recursive: true });

@@ -1,4 +1,4 @@
-/** The hardware timer: a file takes the place of its device, and a directory that of what the kernel shows of it. */
+/** Tests the hardware watchdog, with a regular file as the device and a directory in place of sysfs. */
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { quietLog } from '../../conformance/lease/scratch-gates.ts';
 import { desiredOf, leaseOf } from '../lease/bench-world.ts';
 
 let dir: string;
-/** Until when something runs under each lease; absent: its gate is closed. */
+/** The deadline of each lease's workload. A lease without an entry has a closed gate. */
 let running: Map<string, number>;
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'trellis-timer-'));
@@ -42,7 +42,7 @@ function watchdog(path = device()): Watchdog {
 const fenced = (name = 'service/e/a'): LeaseDesired =>
   leaseOf({ name, gate: 'g', fence: 'watchdog', profile: 'fenced' });
 
-test('the watchdog is fed only while everything that runs outlasts the timer', () => {
+test("the watchdog is fed only while every running workload's lease outlasts its timeout", () => {
   shown(10);
   const timer = watchdog();
   timer.pet(0);
@@ -53,7 +53,7 @@ test('the watchdog is fed only while everything that runs outlasts the timer', (
   running.set(a.name, 23_000);
   timer.pet(12_000);
   expect(written()).toBe('11');
-  // Reset by the end of authority at the latest.
+  // Feeding stops in time for the host to be reset by the time the lease expires.
   timer.pet(13_500);
   timer.pet(20_000);
   expect(written()).toBe('11');
@@ -64,7 +64,7 @@ test('the watchdog is fed only while everything that runs outlasts the timer', (
   expect([written(), timer.status()]).toEqual(['111V', null]);
 });
 
-test('a lease is not acquired when its last resort is missing or comes too late', () => {
+test('a lease is not acquired if its fencing method is unavailable or too slow', () => {
   const why = (timer: Watchdog | null, lease: Partial<LeaseDesired>): string | null => {
     const resorts = new LastResorts(timer, { sysrqPath: null });
     const [masked] = resorts.mask(desiredOf({ leases: [leaseOf(lease)] })).leases;
@@ -81,7 +81,7 @@ test('a lease is not acquired when its last resort is missing or comes too late'
   expect(why(null, { fence: 'command' })).toBeNull();
 });
 
-test('a missing device is not made, and does not stop the guard', () => {
+test('a missing watchdog device is not created and does not stop the guard', () => {
   rmSync(device());
   const timer = watchdog();
   expect(timer.faultFor(profiles.fenced)).toContain('is no hardware timer');
@@ -90,9 +90,9 @@ test('a missing device is not made, and does not stop the guard', () => {
   expect([timer.pets, existsSync(device())]).toEqual([0, false]);
 });
 
-test('a lease that needs the timer is not taken while that cannot be opened', () => {
+test('a lease that needs the watchdog is not acquired while the device cannot be opened', () => {
   shown(10);
-  // As with a device that another program has, opening fails.
+  // Make opening fail, as it would if another process had the device.
   rmSync(device());
   const timer = watchdog();
   timer.setLeases([fenced()]);
@@ -106,7 +106,7 @@ test('a lease that needs the timer is not taken while that cannot be opened', ()
   expect(written()).toBe('1');
 });
 
-test('a timer is not started for a lease that this host has no part in', () => {
+test('the watchdog is not started for a lease that does not involve this host', () => {
   shown(10, 1);
   const timer = watchdog();
   timer.setLeases([{ ...fenced(), gate: null }]);
@@ -114,7 +114,7 @@ test('a timer is not started for a lease that this host has no part in', () => {
   expect([written(), timer.remainsMs]).toEqual(['', null]);
 });
 
-test('a timer that nobody can stop is fed without a lease, too, and by the next guard', () => {
+test('a watchdog that cannot be disarmed is fed even without a lease, and by the next guard', () => {
   shown(10, 1);
   const timer = watchdog();
   timer.setLeases([fenced()]);
@@ -125,7 +125,7 @@ test('a timer that nobody can stop is fed without a lease, too, and by the next 
   const next = watchdog();
   next.setLeases([]);
   next.pet(6_000);
-  // A file is written from its start after each opening.
+  // Each open of the regular file writes from its beginning.
   expect(written()).toBe('1V');
   expect([next.pets, next.status()?.isStoppable]).toEqual([1, false]);
 });

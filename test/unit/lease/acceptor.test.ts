@@ -28,7 +28,7 @@ class Desk {
   ttlMsMax = 5_000;
   isFull = false;
   acceptor = this.make();
-  /** Tokens of writes that the disk has not finished. */
+  /** The disk writes that have not completed yet, with their tokens. */
   readonly writes: { readonly token: number; readonly records: readonly DurableRecord[] }[] = [];
   readonly durable: DurableRecord[] = [];
   isDiskHeld = false;
@@ -122,7 +122,7 @@ function ballotOf(host: string, session: string, counter: number): Ballot {
 }
 
 describe('a voter', () => {
-  test('never replaces a live grant of another host, whatever the ballot', () => {
+  test("never replaces another host's live grant, regardless of the ballot", () => {
     const desk = new Desk();
     expect(desk.accept(ballotOf(a, 's1', 1), 1).kind).toBe('accepted');
     desk.nowMs += 1_599;
@@ -131,17 +131,17 @@ describe('a voter', () => {
     expect(desk.accept(ballotOf(b, 's2', 99), 2).kind).toBe('accepted');
   });
 
-  test('treats another session of the same host as another owner', () => {
+  test('treats another session of the same host as a different owner', () => {
     const desk = new Desk();
     desk.accept(ballotOf(a, 's1', 1), 1);
     expect(desk.accept(ballotOf(a, 's2', 9), 2)).toMatchObject({ kind: 'reject', why: 'busy' });
     expect(desk.prepare(ballotOf(a, 's2', 9))).toMatchObject({ kind: 'promise', isOpen: false });
     desk.nowMs += 1_600;
-    // Nor does it share the epoch.
+    // The new session cannot reuse the epoch either.
     expect(desk.accept(ballotOf(a, 's2', 9), 1)).toMatchObject({ kind: 'reject', why: 'epoch' });
   });
 
-  test("promises nothing when another host's grant is alive, so that renewals go on", () => {
+  test("promises nothing while another host's grant is live, so that renewals are not disturbed", () => {
     const desk = new Desk();
     desk.accept(ballotOf(a, 's1', 1), 1);
     expect(desk.prepare(ballotOf(b, 's2', 50))).toMatchObject({
@@ -152,7 +152,7 @@ describe('a voter', () => {
     expect(desk.accept(ballotOf(a, 's1', 2), 1, { purpose: 'renew' }).kind).toBe('accepted');
   });
 
-  test('refuses ballots below its promise, and says how high to go', () => {
+  test('rejects ballots below its promise and reports the promised counter', () => {
     const desk = new Desk();
     expect(desk.prepare(ballotOf(b, 's2', 7))).toMatchObject({ isOpen: true });
     expect(desk.prepare(ballotOf(a, 's1', 6))).toMatchObject({ why: 'ballot', promisedCounter: 7 });
@@ -160,7 +160,7 @@ describe('a voter', () => {
     expect(desk.accept(ballotOf(b, 's2', 7), 1).kind).toBe('accepted');
   });
 
-  test('raises the epoch with every owner, and never lowers it, over a reboot too', () => {
+  test('requires a higher epoch for each new owner and never lowers it, even across a reboot', () => {
     const desk = new Desk();
     desk.accept(ballotOf(a, 's1', 1), 5);
     desk.reboot();
@@ -171,21 +171,21 @@ describe('a voter', () => {
     expect(desk.accept(ballotOf(b, 's2', 3), 6).kind).toBe('accepted');
   });
 
-  test('stores a new epoch before it grants it, and lets nothing overtake that', () => {
+  test('stores a new epoch before granting it, and holds back all later responses until then', () => {
     const desk = new Desk();
     desk.isDiskHeld = true;
     expect(desk.accept(ballotOf(a, 's1', 1), 1)).toBeUndefined();
-    // A copy of the request, and a renewal: they would be granted at once if the epoch were on disk.
+    // A duplicate request and a renewal would both be granted immediately if the epoch were on disk.
     expect(desk.accept(ballotOf(a, 's1', 1), 1)).toBeUndefined();
     expect(desk.accept(ballotOf(a, 's1', 2), 1, { purpose: 'renew' })).toBeUndefined();
     expect(desk.writes).toHaveLength(1);
     expect(desk.sync().map(({ kind }) => kind)).toEqual(['accepted', 'accepted', 'accepted']);
-    // Renewals write nothing.
+    // Renewals need no disk write.
     desk.accept(ballotOf(a, 's1', 3), 1, { purpose: 'renew' });
     expect(desk.writes).toHaveLength(0);
   });
 
-  test('writes an epoch that was only in memory files to disk before its next grant', () => {
+  test('writes an epoch that was only in volatile state to disk before its next grant', () => {
     const desk = new Desk();
     desk.isDiskHeld = true;
     desk.accept(ballotOf(a, 's1', 1), 1);
@@ -197,7 +197,7 @@ describe('a voter', () => {
     expect(desk.writes[0]?.records[0]).toMatchObject({ kind: 'epoch', epoch: 1 });
   });
 
-  test('refuses a longer exclusion than voters allow', () => {
+  test('rejects an exclusion period outside the range that the configuration allows', () => {
     const desk = new Desk();
     expect(desk.accept(ballotOf(a, 's1', 1), 1, { exclusionMs: 5_001 })).toMatchObject({
       why: 'ttl',
@@ -208,7 +208,7 @@ describe('a voter', () => {
     expect(desk.accept(ballotOf(a, 's1', 1), 1, { exclusionMs: 0 })).toMatchObject({ why: 'ttl' });
   });
 
-  test('does not end an exclusion sooner because of a shorter renewal', () => {
+  test('does not shorten an exclusion period for a shorter renewal', () => {
     const desk = new Desk();
     desk.accept(ballotOf(a, 's1', 1), 1, { exclusionMs: 5_000 });
     desk.accept(ballotOf(a, 's1', 2), 1, { purpose: 'renew', exclusionMs: 1_600 });
@@ -216,7 +216,7 @@ describe('a voter', () => {
     expect(desk.accept(ballotOf(b, 's2', 9), 2)).toMatchObject({ why: 'busy' });
   });
 
-  test('grants only to candidates, but lets the holder renew whoever the candidates are', () => {
+  test('grants only to candidates, but lets the holder renew even if it is no longer one', () => {
     const desk = new Desk();
     desk.accept(ballotOf(a, 's1', 1), 1);
     desk.eligible = [b];
@@ -227,7 +227,7 @@ describe('a voter', () => {
     expect(desk.accept(ballotOf(c, 's3', 3), 2)).toMatchObject({ why: 'denied' });
   });
 
-  test('excludes others for the lock delay too after an expiry, but not after a release', () => {
+  test('applies the lock delay after an expiry, but not after a release', () => {
     const desk = new Desk();
     desk.lockDelayMs = 1_000;
     desk.accept(ballotOf(a, 's1', 1), 1);
@@ -240,13 +240,13 @@ describe('a voter', () => {
     expect(desk.accept(ballotOf(a, 's1', 10), 3).kind).toBe('accepted');
   });
 
-  test('says that it is about to leave a configuration of two', () => {
+  test('reports that it intends to leave a two-voter configuration', () => {
     const desk = new Desk();
     desk.isFull = true;
     expect(desk.accept(ballotOf(a, 's1', 1), 1)).toMatchObject({ isFull: true });
   });
 
-  test('refuses new names at the limit; unwanted ones make room, and their epochs stay below a floor', () => {
+  test('rejects new leases at the limit, and evicts unused ones by raising the epoch floor', () => {
     const desk = new Desk();
     for (let index = 0; index < 4_096; index++)
       desk.accept(ballotOf(a, 's1', 1), 3, { name: `lock/${index}` });
@@ -264,12 +264,12 @@ describe('a voter', () => {
     ]);
   });
 
-  test('removes the names that made room from its disk too, and gives none of their epochs again', () => {
+  test('removes evicted leases from disk and never reuses their epochs', () => {
     const desk = new Desk();
     const { leasesMax } = leaseLimits;
     const nameOf = (index: number): string => `lock/${index}`;
     for (let index = 0; index < leasesMax + 1_000; index++) {
-      // The first that are forgotten leave their epoch to the later ones.
+      // The first evictions raise the epoch floor for later leases.
       const epoch = index < leasesMax ? 7 : 8;
       const answer = desk.accept(ballotOf(a, 's1', 1), epoch, { name: nameOf(index) });
       expect(answer.kind).toBe('accepted');
@@ -286,7 +286,7 @@ describe('a voter', () => {
     }
   });
 
-  test('does not restore the old epoch of a dropped name from a configuration that still has it', () => {
+  test("does not restore an evicted lease's old epoch from a configuration that still lists it", () => {
     const desk = new Desk();
     const floors = [{ name: db, epoch: 2, owner: { host: a, session: 's0' } }];
     const chosen = chosenOf([a, b, c], { floors });
@@ -304,7 +304,7 @@ describe('a voter', () => {
 });
 
 describe('a release', () => {
-  test('counts only from the same session, and not against a later grant', () => {
+  test('applies only to the same session, and not to a later grant', () => {
     const desk = new Desk();
     desk.accept(ballotOf(a, 's1', 5), 1);
     desk.release(ballotOf(a, 's0', 9));
@@ -315,21 +315,21 @@ describe('a release', () => {
     expect(desk.accept(ballotOf(b, 's2', 9), 2).kind).toBe('accepted');
   });
 
-  test('clears a grant that missed the last renewal', () => {
+  test('clears a grant at a voter that missed the last renewal', () => {
     const desk = new Desk();
     desk.accept(ballotOf(a, 's1', 5), 1);
     desk.release(ballotOf(a, 's1', 6));
     expect(desk.prepare(ballotOf(b, 's2', 9))).toMatchObject({ isOpen: true, isReleased: true });
   });
 
-  test('is not undone by a late copy of the accept', () => {
+  test('is not undone by a delayed duplicate of the accept request', () => {
     const desk = new Desk();
     desk.accept(ballotOf(a, 's1', 5), 1);
     desk.release(ballotOf(a, 's1', 5));
     expect(desk.accept(ballotOf(a, 's1', 5), 1)).toMatchObject({ why: 'ballot' });
   });
 
-  test('reserves the lease for the successor for a moment', () => {
+  test('briefly reserves the lease for the successor', () => {
     const desk = new Desk();
     desk.accept(ballotOf(a, 's1', 5), 1);
     desk.release(ballotOf(a, 's1', 5), { successor: b });
@@ -339,7 +339,7 @@ describe('a release', () => {
     expect(desk.prepare(ballotOf(c, 's3', 10))).toMatchObject({ isOpen: true });
   });
 
-  test('is told to those who watch, and so is an expiry', () => {
+  test('is reported to watchers, as is an expiry', () => {
     const desk = new Desk();
     desk.accept(ballotOf(a, 's1', 5), 1);
     const watch = { kind: 'watch', env, names: [db] } as const;
@@ -353,7 +353,7 @@ describe('a release', () => {
     expect(desk.turn((turn) => desk.acceptor.tick(turn))).toEqual([]);
   });
 
-  test('is not told to more watchers than there is room for, but these hear how things stand', () => {
+  test('is not reported to watchers beyond the limit, although they get the current state', () => {
     const desk = new Desk();
     desk.accept(ballotOf(a, 's1', 5), 1);
     const watch = { kind: 'watch', env, names: [db] } as const;
@@ -369,7 +369,7 @@ describe('a release', () => {
   });
 });
 
-describe('a park', () => {
+describe('a parked lease', () => {
   function parked(): Desk {
     const desk = new Desk();
     desk.accept(ballotOf(a, 's1', 1), 1);
@@ -377,7 +377,7 @@ describe('a park', () => {
     return desk;
   }
 
-  test('ends neither by time nor by a reboot of the voter', () => {
+  test('neither expires nor is lost when the voter reboots', () => {
     const desk = parked();
     desk.nowMs += 1e9;
     expect(desk.prepare(ballotOf(b, 's2', 9))).toMatchObject({
@@ -390,19 +390,19 @@ describe('a park', () => {
     expect(desk.hasPark()).toBe(true);
   });
 
-  test('is ended for good by the host that parked, in a later session too', () => {
+  test('is ended permanently by the host that parked it, even in a later session', () => {
     const desk = parked();
     desk.nowMs += 10_000;
     expect(desk.prepare(ballotOf(a, 's9', 9))).toMatchObject({ isOpen: true });
     expect(desk.accept(ballotOf(a, 's9', 9), 3).kind).toBe('accepted');
-    // An acquisition may come to nothing; a renewal is made by a holder that has a deadline again.
+    // An acquisition may still fail, whereas a renewal shows that the holder has a deadline again.
     expect(desk.hasPark()).toBe(true);
     expect(desk.accept(ballotOf(a, 's9', 10), 3, { purpose: 'renew' }).kind).toBe('accepted');
     desk.reboot();
     expect(desk.hasPark()).toBe(false);
   });
 
-  test('can be overridden by force, which a live grant cannot', () => {
+  test('can be overridden by force, unlike a live grant', () => {
     const desk = parked();
     expect(desk.prepare(ballotOf(b, 's2', 9), { isForced: true })).toMatchObject({ isOpen: false });
     expect(desk.accept(ballotOf(b, 's2', 9), 3, { isForced: true })).toMatchObject({ why: 'busy' });
@@ -412,7 +412,7 @@ describe('a park', () => {
     expect(desk.hasPark()).toBe(false);
   });
 
-  test('is not ended by a late unpark or renewal from before it', () => {
+  test('is not ended by a delayed unpark or renewal from before it was parked', () => {
     const desk = parked();
     desk.reboot();
     desk.nowMs += 10_000;
@@ -424,7 +424,7 @@ describe('a park', () => {
     expect(desk.hasPark()).toBe(true);
   });
 
-  test('is told to the other voters when its host asks, and they let that host in for a while', () => {
+  test('is reported to the other voters when its host returns, and they admit that host temporarily', () => {
     const desk = parked();
     const asked = { ...header(ballotOf(a, 's9', 9)), kind: 'prepare', isForced: false } as const;
     const ask = () => desk.turn((turn) => desk.acceptor.onPrepare(a, asked, turn));

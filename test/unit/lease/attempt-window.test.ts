@@ -9,7 +9,7 @@ import { BusyWorld } from './busy-world.ts';
 
 const { windowMax, windowMin, halvedMsMin } = windowLimits;
 
-/** Leases from..to, each host the best for its share. */
+/** Adds the leases numbered `from` to `to`, spreading the preferred candidate evenly across hosts. */
 function spread(world: BusyWorld, from: number, to: number): void {
   for (let index = from; index < to; index++) {
     const first = index % world.ids.length;
@@ -42,14 +42,17 @@ function lostCount(world: BusyWorld): number {
 }
 
 describe('many leases at once', () => {
-  test.each([3, 5])('for %i guards, 500 of them new at one instant, are all held soon', (hosts) => {
-    const world = busyWorld(hosts, 500);
-    runUntilHeld(world, 500, 4_000);
-    expect(world.count('prepare')).toBeLessThan(500 * hosts * 4);
-    expect(lostCount(world)).toBe(0);
-  });
+  test.each([3, 5])(
+    'are all acquired quickly by %i guards when 500 are added at the same time',
+    (hosts) => {
+      const world = busyWorld(hosts, 500);
+      runUntilHeld(world, 500, 4_000);
+      expect(world.count('prepare')).toBeLessThan(500 * hosts * 4);
+      expect(lostCount(world)).toBe(0);
+    },
+  );
 
-  test('do not disturb leases that are held already', () => {
+  test('do not disturb leases that are already held', () => {
     const world = busyWorld(5, 150);
     runUntilHeld(world, 150, 3_000);
     spread(world, 150, 450);
@@ -58,7 +61,7 @@ describe('many leases at once', () => {
     expect(lostCount(world)).toBe(0);
   });
 
-  test('move soon when the host that held a hundred dies', () => {
+  test('fail over quickly when a host that holds a hundred dies', () => {
     const world = busyWorld(5, 500);
     runUntilHeld(world, 500, 4_000);
     world.run(2_000);
@@ -76,7 +79,7 @@ function heldBy(world: BusyWorld): number {
   return leases.filter(({ state }) => state === 'active').length;
 }
 
-describe('the limit on simultaneous attempts', () => {
+describe('the limit on concurrent attempts', () => {
   function full(): { attempts: AttemptWindow; trying: Set<string> } {
     const attempts = new AttemptWindow();
     const trying = new Set<string>();
@@ -87,7 +90,7 @@ describe('the limit on simultaneous attempts', () => {
     return { attempts, trying };
   }
 
-  test('lets further ones wait, and calls them in the order of their turns', () => {
+  test('queues further attempts and starts them in order', () => {
     const { attempts, trying } = full();
     for (const name of ['x', 'y', 'x', 'z']) expect(attempts.enter(name, false)).toBe(false);
     const isTrying = (name: string): boolean => trying.has(name);
@@ -99,18 +102,18 @@ describe('the limit on simultaneous attempts', () => {
     expect(attempts.enter('newcomer', false)).toBe(false);
     expect(attempts.enter('x', false)).toBe(true);
     trying.add('x');
-    // `y` has lost interest.
+    // `y` never started its attempt, so it loses its place.
     expect(attempts.call(isTrying)).toEqual(['z']);
   });
 
-  test('does not hold up a lease that somebody waits for', () => {
+  test('does not queue a lease that a client is waiting for', () => {
     const { attempts } = full();
     expect(attempts.enter('x', false)).toBe(false);
     expect(attempts.enter('x', true)).toBe(true);
     expect(attempts.isWaiting('x')).toBe(false);
   });
 
-  test('remembers nothing of an attempt, whatever it came to', () => {
+  test("frees an attempt's place regardless of its outcome", () => {
     const { attempts } = full();
     attempts.onEnd('a3', false, 1_000);
     expect(attempts.enter('x', false)).toBe(true);
@@ -119,7 +122,7 @@ describe('the limit on simultaneous attempts', () => {
     expect(attempts.enter('z', false)).toBe(false);
   });
 
-  test('remembers nothing of an attempt whose lease is forgotten while it is under way', () => {
+  test('frees the place of an attempt whose lease is removed while it is in progress', () => {
     const start = { self: hostId(0), attemptsMax: 1 } as CoreStart;
     const now = { monoMs: 0, authorityMs: 0 };
     const shared = newShared(start, new SeededRandom(1), now);
@@ -131,7 +134,7 @@ describe('the limit on simultaneous attempts', () => {
     expect(shared.attempts.enter('lock/two', false)).toBe(true);
   });
 
-  test('shrinks when answers are late, once for all that were late together, and grows again', () => {
+  test('shrinks once for a group of late responses, and then grows again', () => {
     const attempts = new AttemptWindow();
     attempts.onEnd('a', true, 1_000);
     attempts.onEnd('a', true, 1_000 + halvedMsMin - 1);

@@ -8,7 +8,7 @@ import { sampleMessages } from './messages.ts';
 const host = (digit: string): HostId => digit.repeat(32) as HostId;
 const [a, b, dead, self] = ['a', 'b', 'd', 'e'].map(host) as [HostId, HostId, HostId, HostId];
 
-/** Answers of voters about the last owner, as `[epoch, owner, isReleased, unfenced]`, in this order. */
+/** A voter's report about the last owner, as `[epoch, owner, isReleased, unfenced]`. */
 type Said = readonly [number, HostId | null, boolean, readonly HostId[] | null];
 
 function after(...all: readonly Said[]): Pick<Attempt, 'lasts'> {
@@ -29,21 +29,21 @@ function after(...all: readonly Said[]): Pick<Attempt, 'lasts'> {
 
 const owed = (...all: readonly Said[]): readonly HostId[] => unfencedBefore(after(...all), self);
 
-describe('hosts that have to be fenced before anything runs', () => {
-  test('include the last owner, unless one voter knows that it gave the lease up', () => {
+describe('the hosts that must be fenced before the workload starts', () => {
+  test('include the last owner, unless a voter knows that it released the lease', () => {
     expect(owed([3, a, false, []])).toEqual([a]);
     expect(owed([3, a, false, []], [3, a, true, []])).toEqual([]);
     expect(owed([2, b, false, []], [3, a, true, []])).toEqual([]);
     expect(owed([3, self, false, []])).toEqual([]);
   });
 
-  test('include those that the last owner had not fenced yet, as soon as one voter heard of them', () => {
+  test('include those that the last owner had not fenced, unless a voter knows that they were fenced', () => {
     expect(owed([3, a, true, [dead]])).toEqual([dead]);
     expect(owed([3, a, true, [dead]], [3, a, true, []])).toEqual([]);
     expect(owed([3, a, true, [dead]], [3, a, true, null])).toEqual([dead]);
   });
 
-  test('include both of two owners that used one epoch each, in any order', () => {
+  test('account for both owners of the same epoch, in any order', () => {
     const gaveBack: Said = [3, a, true, []];
     const holds: Said = [3, b, false, [dead]];
     for (const order of [
@@ -56,7 +56,7 @@ describe('hosts that have to be fenced before anything runs', () => {
     }
   });
 
-  test('do not change by a voter that knows the epoch by hearsay', () => {
+  test('are not affected by a voter that learned the epoch indirectly', () => {
     for (const order of [
       [
         [3, a, false, [dead]],

@@ -1,6 +1,6 @@
 /**
- * A few guards on one table: messages, gates, disks and clocks in the hands of the test. Everything arrives at once unless a
- * test holds it back.
+ * A test bench with a few guards, in which the test controls messages, gates, disks and clocks. Everything is delivered
+ * immediately unless the test holds it back.
  */
 import { GuardCore } from '../../../daemon/lease/core.ts';
 import type {
@@ -48,7 +48,7 @@ export function leaseOf(changes: Partial<LeaseDesired> = {}): LeaseDesired {
   };
 }
 
-/** Desired state of a host that is alone, and wants no leases. */
+/** Builds the desired state of a host with no peers and no leases. */
 export function desiredOf(changes: Partial<GuardDesired> = {}): GuardDesired {
   return {
     v: 1,
@@ -104,7 +104,7 @@ export class SeededRandom implements Random {
 
 type GateEffect = Extract<CoreEffect, { kind: 'gate' }>;
 
-/** One host: a guard, its disk, its gates. */
+/** A simulated host with its guard, disk and gates. */
 export class Bench {
   core: GuardCore;
   readonly self: HostId;
@@ -113,13 +113,13 @@ export class Bench {
   readonly notices: GuardNotice[] = [];
   readonly replies = new Map<number, GuardReply>();
   readonly effects: CoreEffect[] = [];
-  /** Effects that the test answers by hand. */
+  /** The held-back effects that the test completes manually. */
   readonly heldGates: GateEffect[] = [];
   readonly heldWrites: Extract<CoreEffect, { kind: 'persist' }>[] = [];
   isGateHeld = false;
   isDiskHeld = false;
   isAlive = true;
-  /** Added to the world's time. */
+  /** This host's clock offset from the simulated time. */
   skewMs = 0;
   readonly clearAnswers: ('empty' | 'populated')[] = [];
   gate: 'frozen' | 'open' = 'frozen';
@@ -151,7 +151,7 @@ export class Bench {
     return new GuardCore(start, this.world.random, this.now());
   }
 
-  /** kill -9 and a new process; with what it kept in memory files, or without. */
+  /** Simulates kill -9 and a restart, with or without the volatile state. */
   restart(options: { readonly isIntact: boolean; readonly isFreshBoot?: boolean }): void {
     const kept = options.isIntact
       ? (JSON.parse(JSON.stringify(this.core.volatileState())) as unknown)
@@ -259,12 +259,12 @@ export class BenchWorld {
   readonly ids: readonly HostId[];
   leases: LeaseDesired[];
   chosen: ChosenConfig;
-  /** True: the message is lost. */
+  /** Returns true to drop a message. */
   lose: (flight: Flight) => boolean = () => false;
-  /** True: kept for `deliver`. */
+  /** Returns true to hold a message back for a later `deliver`. */
   park: (flight: Flight) => boolean = () => false;
   readonly parked: Flight[] = [];
-  /** Everything that was sent. */
+  /** All messages that have been sent. */
   readonly sent: Flight[] = [];
   readonly #queue: (() => void)[] = [];
 
@@ -296,7 +296,7 @@ export class BenchWorld {
     });
   }
 
-  /** Tells every guard what is wanted. */
+  /** Sends the desired state to every guard. */
   begin(): this {
     for (const host of this.hosts) host.desire({});
     this.settle();
@@ -320,7 +320,7 @@ export class BenchWorld {
     this.#queue.push(act);
   }
 
-  /** Delivers until nothing is under way. */
+  /** Runs queued deliveries until none are left. */
   settle(): void {
     for (let count = 0; this.#queue.length > 0; count++) {
       if (count > 100_000) throw new Error('it never comes to rest');
@@ -328,7 +328,7 @@ export class BenchWorld {
     }
   }
 
-  /** Ticks every guard that lives whenever it asks to be woken. */
+  /** Advances time, ticking each live guard at its deadlines. */
   run(forMs: number): void {
     const endMs = this.nowMs + forMs;
     this.settle();

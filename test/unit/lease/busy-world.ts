@@ -1,18 +1,18 @@
 /**
- * Guards whose time costs something: each takes its messages one after the other, and what it says leaves when it is through
- * with what came together. So a rush makes everybody late, as it does in the real process.
+ * A test bench that models CPU time. Each guard processes its messages sequentially and sends its responses at the end
+ * of the batch, so a burst delays every host, as it does in the real process.
  */
 import type { Message } from '../../../daemon/lease/wire/messages.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import { BenchWorld } from './bench-world.ts';
 import type { Bench } from './bench-world.ts';
 
-/** Processor time of one guard for one message read or written; five guards share two cores, with the kernel's part. */
+/** The CPU time to read or write one message, including kernel time, when five guards share two cores. */
 const messageMs = 0.1;
 const turnMs = 0.3;
 const syncMs = 3;
 const latencyMs = 0.2;
-/** The limit of the real loop. */
+/** The same batch limit as in the real event loop. */
 const eventsPerTurnMax = 1_024;
 
 interface Coming {
@@ -36,7 +36,7 @@ export class BusyWorld extends BenchWorld {
     return this.counts.get(kind) ?? 0;
   }
 
-  /** Tells every guard what is wanted, at one instant. */
+  /** Sends the desired state to every guard at the same time. */
   override begin(): this {
     for (const bench of this.hosts) {
       const desk = this.#desks.get(bench.self) ?? { bench, inbox: [], freeMs: this.nowMs };
@@ -57,7 +57,7 @@ export class BusyWorld extends BenchWorld {
     this.#leaving.push({ to, act, delayMs: latencyMs });
   }
 
-  /** Of the guard at work: its disk and its gates. */
+  /** Schedules a disk or gate completion for the guard that is currently running. */
   override later(act: () => void): void {
     if (this.#current === null) super.later(act);
     else this.#leaving.push({ to: this.#current.bench.self, act, delayMs: syncMs });

@@ -1,4 +1,4 @@
-/** Leases that are taken by command: locks, jobs, uses of invites, slots of rollouts. */
+/** Tests leases acquired by command, for locks, jobs, invitations and rollouts. */
 import { describe, expect, test } from 'vitest';
 import type { GuardCommand, GuardReply } from '../../../daemon/lease/guard-api.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
@@ -28,8 +28,8 @@ function reply(bed: BenchWorld, host: Bench, id: number, withinMs = 3_000): Guar
   return host.replies.get(id) as GuardReply;
 }
 
-describe('an epoch that a tool asks for', () => {
-  test('is given once: the next request gets a higher one, on any host', () => {
+describe('a minimum epoch that a tool requests', () => {
+  test('is granted once, and the next request on any host gets a higher one', () => {
     const bed = world();
     const epochs = [0, 1, 2, 0].map((index) => {
       const host = bed.hosts[index] as Bench;
@@ -42,10 +42,10 @@ describe('an epoch that a tool asks for', () => {
     expect(reply(bed, next, acquire(next, { epochMin: 6_000 }))).toMatchObject({ epoch: 6_000 });
   });
 
-  test('is remembered by a majority through a restart of everything', () => {
+  test('is remembered by a majority after all guards restart', () => {
     const bed = world();
     const [first, , last] = bed.hosts as [Bench, Bench, Bench];
-    // The third knows nothing of it.
+    // The third host never sees the grant.
     bed.lose = ({ from, to }) => from === last.self || to === last.self;
     expect(reply(bed, first, acquire(first, { epochMin: 700 }))).toMatchObject({ epoch: 700 });
     bed.lose = () => false;
@@ -63,7 +63,7 @@ describe('an epoch that a tool asks for', () => {
   });
 });
 
-describe('a tool that is gone', () => {
+describe('a tool that disconnects', () => {
   test('before the grant leaves no lease behind', () => {
     const bed = world();
     const [holder, waiting] = bed.hosts as [Bench, Bench];
@@ -78,7 +78,7 @@ describe('a tool that is gone', () => {
     expect(reply(bed, holder, acquire(holder))).toMatchObject({ isOk: true });
   });
 
-  test('in the middle of the grant leaves nothing of what voters granted already', () => {
+  test('during the grant leaves no partial grants at the voters', () => {
     const bed = world();
     const [gone, next] = bed.hosts as [Bench, Bench];
     bed.park = ({ to, message }) => to === gone.self && message.kind === 'accepted';
@@ -88,14 +88,14 @@ describe('a tool that is gone', () => {
     release(gone);
     bed.park = () => false;
     for (const flight of bed.parked.splice(0)) bed.deliver(flight);
-    // At once, and not only after what was granted has run out.
+    // The next host acquires the lease immediately, without waiting for the grants to expire.
     expect(reply(bed, next, acquire(next), 200)).toMatchObject({ isOk: true });
     expect(gone.lease(name)).toBeUndefined();
   });
 });
 
-describe('a tool that waits in vain', () => {
-  test('is told that another host has the lease, even when this one never heard of that host', () => {
+describe('a tool whose wait times out', () => {
+  test('is told that another host holds the lease, even if this host cannot reach that one', () => {
     const bed = world();
     const [holder, waiting] = bed.hosts as [Bench, Bench];
     bed.lose = ({ from, to }) =>
@@ -109,7 +109,7 @@ describe('a tool that waits in vain', () => {
     });
   });
 
-  test('is told that no majority answers', () => {
+  test('is told that there is no quorum', () => {
     const bed = world();
     const waiting = bed.hosts[1] as Bench;
     bed.lose = ({ from, to }) => from === waiting.self || to === waiting.self;
@@ -118,7 +118,7 @@ describe('a tool that waits in vain', () => {
   });
 });
 
-test('a second tool that asks on the same host is refused, and the first keeps the lease', () => {
+test('a second tool on the same host is refused, and the first keeps the lease', () => {
   const bed = world();
   const host = bed.hosts[0] as Bench;
   const first = reply(bed, host, acquire(host));
@@ -127,14 +127,14 @@ test('a second tool that asks on the same host is refused, and the first keeps t
   expect(host.lease(name)).toMatchObject({ state: 'active', epoch: first.isOk && first.epoch });
 });
 
-test('in a frozen environment nothing moves by itself, but people and jobs get what they ask for', () => {
+test('a frozen environment still grants leases that users and jobs request', () => {
   const bed = world();
   for (const host of bed.hosts) host.desire({ isFrozen: true });
   const host = bed.hosts[1] as Bench;
   expect(reply(bed, host, acquire(host))).toMatchObject({ isOk: true });
 });
 
-test('a slot of a rollout is held by one host', () => {
+test('a rollout lease is held by only one host', () => {
   const bed = world();
   const [first, second] = bed.hosts as [Bench, Bench];
   const slot = leaseOf({ name: rolloutLeaseOf(env, '0a' as ObjectId), gate: null, candidates: [] });
@@ -147,7 +147,7 @@ test('a slot of a rollout is held by one host', () => {
   });
 });
 
-test('a lease that a tool waits for is not parked: it ends with the tool', () => {
+test('a lease that belongs to a tool is never parked', () => {
   const bed = world();
   const host = bed.hosts[0] as Bench;
   const lease = leaseOf({ name: 'lock/x', title: 'lock x', candidates: [host.self] });

@@ -1,10 +1,10 @@
 /**
- * Every order of events for one step of a chain: messages delivered in any order or never, disks that sync whenever they
- * like, one crash, two initiators who want different things. What `chain-world.ts` checks must hold after every event,
- * and what is left must still be able to finish.
+ * Explores every ordering of events for one voter reconfiguration: messages delivered in any order or lost, arbitrary
+ * disk sync timing, one crash, and two proposers with different goals. The invariants in `chain-world.ts` must hold
+ * after every event, and every final state must still be able to make progress.
  *
- * A host's state depends only on the order of its own events, so two runs in which every host saw the same are one state
- * and are looked at once.
+ * A host's state depends only on the order of its own events, so runs in which every host saw the same sequence are
+ * explored only once.
  */
 import { expect, test } from 'vitest';
 import { ChainWorld, host, hosts, startN } from './chain-world.ts';
@@ -13,10 +13,10 @@ import type { Letter } from './chain-world.ts';
 interface Scene {
   readonly names: string;
   readonly voters: string;
-  /** Hosts that ask for other voters, each with those that it wants. */
+  /** The hosts that propose a change, each with its desired voters. */
   readonly wants: readonly (readonly [string, string])[];
   readonly crashesMax: number;
-  /** Per initiator; each is 20 s. */
+  /** Maximum number of ticks per proposer. Each advances time by 20 s. */
   readonly ticksMax: number;
   readonly crasher?: string;
   readonly hasSlowDisks?: boolean;
@@ -24,7 +24,7 @@ interface Scene {
   readonly forgets?: ChainWorld['forgets'];
 }
 
-/** One thing that may happen next, and the host whose state it changes. */
+/** A possible next event and the host whose state it changes. */
 interface Choice {
   readonly label: string;
   readonly host: string;
@@ -44,7 +44,7 @@ class Orders {
     return this.#seen.size;
   }
 
-  /** Depth first; a path is replayed from the start because a chain cannot be copied. */
+  /** Searches depth first. Each path is replayed from the start, because a chain cannot be cloned. */
   explore(statesMax: number): void {
     const paths: number[][] = [[]];
     for (let path = paths.pop(); path !== undefined; path = paths.pop()) {
@@ -115,7 +115,7 @@ class Orders {
     if (wanted !== undefined) one.run((now) => one.chain.want(hosts(wanted), now));
   }
 
-  /** Nothing is under way any more. With disks and network in order, the chain goes on. */
+  /** Checks that from a final state, the chain makes progress once disks and network work normally. */
   #end(world: ChainWorld): void {
     this.finished += 1;
     world.hasSlowDisks = false;
@@ -133,7 +133,7 @@ class Orders {
   }
 }
 
-/** Short, and different for different messages. */
+/** Returns a short label that distinguishes different messages. */
 function labelOf({ from, message }: Letter): string {
   const all = message as unknown as Record<string, { counter?: number; host?: string } | null>;
   const ballot = all['ballot'] ?? null;
@@ -147,11 +147,14 @@ function explored(scene: Scene, statesMax: number): Orders {
   return orders;
 }
 
-/** Only what chooses this one link; news of it, and the next link, come when every order has been looked at. */
+/**
+ * Passes only the messages that choose this one configuration. Announcements and the next configuration are allowed
+ * after the search.
+ */
 const oneLink: ChainWorld['filter'] = ({ message }) =>
   (message.kind === 'config' ? message.chosen.config.n : message.n) === startN;
 
-/** And with c only: a majority of three, in which any two initiators meet. */
+/** Also restricts messages to those involving host c, where the majorities of both proposers overlap. */
 const viaC: ChainWorld['filter'] = (letter) =>
   oneLink(letter) && [letter.from, letter.to].includes(host('c'));
 
@@ -198,7 +201,7 @@ test.each<[string, Scene, number]>([
     1_000,
   ],
   ['a pair becomes three, one of it crashes', { ...pair, crasher: 'c' }, 1_500],
-])('the chain keeps its rules in every order of events: %s', (_, scene, statesMin) => {
+])('the voter chain keeps its invariants in every order of events: %s', (_, scene, statesMin) => {
   const orders = explored(scene, 10_000);
   expect(orders.states).toBeGreaterThan(statesMin);
   expect(orders.finished).toBeGreaterThan(0);
@@ -207,6 +210,6 @@ test.each<[string, Scene, number]>([
 test.each<[string, Scene, string]>([
   ['promises', { ...duel, crashesMax: 1, crasher: 'c', forgets: 'chain' }, 'two links'],
   ['intent', { ...pair, crasher: 'c', forgets: 'intent' }, 'a pair voted and is not full'],
-])('a crash that loses %s would be noticed', (_, scene, fault) => {
+])('the search detects a crash that loses %s', (_, scene, fault) => {
   expect(() => explored(scene, 10_000)).toThrow(fault);
 });
