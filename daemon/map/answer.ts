@@ -1,9 +1,12 @@
 /**
- * Shape of the map that programs get: types only, shared with page and command line. Lengths are pixels from the upper left corner.
- * A contract: add fields, never change or drop one.
+ * The types of the cluster map API, shared with the web UI and the CLI. Coordinates are in pixels from the top left
+ * corner. This is a public contract: fields may be added, but never changed or removed.
  */
 
-/** How it is going, for colour and sign; the words are in `state`. `off`: nobody wants it to run. */
+/**
+ * The health category that determines a box's color and icon; the text is in `state`. `off` means intentionally not
+ * running.
+ */
 export type MapTone = 'ok' | 'busy' | 'warn' | 'bad' | 'unknown' | 'off';
 
 export interface MapPlace {
@@ -13,45 +16,49 @@ export interface MapPlace {
   readonly height: number;
 }
 
-/** Hosts of one network or of one place, or services and storage of one role. */
+/** A group of boxes on the map: the hosts of one network or location, or the services and storage of one role. */
 export interface MapLane extends MapPlace {
-  /** '10.0.1.0/24', 'dc east', 'role web': the parameter `lane` takes it. */
+  /** The lane's name, such as '10.0.1.0/24', 'dc=east' or 'role web'. It can be passed as the `lane` parameter. */
   readonly name: string;
-  /** As drawn, line by line. */
+  /** The lane's title, split into lines as drawn. */
   readonly title: readonly string[];
 }
 
 export interface MapBox extends MapPlace {
-  /** 'host/web-1', 'service/site', 'storage/files'; 'lane/10.0.1.0/24' where one box stands for a whole lane. */
+  /**
+   * The box's ID, such as 'host/web-1', 'service/site' or 'storage/files'. A collapsed lane has an ID such as
+   * 'lane/10.0.1.0/24'.
+   */
   readonly id: string;
   readonly kind: 'host' | 'service' | 'storage' | 'hosts' | 'services';
   readonly name: string;
-  /** Name of the lane that it stands in. */
+  /** The name of the lane that contains the box. */
   readonly lane: string;
-  /** 'ready', 'dead: not heard since 14:01 UTC', '1 of 2 run, failing', '12 ready, 1 dead'. */
+  /** The status text, such as 'ready', 'dead: last seen 14:01 UTC', '1 of 2 running, failing' or '12 ready, 1 dead'. */
   readonly state: string;
   readonly tone: MapTone;
-  /** Not heard: drawn dashed, where it always was. */
+  /** Whether the host is offline. Its box stays in its usual position and has a dashed border. */
   readonly isAbsent: boolean;
-  /** The whole name as drawn, line by line. */
+  /** The full name, split into lines as drawn. */
   readonly title: readonly string[];
-  /** Drawn below the state, one thing after the other, each line by line. */
+  /** The details drawn below the status. Each detail is a list of lines. */
   readonly facts: readonly (readonly string[])[];
-  /** Of a host. */
+  /** The host's address. Present only for hosts. */
   readonly address?: string | null;
   readonly roles?: readonly string[];
-  /** Hosts, or services and storage, that a whole lane has. */
+  /** For a collapsed lane, the number of hosts, or of services and storage, that it contains. */
   readonly count?: number;
 }
 
 /**
- * `runs`: a service has an instance on the host. `holds`: the host holds its lease. `next`: the host may take the lease over, best
- * first. `files`: the host has files of the storage. `uses`: a service needs another one, or files of the storage.
+ * The kind of link between two boxes. `runs`: the service has an instance on the host. `holds`: the host holds the
+ * lease. `next`: the host is a failover candidate for the lease (listed best first). `files`: the host has files of the
+ * storage. `uses`: the service depends on another service or on the storage.
  */
 export type MapRelation = 'runs' | 'holds' | 'next' | 'files' | 'uses';
 
 export interface MapLink {
-  /** Ids of boxes: a service or storage, and what it is tied to. */
+  /** The ID of the service or storage box where the link starts. `to` is the ID of the related box. */
   readonly from: string;
   readonly to: string;
   readonly relation: MapRelation;
@@ -60,24 +67,24 @@ export interface MapLink {
 export interface MapAnswer {
   readonly cluster: string;
   readonly env: string;
-  /** Clock of the host that made the map, ISO 8601. */
+  /** When the map was generated, in ISO 8601 format, by the clock of the generating host. */
   readonly at: string;
   readonly seenBy: string;
-  /** '5 hosts: 4 ready, 1 dead'. */
+  /** A summary of the hosts, such as '5 hosts: 4 ready, 1 dead'. */
   readonly hosts: string;
-  /** '12 services: 11 right, 1 wrong'. */
+  /** A summary of the services, such as '12 services: 11 healthy, 1 failing'. */
   readonly services: string;
   readonly width: number;
   readonly height: number;
   readonly lanes: readonly MapLane[];
   readonly boxes: readonly MapBox[];
-  /** For the box that somebody selects. */
+  /** The links between boxes, which are drawn when a user selects a box. */
   readonly links: readonly MapLink[];
-  /** Links that are left out because there are too many. */
+  /** The number of links that were omitted because there are too many. */
   readonly moreLinks: number;
 }
 
-/** The picture as a file. */
+/** The map rendered as an SVG or PDF file. */
 export type MapFile =
   | { readonly format: 'svg'; readonly text: string }
   | { readonly format: 'pdf'; readonly base64: string; readonly pages: number };

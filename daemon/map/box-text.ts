@@ -1,6 +1,6 @@
 /**
- * Texts of the boxes. Their room comes from the roster and the documents, never from what is alive or runs: it is as large as the
- * longest text that may ever stand there, so that no news moves anything.
+ * Builds the text of the map's boxes. Each box reserves space for the longest text that the roster and configuration
+ * allow, regardless of what is currently online or running, so status changes never shift the layout.
  */
 import type { MapBox, MapPlace } from './answer.ts';
 import type { Font, Measure } from './helvetica.ts';
@@ -30,26 +30,29 @@ import {
 } from './words.ts';
 
 export interface BoxText extends Omit<MapBox, keyof MapPlace | 'lane'> {
-  /** Lines that there is room for. */
+  /** The number of lines reserved for the box's details. */
   readonly linesMax: number;
 }
 
-/** Of one list of names; what runs on a host is what people look for there. */
+/**
+ * The maximum number of lines for a list of names. A host's list of services gets more, because that is what users look
+ * for.
+ */
 const listLinesMax = 3;
 const runsLinesMax = 5;
-/** More names than that never fit into so many lines. */
+/** No more than this many names can ever fit into the lines of a box. */
 const namesMax = 64;
 
-/** One thing that a box says, and the lines that there is room for. */
+/** One detail of a box, with the number of lines reserved for it. */
 interface Said {
   readonly lines: readonly string[];
   readonly linesMax: number;
 }
 
-/** Hosts of a role. */
+/** A summary of the hosts that have a role. */
 interface Carriers {
   readonly count: number;
-  /** The one whose name needs most room. */
+  /** The host name that is widest when drawn. */
   readonly widest: string;
 }
 
@@ -59,12 +62,12 @@ export class BoxTexts {
   readonly #known: Known;
   readonly #measure: Measure;
   readonly #carriers: ReadonlyMap<string, Carriers>;
-  /** Names of services by role, and by host where they run. */
+  /** The service names, indexed by role and by the host that they run on. */
   readonly #ofRole: ReadonlyMap<string, readonly string[]>;
   readonly #onHost: ReadonlyMap<string, readonly string[]>;
   readonly #roomForRoles = new Map<string, number>();
 
-  /** Names are listed in the order in which they are known. */
+  /** Names are listed in the order in which they appear in `known`. */
   constructor(known: Known, measure: Measure) {
     this.#known = known;
     this.#measure = measure;
@@ -94,7 +97,7 @@ export class BoxTexts {
     };
   }
 
-  /** A whole lane in numbers, and the names of those that need a look. */
+  /** Builds the box for a collapsed lane, which shows counts and the names of the members that need attention. */
   ofLane({ name, members }: Lane<KnownThing>): BoxText {
     const hosts = members.filter(isHost);
     const work = members.filter((member): member is KnownWork => !isHost(member));
@@ -184,7 +187,7 @@ export class BoxTexts {
     return [this.#changing('next ', lease.next, linesMax, none)];
   }
 
-  /** All of them where that is short. */
+  /** Formats the host count for each state if that fits on one line, and otherwise only the number of ready hosts. */
   #hostCounts(hosts: readonly KnownHost[]): string {
     const counts = hostCounts(hosts);
     const ready = hosts.filter(({ state }) => state === 'ready').length;
@@ -209,13 +212,13 @@ export class BoxTexts {
     return { lines, linesMax: lines.length };
   }
 
-  /** Names that are others at another time. `none`: short words for when there is no name. */
+  /** Formats a list of names that can change at runtime. `none` is the short text to show when the list is empty. */
   #changing(before: string, names: readonly string[], linesMax: number, none: string): Said {
     if (names.length > 0) return { lines: this.#list(before, names, linesMax), linesMax };
     return { lines: none === '' ? [] : [none], linesMax };
   }
 
-  /** Lines for all that may run on a host with these roles. */
+  /** Returns the number of lines needed to list every service that could run on a host with these roles. */
   #runsMax(roles: readonly string[]): number {
     const key = roles.join(' ');
     const known = this.#roomForRoles.get(key);
@@ -227,7 +230,7 @@ export class BoxTexts {
     return linesMax;
   }
 
-  /** Lines for the names of so many of the hosts, whichever they are. */
+  /** Returns the number of lines needed to list up to `most` hosts of a role, assuming the widest name for each. */
   #roomFor(before: string, { widest, count }: Carriers, most: number): number {
     const names = Array<string>(Math.min(namesMax, Math.max(0, Math.min(count, most)))).fill(
       widest,
@@ -259,7 +262,7 @@ function namesOf(things: readonly { readonly name: string }[]): readonly string[
   return things.map(({ name }) => name);
 }
 
-/** Names of things, by each key that they have. */
+/** Groups the names of items by key. An item may have several keys. */
 function indexed<T extends { readonly name: string }>(
   things: readonly T[],
   keysOf: (thing: T) => readonly string[],

@@ -1,6 +1,6 @@
 /**
- * Helvetica, which every reader of PDF brings along: how wide its letters are, and which it has. Arial and Liberation Sans, which
- * browsers take for it, are as wide.
+ * The character set and widths of Helvetica, which every PDF viewer provides. Arial and Liberation Sans, which browsers
+ * substitute for it, have the same widths.
  */
 
 export interface Font {
@@ -10,7 +10,7 @@ export interface Font {
 
 export type Measure = (text: string, font: Font) => number;
 
-/** Letters by their width, in thousandths of the size. */
+/** Characters grouped by width, in thousandths of the font size. */
 const regular: Readonly<Record<number, string>> = {
   191: "'",
   222: 'ijl‚‘’',
@@ -77,7 +77,10 @@ const bold: Readonly<Record<number, string>> = {
 
 const widths = { regular: widthsOf(regular), bold: widthsOf(bold) };
 
-/** Letters of other scripts come from other fonts, and few of those are wider than high. */
+/**
+ * The width assumed for characters that Helvetica lacks. They come from fallback fonts, and few are wider than they are
+ * tall.
+ */
 const otherWidth = 1_000;
 
 function widthsOf(table: Readonly<Record<number, string>>): ReadonlyMap<string, number> {
@@ -88,7 +91,7 @@ function widthsOf(table: Readonly<Record<number, string>>): ReadonlyMap<string, 
   );
 }
 
-/** The width of a text is the sum of those of its parts. */
+/** Measures a text as the sum of its character widths, without kerning. */
 export const widthOnScreen: Measure = (text, { size, isBold }) => {
   const known = isBold ? widths.bold : widths.regular;
   let width = 0;
@@ -98,7 +101,7 @@ export const widthOnScreen: Measure = (text, { size, isBold }) => {
 
 export const widthOnPaper: Measure = (text, font) => widthOnScreen(onPaper(text), font);
 
-/** Letters that Helvetica lacks stand there by their number, so that two names that differ still do. */
+/** Replaces characters that Helvetica lacks with their code points, so that different names remain distinguishable. */
 export function onPaper(text: string): string {
   if (isPlain(text)) return text;
   return Array.from(text, (letter) =>
@@ -106,15 +109,17 @@ export function onPaper(text: string): string {
   ).join('');
 }
 
-/** In every font and encoding. */
+/** Whether the text is printable ASCII, which every font and encoding supports. */
 export function isPlain(text: string): boolean {
   return /^[ -~]*$/.test(text);
 }
 
-/** Windows-1252 from 0x80 on; a blank: nothing. Below and above it is Latin-1. */
+/**
+ * The Windows-1252 characters from 0x80 to 0x9F, with a space for each unassigned code. All other codes match Latin-1.
+ */
 const upperCodes = '€ ‚ƒ„…†‡ˆ‰Š‹Œ Ž  ‘’“”•–—˜™š›œ žŸ';
 
-/** Code in the encoding that PDF calls WinAnsi. Only for what `onPaper` gives. */
+/** Returns a character's code in PDF's WinAnsi encoding. Valid only for characters returned by `onPaper`. */
 export function winAnsiCode(letter: string): number {
   const place = letter === ' ' ? -1 : upperCodes.indexOf(letter);
   return place < 0 ? (letter.codePointAt(0) ?? 0) : 0x80 + place;

@@ -1,4 +1,7 @@
-/** Hosts, services and storage as one host knows them: the map is made of these. Names are unique within their kind and environment. */
+/**
+ * The input for the map: the hosts, services and storage as one host sees them. Names are unique per kind and
+ * environment.
+ */
 import type { HostState } from '../operations/hosts/host-answers.ts';
 import type { WorkState } from '../operations/services/service-answers.ts';
 
@@ -6,18 +9,18 @@ export interface KnownHost {
   readonly name: string;
   readonly env: string;
   readonly state: HostState;
-  /** ISO 8601; null: it is heard, or never was. */
+  /** When the host went offline, in ISO 8601 format. Null if it is online or has never been seen. */
   readonly silentSince: string | null;
   readonly roles: readonly string[];
-  /** Where members reach it. */
+  /** The address at which other members reach the host. */
   readonly address: string | null;
   readonly meta: Readonly<Record<string, string>>;
 }
 
-/** Null: it may run twice. */
+/** The lease of an exclusive service or storage. Those that are not exclusive have null instead. */
 export interface KnownLease {
   readonly holder: string | null;
-  /** Hosts that would take it if the holder were gone, best first. */
+  /** The hosts that would take over the lease if its holder failed, best first. */
   readonly next: readonly string[];
 }
 
@@ -27,13 +30,13 @@ export interface KnownService {
   readonly condition: WorkState;
   readonly desired: number;
   readonly running: number;
-  /** Hosts that have an instance of it, running or about to. */
+  /** The hosts on which an instance is running or starting. */
   readonly on: readonly string[];
-  /** No more hosts than that are to have one. */
+  /** The maximum number of hosts that should have an instance. */
   readonly hostsMax: number;
-  /** Other services that it needs. */
+  /** The names of the services that this service depends on. */
   readonly uses: readonly string[];
-  /** The service works on its files. */
+  /** The name of the storage that the service uses, or null if it uses none. */
   readonly storage: string | null;
   readonly lease: KnownLease | null;
 }
@@ -41,11 +44,14 @@ export interface KnownService {
 export interface KnownStorage {
   readonly name: string;
   readonly role: string;
-  /** `copied`: the other hosts of the role get copies. `shared`: all see one directory. `local`: neither. */
+  /**
+   * `copied`: replicated to the other hosts of the role. `shared`: all hosts see the same directory. `local`: neither
+   * replicated nor shared.
+   */
   readonly kind: 'copied' | 'shared' | 'local';
-  /** Where its files are in use. */
+  /** The host on which the storage is currently in use. */
   readonly activeOn: string | null;
-  /** The other hosts of its role. */
+  /** The other hosts that have the storage's role. */
   readonly others: readonly {
     readonly host: string;
     readonly hasFiles: boolean;
@@ -75,7 +81,10 @@ export function isService(thing: KnownThing): thing is KnownService {
   return 'condition' in thing;
 }
 
-/** Of its box. `env`: that of the map, whose hosts go by their name alone. */
+/**
+ * Returns the box ID of a host, service or storage. Hosts outside the map's environment `env` include their environment
+ * in the ID.
+ */
 export function idOf(thing: KnownThing, env: string): string {
   const { name } = thing;
   if (isHost(thing)) return thing.env === env ? `host/${name}` : `host/${thing.env}/${name}`;

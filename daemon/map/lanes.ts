@@ -1,4 +1,7 @@
-/** Groups that stand together: hosts by network or by a metadata key, services and storage by role. Whether a host is alive plays no part. */
+/**
+ * Groups the map's boxes into lanes: hosts by network or metadata key, and services and storage by role. Whether a host
+ * is online does not affect its lane.
+ */
 import type { KnownHost } from './known.ts';
 import { networkOf } from './networks.ts';
 import { compareNames } from './order.ts';
@@ -8,15 +11,18 @@ export interface Lane<T> {
   readonly members: readonly T[];
 }
 
-/** Metadata that says where a host stands. The first that more than half of the hosts have makes the lanes. */
+/**
+ * Metadata keys that describe a host's location. By default, hosts are grouped by the first key that more than half of
+ * them have.
+ */
 const placeKeys = ['dc', 'site', 'zone', 'rack'];
 
 export const byNetwork = 'network';
 
-/** With more groups than that the smallest share one lane. */
+/** If there are more groups than this, the smallest ones are merged into one lane. */
 const lanesMax = 24;
 
-/** `by`: 'network' or a metadata key; absent: what the hosts have. */
+/** Groups hosts into lanes. `by` is 'network' or a metadata key, and by default is chosen from the hosts' metadata. */
 export function hostLanes(
   hosts: readonly KnownHost[],
   by: string = usualKey(hosts),
@@ -45,7 +51,7 @@ export function roleLanes<T extends { readonly name: string; readonly role: stri
   return lanesOf(members, laneOf, { none: 'without a role', small: 'small roles' });
 }
 
-/** By name, those of several groups last; members by name, too. */
+/** Groups members into lanes. Lanes and their members are sorted by name, and the catch-all lanes come last. */
 function lanesOf<T extends { readonly name: string }>(
   members: readonly T[],
   laneOf: (member: T) => string | null,
@@ -74,7 +80,7 @@ function lanesOf<T extends { readonly name: string }>(
     .map((lane) => ({ ...lane, members: lane.members.toSorted(byName) }));
 }
 
-/** Groups of one size are treated alike. */
+/** Returns the minimum size at which a group gets its own lane. Groups of equal size are always treated the same. */
 function leastOfOwnLane(sizes: readonly number[]): number {
   let least = 0;
   while (sizes.filter((size) => size >= least).length > lanesMax) least++;

@@ -1,12 +1,12 @@
-/** Which box is tied to which: drawn only for the one that somebody selects. */
+/** Computes the links between the map's boxes. They are drawn only for the selected box. */
 import type { MapAnswer, MapLink, MapRelation } from './answer.ts';
 import type { Known, KnownLease } from './known.ts';
 
 const linksMax = 5_000;
 
 /**
- * `boxOf`: the box that stands for a host, service or storage, by id. Where that is a whole lane, several links become one. `selected`:
- * only those of this box.
+ * Lists the links between boxes, or only those of the `selected` box. `boxOf` maps each host, service and storage to
+ * the box that represents it. Duplicate links to a collapsed lane are merged.
  */
 export function linksOf(
   known: Known,

@@ -1,6 +1,6 @@
-/** The network that an address is in, as people divide them: /24, or /64 of IPv6. */
+/** Groups IP addresses into conventional subnets: /24 for IPv4 and /64 for IPv6. */
 
-/** Null: it is no address. */
+/** Returns the subnet of an IP address, or null if the address is invalid. */
 export function networkOf(address: string): string | null {
   const four = /^(\d{1,3}\.\d{1,3}\.\d{1,3})\.\d{1,3}$/.exec(address);
   if (four !== null) return address.split('.').every(isByte) ? `${four[1]}.0/24` : null;
@@ -15,7 +15,7 @@ function isByte(text: string): boolean {
   return Number(text) <= 255;
 }
 
-/** All eight; null: it is no address of IPv6. */
+/** Expands an IPv6 address into its eight groups, or returns null if it is invalid. */
 function groupsOf(address: string): readonly string[] | null {
   const halves = address.split('::').map((half) => (half === '' ? [] : half.split(':')));
   const [head = [], tail] = halves;

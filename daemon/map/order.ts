@@ -1,7 +1,7 @@
-/** The order of names in a picture: the same in every language and on every host. */
+/** The sort order of names on the map. It does not depend on the locale, so it is the same on every host. */
 import { compareText } from '../../crdt/codec.ts';
 
-/** As people count: h2 before h10. */
+/** Compares names in natural order, so that h2 sorts before h10. */
 export function compareNames(a: string, b: string): number {
   const ours = partsOf(a);
   const others = partsOf(b);

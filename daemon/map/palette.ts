@@ -1,4 +1,4 @@
-/** Colours of the picture, by the names that they have in the style sheet of the page; a test compares them. */
+/** The map's colors, named as in the web UI's style sheet. A test checks that the two match. */
 
 export type Colour =
   | 'page'

@@ -1,6 +1,6 @@
 /**
- * A map as PDF: pages of paper with text that can be searched. Only what such a picture needs: outlines, and Helvetica, which readers
- * have themselves. The file is all ASCII, so that letters and bytes count alike.
+ * Renders a map as a PDF with searchable text. It uses only paths and the built-in Helvetica font. The output is pure
+ * ASCII, so character offsets equal byte offsets.
  */
 import type { MapAnswer } from './answer.ts';
 import { isPlain, onPaper, winAnsiCode } from './helvetica.ts';
@@ -13,14 +13,14 @@ import type { PathShape, Shape, TextShape } from './shapes.ts';
 import { widthOf } from './sizes.ts';
 
 export interface Format extends Paper {
-  /** In points, lying on its side. */
+  /** The page size in points, in landscape orientation. */
   readonly width: number;
   readonly height: number;
-  /** Points for a pixel: letters are 7.7 points high. */
+  /** The number of points per pixel, which makes the text about 7.7 points high. */
   readonly scale: number;
 }
 
-/** No printer reaches farther; the picture has a margin of its own. */
+/** The unprintable page border, in points. The map adds its own margin. */
 const edge = 11;
 
 export const formats: Readonly<Record<'a4' | 'a3', Format>> = {
@@ -57,7 +57,10 @@ export function pdfOf(pages: readonly MapAnswer[], format: Format): string {
   ]);
 }
 
-/** Objects are numbered from 1; the first is the catalogue, the fifth says what the file is. */
+/**
+ * Assembles the PDF file. Objects are numbered from 1; the first is the catalog and the fifth is the document
+ * information.
+ */
 function fileOf(objects: readonly string[]): string {
   let text = '%PDF-1.7\n';
   const places = objects.map((object, i) => {
@@ -73,12 +76,12 @@ function fileOf(objects: readonly string[]): string {
 }
 
 function contentOf(map: MapAnswer, note: string, format: Format): string {
-  // Only what has a name as long as the page is higher than that.
+  // A page needs shrinking only if a name is so long that its box is taller than the page.
   const scale = Math.min(format.scale, (format.height - 2 * edge) / map.height);
   const shapes = [...map.lanes.flatMap(laneShapes), ...map.boxes.flatMap(boxShapes)];
   const hasNumbers = shapes.some((shape) => shape.kind === 'text' && shape.lines.some(isForeign));
   const more = hasNumbers ? '; \\u{…} is the number of a letter that this font lacks' : '';
-  // From the upper left corner downwards, as on a screen.
+  // Flip the coordinates so that the origin is at the top left, as on a screen.
   const zoom = scale.toFixed(4);
   const turned = `${zoom} 0 0 -${zoom} ${edge} ${format.height - edge}`;
   return [`${turned} cm`, ...[...headOf(map, note + more), ...shapes].map(drawn)].join('\n');
@@ -110,7 +113,10 @@ function rgb(colour: Colour): string {
   return digits.map((pair) => decimal(parseInt(pair, 16) / 255)).join(' ');
 }
 
-/** A reader who searches or copies finds the text as it is: in one piece, and with the letters that the font lacks. */
+/**
+ * Draws text. Wrapped text and text with missing characters get an ActualText entry, so that search and copy find the
+ * original.
+ */
 function drawnText({ x, y, size, isBold, colour, lines, lineHeight }: TextShape): string {
   const drawnLines = lines.map(
     (line, place) =>

@@ -1,6 +1,6 @@
 /**
- * The map of a cluster: what one host knows becomes lanes and boxes with places. Pure, and the same on every host: places follow from the
- * roster and the documents, so a host that dies moves nothing.
+ * Lays out the cluster map as positioned lanes and boxes. The layout is pure and depends only on the roster and the
+ * configuration, so it is the same on every host and does not shift when a host fails.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { MapAnswer } from './answer.ts';
@@ -20,28 +20,28 @@ import { laneFont, margin, widthOf } from './sizes.ts';
 import { visibleText, wrapped } from './text.ts';
 import { hostCounts, workCounts } from './words.ts';
 
-/** With more hosts than that, or more services and storage, each lane is one box with numbers. */
+/** With more hosts than this, or more services and storage, each lane is collapsed into one summary box. */
 export const openMax = 60;
 
 export interface MapOptions {
-  /** Metadata key that makes the lanes of hosts, or 'network'. Absent: what the hosts have. */
+  /** The metadata key by which to group hosts, or 'network'. By default it is chosen from the hosts' metadata. */
   readonly by?: string | undefined;
-  /** Name of a lane that is shown box by box, however many there are. */
+  /** The name of a lane to expand, regardless of its size. */
   readonly lane?: string | undefined;
-  /** All lanes are. */
+  /** Whether to expand all lanes. */
   readonly isWhole?: boolean | undefined;
-  /** Id of a box: its lane is shown box by box, and only its links are listed. */
+  /** The ID of the selected box. Its lane is expanded, and only its links are listed. */
   readonly selected?: string | undefined;
 }
 
-/** Room on a sheet of paper. */
+/** The space available on a printed page. */
 export interface Paper {
   readonly columns: number;
   readonly heightMax: number;
 }
 
 const screenColumns = 5;
-/** Title and time have room above a single box. */
+/** The minimum map width, which leaves space for the title and time even above a single box. */
 const columnsMin = 3;
 
 export function mapOf(known: Known, options: MapOptions = {}): MapAnswer {
@@ -55,7 +55,10 @@ export function mapOf(known: Known, options: MapOptions = {}): MapAnswer {
   return { ...answerOf(sorted, sheet, width), ...linksOf(sorted, boxOf, options.selected) };
 }
 
-/** Nothing is folded: paper cannot be asked. What belongs together stands in the boxes, in words. */
+/**
+ * Lays out the map for printing. All lanes are expanded because paper is not interactive, and relationships appear only
+ * as text in the boxes.
+ */
 export function mapPages(known: Known, { by }: MapOptions, paper: Paper): readonly MapAnswer[] {
   const sorted = inOrder(known);
   const { sections } = drawingOf(sorted, { by, isWhole: true }, widthOnPaper);
@@ -87,7 +90,7 @@ function counted(count: number, noun: string): string {
 
 interface Drawing {
   readonly sections: readonly (readonly Block[])[];
-  /** Id of the box that stands for a host, service or storage. */
+  /** Maps each host, service and storage to the ID of the box that represents it. */
   readonly boxOf: ReadonlyMap<string, string>;
 }
 
@@ -96,7 +99,7 @@ function drawingOf(known: Known, options: MapOptions, measure: Measure): Drawing
   const titleFor = (text: string, width: number): readonly string[] =>
     wrapped(visibleText(text), { width, font: laneFont, measure });
   const boxOf = new Map<string, string>();
-  /** Lanes box by box, then one lane with a box for each of the others. */
+  /** The expanded lanes come first, followed by one lane with a summary box for each collapsed lane. */
   const fold = (lanes: readonly Lane<KnownThing>[], title: string): Block[] => {
     const count = lanes.reduce((sum, { members }) => sum + members.length, 0);
     const isFew = options.isWhole === true || count <= openMax;
@@ -121,7 +124,10 @@ function drawingOf(known: Known, options: MapOptions, measure: Measure): Drawing
   return { sections: [hosts, fold(work, 'services')], boxOf };
 }
 
-/** The order in which hosts tell things says nothing; that of candidates does. */
+/**
+ * Sorts the input so that the map does not depend on reporting order. Failover candidates keep their order, which is
+ * their priority.
+ */
 function inOrder(known: Known): Known {
   return {
     ...known,

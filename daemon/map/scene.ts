@@ -1,4 +1,4 @@
-/** The picture of a map, as shapes: what stands where, in which colour, whether it is seen on a screen or on paper. */
+/** Converts a map into positioned, colored shapes, for both screen and print. */
 import type { MapAnswer, MapBox, MapLane } from './answer.ts';
 import type { Font } from './helvetica.ts';
 import type { Colour } from './palette.ts';
@@ -20,7 +20,7 @@ import {
   titleFont,
 } from './sizes.ts';
 
-/** From the upper edge of a line to where the letters stand. */
+/** The distance from the top of a line to its baseline, as a fraction of the line height. */
 const drop = 0.78;
 
 function textOf(
@@ -32,7 +32,7 @@ function textOf(
   return { kind: 'text', ...place, y: place.y + place.lineHeight * drop, ...font, colour, lines };
 }
 
-/** `note`: at the right end of the last line, as 'page 2 of 5'. */
+/** Builds the map's header. `note` is appended to the last line, for example 'page 2 of 5'. */
 export function headOf(map: MapAnswer, note = ''): readonly Shape[] {
   const { cluster, env, hosts, services, seenBy, at } = map;
   const [day = '', time = ''] = at.split('T');

@@ -1,11 +1,13 @@
-/** Ties of one box: curves to the others, and a word on each that says how. */
+/** Draws the links of the selected box: a curve to each related box, and a label that names the relationship. */
 import type { MapAnswer, MapBox, MapPlace, MapRelation } from './answer.ts';
 import { widthOnScreen } from './helvetica.ts';
 import { outlineOf, rectangle } from './shapes.ts';
 import type { Shape } from './shapes.ts';
 import { labelFont } from './sizes.ts';
 
-/** On the other box, when the selected one is where the link begins, and where it ends. 'It' is the selected one. */
+/**
+ * The label on the related box, for links that start and that end at the selected box. 'It' refers to the selected box.
+ */
 const words: Readonly<Record<MapRelation, readonly [from: string, to: string]>> = {
   runs: ['runs it', 'runs on it'],
   holds: ['holds it', 'held by it'],
@@ -15,15 +17,15 @@ const words: Readonly<Record<MapRelation, readonly [from: string, to: string]>> 
 };
 
 export interface Selection {
-  /** Below the boxes. */
+  /** The curves, which are drawn behind the boxes. */
   readonly curves: readonly Shape[];
-  /** Above them. */
+  /** The labels and highlights, which are drawn on top of the boxes. */
   readonly labels: readonly Shape[];
-  /** Ids of the selected box and of all that it is tied to. */
+  /** The IDs of the selected box and all boxes linked to it. */
   readonly ids: ReadonlySet<string>;
 }
 
-/** Null: there is no such box. */
+/** Builds the shapes that highlight a box and its links. Returns null if the box does not exist. */
 export function selectionOf(map: MapAnswer, id: string): Selection | null {
   const boxes = new Map(map.boxes.map((box) => [box.id, box]));
   const selected = boxes.get(id);
@@ -55,7 +57,10 @@ function frame({ x, y, width, height }: MapPlace): Shape {
   };
 }
 
-/** From edge to edge where one is above the other; below both where they stand in one row. */
+/**
+ * Connects two boxes. The curve joins their facing edges if one is above the other, and passes below both if they are
+ * in the same row.
+ */
 function curve(from: MapPlace, to: MapPlace): Shape {
   const isAbove = to.y + to.height <= from.y;
   const isBelow = to.y >= from.y + from.height;
@@ -67,7 +72,7 @@ function curve(from: MapPlace, to: MapPlace): Shape {
   return { kind: 'path', outline, stroke: 'accent', width: 2 };
 }
 
-/** On the upper edge of the box, to the right. */
+/** Draws a label on the top right edge of a box. */
 function label({ x, y, width }: MapPlace, text: string): readonly Shape[] {
   const wide = widthOnScreen(text, labelFont) + 12;
   const left = x + width - wide - 8;

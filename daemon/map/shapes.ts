@@ -1,8 +1,8 @@
-/** Shapes of which a picture is drawn, for the screen and for paper alike. */
+/** The drawing primitives shared by the SVG and PDF renderers. */
 import { widthOnScreen } from './helvetica.ts';
 import type { Colour } from './palette.ts';
 
-/** Outline in the words that SVG and PDF share: M, L, C and Z, each followed by its numbers. */
+/** A path made of the commands that SVG and PDF share: M, L, C and Z, each followed by its coordinates. */
 export type Outline = string;
 
 export interface PathShape {
@@ -10,7 +10,7 @@ export interface PathShape {
   readonly outline: Outline;
   readonly fill?: Colour;
   readonly stroke?: Colour;
-  /** Of the stroke. */
+  /** The stroke width. */
   readonly width?: number;
   readonly isDashed?: boolean;
 }
@@ -18,22 +18,25 @@ export interface PathShape {
 export interface TextShape {
   readonly kind: 'text';
   readonly x: number;
-  /** Of the line on which the letters stand. */
+  /** The vertical position of the first line's baseline. */
   readonly y: number;
   readonly size: number;
   readonly isBold: boolean;
   readonly colour: Colour;
-  /** Below each other; together they are one text, also for who searches or copies it. */
+  /** The lines of text, from top to bottom. Search and copy treat them as one text. */
   readonly lines: readonly string[];
   readonly lineHeight: number;
-  /** Width of the box around the text. Absent: there is none. */
+  /** The width of the enclosing box. Omitted if the text is not in a box. */
   readonly widthMax?: number;
 }
 
-/** DejaVu Sans and Verdana, which browsers use where Helvetica is missing, are up to so much wider. */
+/** DejaVu Sans and Verdana, which browsers fall back to without Helvetica, are wider by up to this factor. */
 const fallbackFontFactor = 1.3;
 
-/** The SVG `textLength` for a line that could overflow its box in a wider font. Undefined: the line fits in any font. */
+/**
+ * Returns the SVG `textLength` for a line that could overflow its box in a wider font, or undefined if it fits in any
+ * font.
+ */
 export function fittedLength(line: string, shape: TextShape): number | undefined {
   const { widthMax = Infinity } = shape;
   const width = widthOnScreen(line, shape);
@@ -44,7 +47,7 @@ export function fittedLength(line: string, shape: TextShape): number | undefined
 
 export type Shape = PathShape | TextShape;
 
-/** Distance of the handles of a curve that is a quarter of a circle. */
+/** The control point distance with which a Bézier curve approximates a quarter circle. */
 const handle = 0.5523;
 
 export function rectangle(
@@ -73,7 +76,7 @@ export function circle(x: number, y: number, radius: number): Outline {
   return rectangle(x - radius, y - radius, 2 * radius, 2 * radius, radius);
 }
 
-/** Corner after corner, as x and y in turn. */
+/** Builds a polygon from a flat list of alternating x and y coordinates. */
 export function polygon(corners: readonly number[], isClosed = true): Outline {
   const steps = corners.flatMap((x, at) =>
     at % 2 === 0 ? [[at === 0 ? 'M' : 'L', x, corners[at + 1] ?? 0] as const] : [],
@@ -87,7 +90,7 @@ export function outlineOf(...steps: readonly Step[]): Outline {
   return steps.map(([word, ...numbers]) => word + numbers.map(decimal).join(' ')).join('');
 }
 
-/** Two places are enough, and the same on every machine. */
+/** Formats a number with at most two decimal places, which is precise enough and identical on every machine. */
 export function decimal(value: number): string {
   return String(Math.round(value * 100) / 100);
 }

@@ -1,4 +1,4 @@
-/** Places for boxes: lanes beside and below each other on one grid of columns, cut into pages where paper asks for it. */
+/** Positions the map's lanes and boxes on a grid of columns, and splits them into pages for printing. */
 import type { MapBox, MapLane } from './answer.ts';
 import type { BoxText } from './box-text.ts';
 import {
@@ -16,7 +16,7 @@ import {
   textLine,
 } from './sizes.ts';
 
-/** A lane that has no place yet. */
+/** A lane that has not been positioned yet. */
 export interface Block {
   readonly name: string;
   readonly titleFor: (text: string, width: number) => readonly string[];
@@ -41,10 +41,13 @@ interface Framed {
   readonly rows: readonly Row[];
 }
 
-/** Lanes beside each other; several of them have one row each. */
+/** A horizontal band of lanes. If it has several lanes, each has only one row of boxes. */
 type Shelf = readonly Framed[];
 
-/** One sheet, or as many as `heightMax` asks for. Each section begins below the one before. */
+/**
+ * Lays out the sections on one sheet, or on several if `heightMax` requires it. Each section starts below the previous
+ * one.
+ */
 export function sheetsOf(
   sections: readonly (readonly Block[])[],
   { columns, heightMax = Infinity }: { readonly columns: number; readonly heightMax?: number },
@@ -72,7 +75,7 @@ export function sheetsOf(
   return pages.map(placed);
 }
 
-/** Small lanes share a shelf while there are columns left. */
+/** Places small lanes side by side for as long as columns are free. */
 function shelvesOf(blocks: readonly Block[], columns: number): readonly Shelf[] {
   const shelves: Framed[][] = [];
   let free = 0;
@@ -111,7 +114,10 @@ interface Cut {
   readonly later: Shelf | null;
 }
 
-/** Divides a shelf into the part that fits into the room and the part for the next page. On an empty page at least one row goes. */
+/**
+ * Splits a band of lanes into the part that fits on this page and the part for the next. An empty page always takes at
+ * least one row.
+ */
 function cut(shelf: Shelf, room: number, isEmpty: boolean): Cut {
   if (heightOf(shelf) <= room) return { now: shelf, later: null };
   const [lane] = shelf;
@@ -152,7 +158,7 @@ function placed(shelves: readonly Shelf[]): Sheet {
     let x = margin;
     for (const framed of shelf) {
       const { block, columns, title } = framed;
-      // Beside others a lane has one row, which becomes as high as theirs.
+      // A lane that shares its band has a single row, which is stretched to the height of the band.
       const whole = height - titleHeight(title) - laneEdge;
       const rows =
         shelf.length === 1 ? framed.rows : framed.rows.map((row) => ({ ...row, height: whole }));

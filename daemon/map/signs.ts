@@ -1,4 +1,4 @@
-/** Signs of states: each has a shape of its own, so that nobody needs to see colours. */
+/** The map's status icons. Each has a distinct shape, so that the status can be read without relying on color. */
 import type { MapTone } from './answer.ts';
 import type { Colour } from './palette.ts';
 import { circle, outlineOf, polygon } from './shapes.ts';
@@ -13,7 +13,7 @@ export const toneColours: Readonly<Record<MapTone, Colour>> = {
   off: 'muted',
 };
 
-/** Within 14 by 14 pixels around its middle. */
+/** Draws a 14 by 14 pixel status icon centered on the given point. */
 export function signOf(tone: MapTone, x: number, y: number): readonly Shape[] {
   const colour = toneColours[tone];
   const at = (...corners: readonly number[]): Outline =>

@@ -1,11 +1,11 @@
-/** Measures of the picture in pixels: where places are worked out and where they are drawn they must be the same. */
+/** The map's dimensions in pixels, shared by the layout and drawing code. */
 import type { Font } from './helvetica.ts';
 
 export const boxWidth = 226;
 export const padding = 12;
 export const textWidth = boxWidth - 2 * padding;
 
-/** Sign of a state and the blank after it. */
+/** The width of a status icon, including the gap after it. */
 export const signWidth = 20;
 
 export const nameFont: Font = { size: 14, isBold: true };
@@ -20,9 +20,9 @@ export const textLine = 16;
 export const stateLine = 20;
 export const laneLine = 16;
 
-/** From one column to the next, wherever lanes begin: boxes stand in one grid. */
+/** The distance between columns. All boxes align to this grid, regardless of where their lane starts. */
 export const columnStep = boxWidth + 24;
-/** Lane around its boxes. */
+/** The padding between a lane's border and its boxes. */
 export const laneEdge = 8;
 export const rowGap = 12;
 export const laneGap = 12;
@@ -30,7 +30,7 @@ export const laneGap = 12;
 export const margin = 24;
 export const headHeight = 92;
 
-/** Of a picture with so many boxes beside each other. */
+/** Returns the width of a map with the given number of columns. */
 export function widthOf(columns: number): number {
   return (columns - 1) * columnStep + boxWidth + 2 * laneEdge + 2 * margin;
 }

@@ -1,4 +1,4 @@
-/** A map as SVG: complete in itself, and a function of the answer alone, so that it works in a browser too. */
+/** Renders a map as a self-contained SVG. It depends only on the API response, so it also runs in the browser. */
 import type { MapAnswer } from './answer.ts';
 import { palettes } from './palette.ts';
 import type { Palette, Theme } from './palette.ts';
@@ -9,13 +9,13 @@ import type { Shape, TextShape } from './shapes.ts';
 
 export interface SvgOptions {
   readonly theme?: Theme | undefined;
-  /** Id of a box whose links are drawn; what it is not tied to steps back. */
+  /** The ID of the box whose links are drawn. Unrelated boxes are dimmed. */
   readonly selected?: string | undefined;
 }
 
 /**
- * Every box is a group whose `data-id` is the id of the box. Colours and sizes are attributes: a page that forbids inline styles shows
- * it all the same.
+ * Renders the map. Each box is a group with its ID in `data-id`. Colors and sizes are attributes, so the SVG also works
+ * on pages that forbid inline styles.
  */
 export function svgOf(map: MapAnswer, { theme = 'light', selected }: SvgOptions = {}): string {
   const palette = palettes[theme];
@@ -67,7 +67,7 @@ function textElement(shape: TextShape, palette: Palette): string {
   return `<text font-size="${size}"${weight} fill="${palette[colour]}">${spans.join('')}</text>`;
 }
 
-/** Letters that XML 1.0 cannot carry at all become the sign for a broken one. */
+/** Characters that XML 1.0 cannot represent. They are replaced with the Unicode replacement character. */
 // eslint-disable-next-line no-control-regex -- finding control characters is the point.
 const impossible = /[\u0000-\u0008\u000b\u000c\u000e-\u001f\ufffe\uffff]|\p{Surrogate}/gu;
 

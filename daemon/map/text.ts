@@ -1,13 +1,13 @@
-/** Text for boxes: broken into lines that fit, never cut, and with nothing in it that cannot be seen. */
+/** Prepares text for the map's boxes: wraps it to fit instead of clipping it, and escapes invisible characters. */
 import { isPlain } from './helvetica.ts';
 import type { Font, Measure } from './helvetica.ts';
 
-/** Longer than any name or metadata that an operator can set. */
+/** The maximum text length, which exceeds any name or metadata value that an operator can set. */
 const lettersMax = 400;
 
 /**
- * Controls, marks that turn the direction, blanks that look like others or like nothing, halves of letters, towers of accents: a name
- * with one of them would look like another name, or change what stands beside it.
+ * Matches characters that could disguise a name or disturb adjacent text: control characters, bidirectional marks,
+ * unusual or invisible spaces, lone surrogates and stacked accents.
  */
 const unseen =
   /(?! )[\p{Cc}\p{Cf}\p{Cs}\p{Co}\p{Z}\p{Default_Ignorable_Code_Point}\ufffe\uffff]|(?<=\p{M}\p{M})\p{M}/gu;
@@ -27,16 +27,19 @@ export interface Room {
   readonly measure: Measure;
 }
 
-/** After words, after dashes and dots, anywhere. */
+/** The places where a line may break, in order of preference: after words, after punctuation, and anywhere. */
 const breaks = [/[^ ]* +|[^ ]+/g, /[^-.:/_=,]*[-.:/_=,]+|[^-.:/_=,]+/g, /./gsu];
 
-/** Breaks between words where that is enough, and within them where one is too long. The lines in a row are the text again. */
+/**
+ * Wraps text at word boundaries, splitting a word only if it is too long for a line. Concatenating the lines gives the
+ * original text.
+ */
 export function wrapped(text: string, { width, font, measure }: Room): string[] {
   const lines: string[] = [];
   let line = '';
   let used = 0;
   const add = (piece: string, depth: number): void => {
-    // Blanks at the end of a line take no room.
+    // Trailing spaces do not count toward the width of a line.
     const wide = measure(piece.trimEnd(), font);
     const isNext = used + wide > width && (wide <= width || depth === breaks.length);
     if (isNext && line !== '') {
@@ -53,10 +56,10 @@ export function wrapped(text: string, { width, font, measure }: Room): string[] 
   return [...lines, line];
 }
 
-/** More names than that never fit into the lines of a box. */
+/** No more than this many names can ever fit into the lines of a box. */
 const namesTriedMax = 64;
 
-/** 'on h1, h2 and 7 more': as many whole names as there is room for; where that is none, how many they are. */
+/** Lists as many complete names as fit, as in 'on h1, h2 and 7 more'. If none fits, only the count is shown. */
 export function listed(
   before: string,
   names: readonly string[],

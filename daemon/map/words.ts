@@ -1,4 +1,4 @@
-/** States in words, and how bad they are. */
+/** The status texts and severities shown on the map. */
 import type { HostState } from '../operations/hosts/host-answers.ts';
 import type { WorkState } from '../operations/services/service-answers.ts';
 import { runText, totalsText, workClass } from '../operations/services/work-words.ts';
@@ -12,7 +12,7 @@ const hostTones: Readonly<Record<HostState, MapTone>> = {
   draining: 'busy',
   drained: 'off',
   suspect: 'warn',
-  // Whether its work stands still is said by the services.
+  // A dead host is only a warning. Any resulting outage is shown on the affected services.
   dead: 'warn',
   left: 'off',
 };
@@ -50,7 +50,7 @@ export function worstOf(tones: readonly MapTone[]): MapTone {
   return worstFirst.find((tone) => tones.includes(tone)) ?? 'off';
 }
 
-/** `at`: when the picture is made. */
+/** Formats a host's status. `at` is the time at which the map is generated. */
 export function hostWords({ state, silentSince }: KnownHost, at: string): string {
   if (state === 'suspect') return 'suspect: does not answer';
   if (state !== 'dead') return state;
@@ -85,7 +85,7 @@ const hostStates: readonly HostState[] = [
   'left',
 ];
 
-/** '12 ready, 1 dead'. */
+/** Formats the number of hosts in each state, such as '12 ready, 1 dead'. */
 export function hostCounts(hosts: readonly KnownHost[]): string {
   return hostStates
     .map((state) => [state, hosts.filter((host) => host.state === state).length] as const)
@@ -94,7 +94,7 @@ export function hostCounts(hosts: readonly KnownHost[]): string {
     .join(', ');
 }
 
-/** '11 right, 1 wrong'. */
+/** Formats the number of services and storage by health, such as '11 healthy, 1 failing'. */
 export function workCounts(things: readonly KnownWork[]): string {
   return totalsText(
     things.map((thing) => {

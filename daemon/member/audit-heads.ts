@@ -1,8 +1,9 @@
 /**
- * Heads of the audit logs of other hosts, as this one has seen them. Each log is a hash chain whose newest hash its owner
- * publishes; a log that is rewritten later, its end included, no longer leads to what others have noted. `trellis doctor` compares.
+ * Records the audit log heads of other hosts. Each audit log is a hash chain whose latest hash its host publishes. If a
+ * log is rewritten later, even at its end, it no longer matches the hashes recorded here, and `trellis doctor` reports
+ * that.
  *
- * Every host watches a few others in a ring, so that it costs the same in a cluster of a thousand.
+ * Each host watches only the next few hosts in a ring, so its cost is the same in a cluster of a thousand.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +15,9 @@ import type { Clock, Log, Timer } from '../ports.ts';
 import { writeSecretFile } from '../trust/secret-file.ts';
 
 export const watchedMax = 8;
-/** Heads kept of one host: dense for the last hours, ever rarer before. */
+/**
+ * The maximum number of audit log heads kept per host. Recent ones are close together, and older ones are thinned out.
+ */
 const headsMax = 48;
 const lookEveryMs = 60_000;
 const apartMs = 3_600_000;
@@ -25,13 +28,13 @@ export interface AuditHeadsOptions {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly log: Log;
-  /** Sorted. */
+  /** Returns the node IDs of all members, sorted. */
   members(): readonly NodeId[];
-  /** Of topic 'audit'. */
+  /** Returns the status facts with the topic 'audit'. */
   facts(): readonly FactEntry[];
 }
 
-/** The members after `watcher` in the ring. */
+/** Returns the members whose audit logs `watcher` tracks, which are the next few in the ring. */
 export function watchedBy(watcher: NodeId, members: readonly NodeId[]): readonly NodeId[] {
   const at = members.indexOf(watcher);
   const others = [...members.slice(at + 1), ...members.slice(0, Math.max(0, at))];
@@ -83,7 +86,8 @@ export class AuditHeads {
       const value = JSON.parse(text) as { v?: unknown; seen?: Record<string, SeenHead[]> } | null;
       return value?.v === 1 ? (value.seen ?? {}) : {};
     } catch (error) {
-      // None at the first start; a damaged one begins anew, as what was noted cannot be had again.
+      // The file does not exist on the first start. If it is corrupt, start over, because its contents cannot be
+      // recovered.
       this.#options.log.debug('audit.heads-not-read', { reason: reasonOf(error) });
       return {};
     }
@@ -106,13 +110,16 @@ function headOf(value: unknown): AuditHead | null {
     : null;
 }
 
-/** The newest always; of those before it one an hour, and less of what is long ago. */
+/**
+ * Adds an audit log head to the history. The latest head is always kept; earlier ones are thinned to one per hour, and
+ * further with age.
+ */
 export function withHead(known: readonly SeenHead[], head: SeenHead): readonly SeenHead[] {
   const last = known.at(-1);
   if (last?.seq === head.seq && last.hash === head.hash) return known;
   const before = known.at(-2);
   const isClose = last !== undefined && last.atWallMs - (before?.atWallMs ?? -apartMs) < apartMs;
-  // A log that went back or was rewritten is what the older heads are for.
+  // Replace the previous head only if the log has advanced. After a truncation or rewrite, that head is the evidence.
   const isNext = last !== undefined && head.seq > last.seq;
   const next = [...(isClose && isNext ? known.slice(0, -1) : known), head];
   if (next.length <= headsMax) return next;

@@ -2,7 +2,9 @@ import { firstLevel, knownLevel, levelPut } from '../../crdt/levels.ts';
 import { ClusterError } from '../errors.ts';
 import type { EditSession, NodeApi } from '../node-api.ts';
 
-/** An environment without older hosts begins with all that this release knows. Fails with DISK_FULL. */
+/**
+ * Sets a new environment to the highest feature level of this release, since it has no older hosts. Throws DISK_FULL.
+ */
 export async function beginEnvironment(node: NodeApi, session: EditSession): Promise<void> {
   if (knownLevel === firstLevel) return;
   const { env } = node;

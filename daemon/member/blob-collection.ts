@@ -1,4 +1,4 @@
-/** Removes blobs that nothing needs any more, after a while. */
+/** Periodically deletes blobs that are no longer referenced. */
 import { carriedBlobs } from '../../crdt/containers/carried-blobs.ts';
 import { blobsOf } from '../../crdt/files/model.ts';
 import type { Hash } from '../../crdt/ids.ts';
@@ -9,7 +9,7 @@ import type { NodeApi } from '../node-api.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 
 const lookEveryMs = 10 * 60_000;
-/** An image that was just stored is named by no service yet. */
+/** New blobs are kept for this long, because no service references an image that was only just stored. */
 const graceMs = 60 * 60_000;
 
 export interface BlobCollectionOptions {
@@ -47,7 +47,10 @@ export class BlobCollection {
     this.#timer?.cancel();
   }
 
-  /** By every image that a service may still name or that is committed, and by the files that services carry along. */
+  /**
+   * Returns the blobs to keep: those of every image that is available to services or in the committed plan, and the
+   * files bundled with services.
+   */
   #needed(): ReadonlySet<Hash> {
     const { node, blobs } = this.#options;
     const view = node.envView();

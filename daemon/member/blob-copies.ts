@@ -1,7 +1,7 @@
 /**
- * Images that services name, and files that they carry along, are kept by two hosts where two are alive: the death of the one
- * that was asked to store them must not take them away. Which two follows from their hash, so that every host agrees without a
- * word; hosts that come and go pass it on.
+ * Keeps each service's image and bundled files on two hosts, if two are alive, so that they survive the failure of the
+ * host that first stored them. The hosts are chosen from the blob's hash, so all hosts agree without coordination, and
+ * the choice adapts as hosts join and leave.
  */
 import { createHash } from 'node:crypto';
 import { carriedBlobs } from '../../crdt/containers/carried-blobs.ts';
@@ -17,10 +17,13 @@ import type { Clock, Log, Timer } from '../ports.ts';
 
 export const copiesMin = 2;
 const lookEveryMs = 15_000;
-/** Time from a new plan to the first copies. Until then the host that stored an image may be the only one that has it. */
+/** The delay between a new plan and the start of blob replication. Until then, only one host may have a new image. */
 const planLookMs = 1_500;
 
-/** Blobs that name everything a plan needs: manifests of images, and files of services. Also of former versions, for a way back. */
+/**
+ * Returns the root blobs that a plan needs: image manifests and service files. Previous versions are included for
+ * rollbacks.
+ */
 export function neededBlobs(
   inputs: Pick<PlanInputs, 'services' | 'images' | 'changes' | 'configFiles'>,
   services: readonly string[] | null = null,
@@ -46,7 +49,7 @@ export function neededBlobs(
   ];
 }
 
-/** The hosts that keep a blob whoever runs it, best first. */
+/** Returns the hosts that must keep a replica of a blob, regardless of where it is used, best first. */
 export function keepersOf(
   blob: Hash,
   hosts: readonly Pick<HostView, 'id' | 'liveness' | 'env'>[],
@@ -62,7 +65,10 @@ export function keepersOf(
     .map(({ id }) => id);
 }
 
-/** Fetches what is missing here of a blob and of all that it names as an image's manifest. Rejects as `fetch` does. */
+/**
+ * Fetches a blob if it is missing locally and, for an image manifest, every blob that it references. Throws the same
+ * errors as `fetch`.
+ */
 export async function keepBlob(
   blobs: Pick<Blobs, 'fetch' | 'has' | 'path'>,
   blob: Hash,
@@ -109,7 +115,7 @@ export class BlobCopies {
     this.#stopping.abort();
   }
 
-  /** Fetches what this host is to keep and has not. Never rejects: what cannot be had now is asked for again. */
+  /** Fetches the missing blobs that this host must keep. Never throws; failed fetches are retried on the next pass. */
   async look(): Promise<void> {
     const { node, blobs, log } = this.#options;
     const inputs = node.committedPlan()?.inputs;

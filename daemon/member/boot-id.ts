@@ -1,13 +1,13 @@
-/** Which run of the kernel this is. */
 import { readFileSync } from 'node:fs';
 import { bootIdPath } from '../../crdt/facts/boot-id.ts';
 
-/** Changes with every boot of the kernel. */
+/** Reads the kernel's boot ID, which changes on every boot. */
 export function readBootId(): string {
   try {
     return readFileSync(bootIdPath(process.env), 'utf8').trim();
   } catch {
-    // Not Linux, or hidden: reboots are then not noticed, which `doctor` shows as an empty boot id.
+    // The boot ID is unavailable, for example outside Linux. Reboots then go undetected, and `trellis doctor` shows an
+    // empty boot ID.
     return '';
   }
 }

@@ -1,10 +1,10 @@
-/** The cluster of this host as operations of cluster and operators use it. */
+/** Gives the cluster and operator commands access to this host's cluster. */
 import type { ClusterAccess } from '../operations/cluster/lifecycle.ts';
 import { localAddresses, reachableAt } from '../net/local-addresses.ts';
 import { addressPort } from '../net/written-address.ts';
 import type { OwnMember } from './own-member.ts';
 
-/** Where this host's API listens; the port is 0 while it is closed. */
+/** The address and port of this host's HTTPS API. The port is 0 while the API is not listening. */
 export interface ApiPlace {
   readonly address: string;
   port(): number;

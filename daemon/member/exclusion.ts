@@ -1,12 +1,16 @@
 /**
- * Hosts that were put out. This one does not know it when it was off at the time: after months in a cupboard it is switched on
- * and starts its work, until a member answers its knocking with the signed removal. The others note who knocks.
+ * Tracks hosts that were removed from the cluster. A host that was off at the time does not know about its removal.
+ * When it is switched on, even months later, it starts its services until a member responds to it with the signed
+ * removal. Members record such contact attempts.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { EventEntry, Exclusion } from '../node-api.ts';
 import type { Roster } from '../replication/roster.ts';
 
-/** A removed host that is on knocks about once a minute, and in turns where there are many members. */
+/**
+ * How long a removed host counts as online after making contact. It tries about once a minute, and less often per
+ * member in a large cluster.
+ */
 const returnedMs = 10 * 60_000;
 
 export interface ExclusionsOptions {
@@ -19,7 +23,7 @@ export interface ExclusionsOptions {
 export class Exclusions {
   readonly #options: ExclusionsOptions;
   #told: Exclusion['how'] | null = null;
-  /** When a removed host last knocked. */
+  /** When each removed host last tried to contact this one. */
   readonly #knockedMs = new Map<NodeId, number>();
 
   constructor(options: ExclusionsOptions) {
@@ -34,13 +38,16 @@ export class Exclusions {
     return roster.members().has(self) ? null : { how: 'surplus', reason: '' };
   }
 
-  /** Nothing runs here and nothing is decided here any more. */
+  /** Whether this host has left or was removed, and so must not run services or make decisions. */
   isOut(): boolean {
     const how = this.ofSelf()?.how;
     return how === 'removed' || how === 'left';
   }
 
-  /** Once for each way of being out; call it at the start and with every change of the roster. */
+  /**
+   * Raises an alarm event once when this host becomes excluded from the cluster. Call this at startup and after every
+   * roster change.
+   */
   tell(): void {
     this.#forgetJoined();
     const exclusion = this.ofSelf();
@@ -55,7 +62,10 @@ export class Exclusions {
     this.#options.emit({ kind: `host.${how}`, severity: 'alarm', text });
   }
 
-  /** A removed host that has joined again has another key. Should the old key knock once more, then that is another host. */
+  /**
+   * Forgets removed hosts that have rejoined with a new key. Any later contact with the old key must come from a
+   * different machine.
+   */
   #forgetJoined(): void {
     const { roster } = this.#options;
     for (const node of this.#knockedMs.keys()) {
@@ -71,7 +81,10 @@ export class Exclusions {
     this.#knockedMs.set(node, this.#options.nowMs());
   }
 
-  /** Names of removed hosts that are on. A host that leaves by itself may knock once more while it goes. */
+  /**
+   * Returns the names of removed hosts that are online. Hosts that left voluntarily are excluded, because they may make
+   * contact once more while shutting down.
+   */
   returned(): readonly string[] {
     const { roster } = this.#options;
     const sinceMs = this.#options.nowMs() - returnedMs;

@@ -1,4 +1,4 @@
-/** Between the firewall plugin and the rest of the daemon. */
+/** Connects the firewall plugin to the rest of the daemon. */
 import { connect } from 'node:net';
 import { fieldsOf, numberOr } from '../../crdt/facts/fact-fields.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
@@ -47,7 +47,8 @@ export function firewallPorts(
       return isKnown ? knock(fact.advertise, fact.peerPort) : Promise.resolve(false);
     },
     ownPorts: () => {
-      // Members on the same machine come in through this table too.
+      // Include the ports of other members on the same machine, because their traffic passes through the same firewall
+      // table.
       const { addresses = [], bootId = '' } = ownFact.published ?? {};
       const beside = others().filter(
         ({ node: owner, address }) =>

@@ -1,6 +1,7 @@
 /**
- * After a start of the daemon, what is not known yet looks as if it did not run. Until every other member was heard of, or for a
- * few seconds, the rules of the daemon before this one stay, and so do the containers that run.
+ * Delays changes after the daemon starts, when anything not yet reported would appear to be stopped. The previous
+ * daemon's network rules and the running containers are left alone until every other member has reported, or a few
+ * seconds have passed.
  */
 import { enginePlugin } from '../alerts/host-faults.ts';
 import type { MemberInfo, NodeApi } from '../node-api.ts';
@@ -8,16 +9,16 @@ import { reportedInstances } from '../plan/reported.ts';
 import type { Clock, Timer } from '../ports.ts';
 
 const othersMsMax = 6_000;
-/** Own containers are waited for a little longer than the engine is given to tell of them. */
+/** The wait for the local container list, which is slightly longer than the container engine's timeout. */
 const ownMsMax = 12_000;
 const lookMs = 50;
 
 export interface FirstSightOptions {
   readonly node: Pick<NodeApi, 'self' | 'fact' | 'facts' | 'members'>;
   readonly clock: Clock;
-  /** The guard has said which leases are held here. */
+  /** Whether the guard process has reported which leases this host holds. */
   readonly isGuardKnown: () => boolean;
-  /** Called once. */
+  /** Called once, when the startup wait is over. */
   readonly onSight: () => void;
 }
 
@@ -40,7 +41,7 @@ export class FirstSight {
     this.#timer?.cancel();
   }
 
-  /** Every host has said what it runs, or is known not to be there; once so, always so. */
+  /** Whether every host has reported its instances or is known to be offline. Once true, this stays true. */
   isOver(): boolean {
     this.#isOver ||= this.#look();
     return this.#isOver;
@@ -67,7 +68,10 @@ export class FirstSight {
     return !all.some(isAwaited) && !isGuardAwaited;
   }
 
-  /** Without the guard's word the ports of what runs under its leases would lead nowhere. */
+  /**
+   * Whether a local instance runs under a lease. Its ports would not be routed until the guard process has reported
+   * that lease.
+   */
   #runsUnderLease(): boolean {
     const { node } = this.#options;
     const own = node.fact(enginePlugin, node.self.node)?.value;
