@@ -104,7 +104,7 @@ export class BoxTexts {
     const [kind, state, before] =
       work.length === 0
         ? (['hosts', this.#hostCounts(hosts), 'not ready: '] as const)
-        : (['services', this.#workCounts(work), 'wrong: '] as const);
+        : (['services', this.#workCounts(work), 'failing: '] as const);
     const calm = new Set(['ready', 'drained']);
     const wrong = members.filter((one) =>
       isHost(one) ? !calm.has(one.state) : isWrong(toneOf(one)),
@@ -127,11 +127,11 @@ export class BoxTexts {
     const { name, env, address, roles, state } = host;
     const runsMax = this.#runsMax(roles);
     const running = this.#onHost.get(name) ?? [];
-    const idle = state === 'dead' ? 'nobody can say what runs there' : 'runs nothing';
+    const idle = state === 'dead' ? 'services unknown' : 'no services';
     return {
       head: { kind: 'host', state: hostWords(host, this.#known.at), address, roles } as const,
       body: [
-        this.#fixed(address ?? 'address not known'),
+        this.#fixed(address ?? 'address unknown'),
         roles.length === 0
           ? this.#fixed('no roles')
           : this.#fixedList(roles.length === 1 ? 'role ' : 'roles ', roles),
@@ -149,10 +149,10 @@ export class BoxTexts {
     return {
       head: { kind: 'service', state: serviceWords(service) } as const,
       body: [
-        this.#changing('on ', on, onMax, 'on no host'),
+        this.#changing('on ', on, onMax, 'not on any host'),
         ...this.#next(lease, carriers),
         ...(uses.length === 0 ? [] : [this.#fixedList('uses ', uses)]),
-        ...(storage === null ? [] : [this.#fixed(`files in ${storage}`)]),
+        ...(storage === null ? [] : [this.#fixed(`uses storage ${storage}`)]),
       ],
     };
   }
@@ -182,9 +182,9 @@ export class BoxTexts {
 
   #next(lease: KnownLease | null, carriers: Carriers): readonly Said[] {
     if (lease === null) return [];
-    const linesMax = this.#roomFor('next ', carriers, carriers.count);
-    const none = lease.holder === null ? 'no host may take it' : 'no other host may take it';
-    return [this.#changing('next ', lease.next, linesMax, none)];
+    const linesMax = this.#roomFor('failover to ', carriers, carriers.count);
+    const none = lease.holder === null ? 'no eligible host' : 'no failover host';
+    return [this.#changing('failover to ', lease.next, linesMax, none)];
   }
 
   /** Formats the host count for each state if that fits on one line, and otherwise only the number of ready hosts. */
@@ -199,7 +199,7 @@ export class BoxTexts {
     const counts = workCounts(work);
     const wrong = work.filter((one) => isWrong(toneOf(one))).length;
     const isShort = this.#lines(counts, textWidth - signWidth).length === 1;
-    return isShort ? counts : `${wrong} of ${work.length} wrong`;
+    return isShort ? counts : `${wrong} of ${work.length} failing`;
   }
 
   #fixed(text: string): Said {

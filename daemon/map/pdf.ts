@@ -80,7 +80,7 @@ function contentOf(map: MapAnswer, note: string, format: Format): string {
   const scale = Math.min(format.scale, (format.height - 2 * edge) / map.height);
   const shapes = [...map.lanes.flatMap(laneShapes), ...map.boxes.flatMap(boxShapes)];
   const hasNumbers = shapes.some((shape) => shape.kind === 'text' && shape.lines.some(isForeign));
-  const more = hasNumbers ? '; \\u{…} is the number of a letter that this font lacks' : '';
+  const more = hasNumbers ? '; \\u{…} is the code point of a character missing from this font' : '';
   // Flip the coordinates so that the origin is at the top left, as on a screen.
   const zoom = scale.toFixed(4);
   const turned = `${zoom} 0 0 -${zoom} ${edge} ${format.height - edge}`;

@@ -36,7 +36,7 @@ function textOf(
 export function headOf(map: MapAnswer, note = ''): readonly Shape[] {
   const { cluster, env, hosts, services, seenBy, at } = map;
   const [day = '', time = ''] = at.split('T');
-  const seen = `as ${seenBy} saw it on ${day} at ${time.slice(0, 8)} UTC${note}`;
+  const seen = `as seen by ${seenBy} on ${day} at ${time.slice(0, 8)} UTC${note}`;
   const line = (text: string, y: number, colour: Colour): Shape =>
     textOf([text], { x: margin, y, lineHeight: textLine }, textFont, colour);
   return [

@@ -10,10 +10,10 @@ import { labelFont } from './sizes.ts';
  */
 const words: Readonly<Record<MapRelation, readonly [from: string, to: string]>> = {
   runs: ['runs it', 'runs on it'],
-  holds: ['holds it', 'held by it'],
-  next: ['may take it', 'may move to it'],
+  holds: ['holds its lease', 'lease held by it'],
+  next: ['failover host', 'can fail over to it'],
   files: ['has its files', 'has files on it'],
-  uses: ['needed by it', 'needs it'],
+  uses: ['dependency', 'depends on it'],
 };
 
 export interface Selection {

@@ -18,7 +18,7 @@ export function visibleText(text: string): string {
   const shown = letters.slice(0, lettersMax).join('');
   const rest = text.length - shown.length;
   const seen = shown.replaceAll(unseen, (one) => `\\u{${one.codePointAt(0)?.toString(16)}}`);
-  return rest > 0 ? `${seen} (${rest} more letters)` : seen;
+  return rest > 0 ? `${seen} (${rest} more characters)` : seen;
 }
 
 export interface Room {

@@ -52,25 +52,25 @@ export function worstOf(tones: readonly MapTone[]): MapTone {
 
 /** Formats a host's status. `at` is the time at which the map is generated. */
 export function hostWords({ state, silentSince }: KnownHost, at: string): string {
-  if (state === 'suspect') return 'suspect: does not answer';
+  if (state === 'suspect') return 'suspect: not responding';
   if (state !== 'dead') return state;
-  if (silentSince === null) return 'dead: not heard so far';
+  if (silentSince === null) return 'dead: not seen yet';
   const isOfLastDay = Date.parse(at) - Date.parse(silentSince) < 86_400_000;
   const [day = '', time = ''] = silentSince.split('T');
-  return `dead: not heard since ${isOfLastDay ? `${time.slice(0, 5)} UTC` : day}`;
+  return `dead: last seen ${isOfLastDay ? `${time.slice(0, 5)} UTC` : day}`;
 }
 
 export function serviceWords({ condition, running, desired }: KnownService): string {
-  if (condition === 'unknown') return `${running} of ${desired} known to run`;
+  if (condition === 'unknown') return `${running} of ${desired} confirmed running`;
   const counts = runText({ condition, running, desired });
   const saysAll = ['running', 'down', 'done', 'stopped', 'stopping'].includes(condition);
   return saysAll ? counts : `${counts}, ${condition}`;
 }
 
 export function storageWords({ kind, others }: KnownStorage): string {
-  if (kind === 'shared') return 'storage: one for all hosts';
-  if (kind === 'local') return 'storage: not copied';
-  if (others.length === 0) return 'storage: no host for a copy';
+  if (kind === 'shared') return 'storage: shared';
+  if (kind === 'local') return 'storage: not replicated';
+  if (others.length === 0) return 'storage: no replica host';
   const inSync = others.filter(({ isInSync }) => isInSync).length;
   return `storage: ${inSync} of ${others.length} in sync`;
 }

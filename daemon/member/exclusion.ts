@@ -57,8 +57,8 @@ export class Exclusions {
     if (exclusion === null || how === 'left') return;
     const text =
       how === 'removed'
-        ? `this host was removed from the cluster (${exclusion.reason}): its services stop, its storage stays`
-        : 'this host is kept out: its invitation allowed fewer hosts, or another host has its id';
+        ? `this host was removed from the cluster (${exclusion.reason}): its services are being stopped, and its storage is kept`
+        : 'this host is excluded from the cluster: its invitation was used too many times, or another host has the same ID';
     this.#options.emit({ kind: `host.${how}`, severity: 'alarm', text });
   }
 
