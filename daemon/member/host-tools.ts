@@ -1,4 +1,4 @@
-/** `HostTools` of this process: the few things that operations need besides the node. */
+/** Implements `HostTools`, the host-level functions that operations need in addition to the node. */
 import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';

@@ -1,17 +1,17 @@
 /**
- * Gets this host past members that do not know it: whoever was away while we were admitted refuses our key until somebody
- * tells it, and may be the only one we can reach. A member that stays unconnected for a while is shown our chain over
- * HTTPS, again now and then.
+ * Introduces this host to members that do not know it. A member that was offline when this host joined rejects its key,
+ * and may be the only member that it can reach. If a member stays disconnected for a while, this host periodically
+ * sends it its admission chain over HTTPS.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import { reasonOf } from '../errors.ts';
 import type { MemberInfo } from '../node-api.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 
-/** Longer than a redial takes when nothing is wrong. */
+/** The delay before the first introduction, which is longer than a normal reconnect takes. */
 const firstAfterMs = 5_000;
 const againAfterMs = 60_000;
-/** Members waited for at once; beyond it they take turns. */
+/** The maximum number of members with a scheduled introduction. The rest wait in a queue. */
 const waitingMax = 64;
 
 export class Introductions {
@@ -21,9 +21,9 @@ export class Introductions {
     introduce(node: NodeId): Promise<void>;
   };
   readonly #waiting = new Map<NodeId, Timer>();
-  /** Away, but without a turn yet; whoever had one comes last. */
+  /** The disconnected members that have no introduction scheduled yet. A member that has had one goes to the back. */
   #queue: readonly NodeId[] = [];
-  /** Away and shown our chain before. */
+  /** The disconnected members that have already been sent this host's admission chain. */
   #asked = new Set<NodeId>();
 
   constructor(options: {
@@ -34,7 +34,7 @@ export class Introductions {
     this.#options = options;
   }
 
-  /** Members that are connected need no introduction any more; the others get one in turn. */
+  /** Cancels the introductions to connected members, and queues one for each disconnected member. */
   look(members: readonly MemberInfo[]): void {
     const away = new Set(
       members.filter((member) => !member.isConnected).map((member) => member.node),
@@ -55,7 +55,7 @@ export class Introductions {
     const free = Math.max(0, waitingMax - this.#waiting.size);
     const next = this.#queue.slice(0, free);
     this.#queue = this.#queue.slice(free);
-    // A member that was asked before is asked again about once a minute, also while it shares its turn with others.
+    // Shorten the delay when there is a queue, so that each member is still retried about once a minute.
     const share = waitingMax / (waitingMax + this.#queue.length);
     const againMs = Math.max(firstAfterMs, againAfterMs * share);
     for (const node of next) this.#wait(node, this.#asked.has(node) ? againMs : firstAfterMs);

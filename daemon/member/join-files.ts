@@ -1,4 +1,4 @@
-/** Files for a host that joins: the line, the script that it starts, and the bundle. */
+/** Provides what a joining host needs: the join command, the script that it downloads, and the release bundle. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { BundleSource } from '../../bootstrap/bundle-source.ts';
@@ -29,7 +29,10 @@ export class JoinFiles {
     this.#bundle = new BundleSource(join(options.stateDir, 'bundle'));
   }
 
-  /** Begins to make the bundle as well: the new host asks for it in a moment, and making it takes seconds. */
+  /**
+   * Renders the join command. Also starts building the release bundle, which takes a few seconds and will be requested
+   * soon.
+   */
   async invitation(
     target: Parameters<typeof renderInvitation>[0],
     form: InvitationForm,
@@ -49,12 +52,12 @@ export class JoinFiles {
     return renderInvitation({ ...target, pins }, form);
   }
 
-  /** The same on every member of this release. */
+  /** Returns the join script whose hash invitations pin. It is identical on every member that runs this release. */
   pinned(): string {
     return pinnedScript();
   }
 
-  /** Null while this host is no member. */
+  /** Returns the join script for this cluster, or null if this host is not a member. */
   script(): string | null {
     const cluster = this.#options.cluster();
     if (cluster === null) return null;

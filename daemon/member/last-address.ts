@@ -1,6 +1,6 @@
 /**
- * Where this host was last to be found, by its own account on disk. A machine that boots with its cable out shows no
- * usable address at all, and published ports must come back where they were.
+ * Remembers this host's last advertised address from its stored status fact. A machine that boots with its network
+ * cable unplugged has no usable address, but its published ports must still be restored on the previous one.
  */
 import { hex } from '../../crdt/ids.ts';
 import type { NodeId } from '../../crdt/ids.ts';
@@ -10,9 +10,9 @@ import type { SignedBytes } from '../../crdt/records.ts';
 import type { LocalAddress } from '../net/local-addresses.ts';
 
 /**
- * Where others shall find this host, of what it has now: the address in use stays while it is there, whatever a VPN or another
- * cable adds; an IPv6 one only until there is one that ports can be forwarded to. While the cable is out there is none, and the
- * last one is where the host will most likely be again.
+ * Chooses the address to advertise. The current address is kept for as long as it exists, even if a VPN or another link
+ * adds more. An IPv6 address is used only until an IPv4 address, which supports port forwarding, appears. With no
+ * address at all, the last one is kept because it will most likely return.
  */
 export function addressToUse(last: string, local: readonly LocalAddress[]): string {
   const now = local.find(({ address }) => address === last);
@@ -25,7 +25,10 @@ export function addressToUse(last: string, local: readonly LocalAddress[]): stri
   );
 }
 
-/** Null when it never said. `facts`: signed ones of topic 'host', of any members. */
+/**
+ * Returns the address that this host last advertised, or null if it never did. `facts` are signed 'host' facts from any
+ * members.
+ */
 export function lastAddressOf(self: NodeId, facts: readonly SignedBytes[]): string | null {
   for (const signed of facts) {
     const record = openAs('fact', signed)?.record;

@@ -1,8 +1,9 @@
 /**
- * This host's life as a member. There is one exactly while the daemon belongs to a cluster, and it owns all that only a
- * member has: its node and network, leases, alerts, blobs, the calls of other hosts, and the workload.
+ * Owns everything that exists only while this host is a cluster member: its node and network, leases, alerts, blobs,
+ * remote calls and the workload.
  *
- * All parts are there from the first moment, and `start` sets them going one after the other: the socket answers meanwhile.
+ * The constructor creates all parts, and `start` starts them in order. The Unix socket keeps responding in the
+ * meantime.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import { join } from 'node:path';
@@ -33,7 +34,7 @@ import { clusterAccess } from './cluster-access.ts';
 import { OwnMember } from './own-member.ts';
 import type { Membership } from './membership-file.ts';
 
-/** How the daemon was started. */
+/** The settings with which the daemon was started. */
 export interface DaemonSettings {
   readonly paths: Paths;
   readonly version: string;
@@ -47,9 +48,9 @@ export interface DaemonSettings {
   readonly guard: GuardOptions;
 }
 
-/** The API towards the network, which only a member has a certificate for. */
+/** The HTTPS API. It is available only on members, because it needs a certificate from the cluster. */
 export interface HttpsApi {
-  /** Returns the port: that of `options`, or a free one for 0. */
+  /** Starts listening and returns the port. Port 0 picks a free one. */
   openHttps(options: {
     readonly address: string;
     readonly port: number;
@@ -63,10 +64,10 @@ export interface MemberLifeOptions {
   readonly settings: DaemonSettings;
   readonly store: Store;
   readonly membership: Membership;
-  /** See `OwnMemberOptions`. */
+  /** The names of the state files that were restored from their backup copies. */
   readonly mended: string[];
   readonly api: HttpsApi;
-  /** Runs what other hosts ask of this one. */
+  /** Runs the operations that other hosts request from this one. */
   readonly bus: Bus;
   readonly onJoinAttempt: (attempt: JoinAttempt) => void;
 }
@@ -84,7 +85,7 @@ export class MemberLife {
   readonly #alerts: AlertWatch;
   #apiPort = 0;
 
-  /** Throws ROSTER_LOST. */
+  /** Throws ROSTER_LOST if the stored roster is missing or does not include this host. */
   constructor(options: MemberLifeOptions) {
     const { settings, store } = options;
     const { paths, clock, random, log, version, guard, hostsFile } = settings;
@@ -127,7 +128,7 @@ export class MemberLife {
     });
   }
 
-  /** 0 while HTTPS is closed. */
+  /** The port of the HTTPS API, or 0 while it is not listening. */
   get apiPort(): number {
     return this.#apiPort;
   }
@@ -146,7 +147,7 @@ export class MemberLife {
     await this.workload.start();
   }
 
-  /** Everything that runs here goes on. */
+  /** Stops the daemon's member components. The services on this host keep running. */
   async stop(): Promise<void> {
     await this.workload.stop();
     this.#alerts.stop();
@@ -155,8 +156,9 @@ export class MemberLife {
   }
 
   /**
-   * Gives up what this host holds, tells the others, and removes what Trellis owns here; `purge` comes after it. Returns how
-   * many live members were told. Fails with CONFLICT when there is nobody to tell, unless forced.
+   * Leaves the cluster: releases this host's leases, notifies the other members and removes the resources managed by
+   * Trellis. Call `purge` afterward. Returns the number of members notified. Throws CONFLICT if no member is reachable,
+   * unless forced.
    */
   async leave({ isForced }: LeaveRequest, control: Control): Promise<number> {
     const { node, network } = this.member;
@@ -168,7 +170,8 @@ export class MemberLife {
         todo: 'connect it again, or use --force and `trellis host remove` it elsewhere',
       });
     }
-    // While it is a member: its guard needs the others to give up what it holds, and its vote.
+    // Release the leases while still a member, because the guard process needs the other hosts to give up its leases
+    // and its vote.
     const kept = await this.leases.leave(control.signal, (text) => control.progress(text));
     for (const what of kept) control.progress(`not given up: ${what}`);
     control.progress('telling the others');
@@ -189,7 +192,10 @@ export class MemberLife {
     this.#apiPort = 0;
   }
 
-  /** Ends the guard as well, and removes its files: this host belongs to nobody any more. */
+  /**
+   * Stops everything, including the guard process, and removes the guard's files. Used when this host is no longer in a
+   * cluster.
+   */
   async purge(): Promise<void> {
     await this.workload.stop();
     await this.leases.purge();
@@ -235,7 +241,7 @@ export class MemberLife {
     });
   }
 
-  /** Troubles around this host now. */
+  /** Returns the current problems on this host. */
   #faults(): readonly HostFault[] {
     const free = freeBytes(this.#options.store.stateDir);
     return [
@@ -246,7 +252,7 @@ export class MemberLife {
   }
 }
 
-/** The node is made before its leases are, and asks them at every look. */
+/** Forwards to the leases once they exist. The node is created before them, so they are looked up on every call. */
 function onceThere(leases: () => PlanningLeases | null, leaseRoot: string): PlanningLeases {
   const now = (): PlanningLeases => leases() ?? noLeases;
   return {

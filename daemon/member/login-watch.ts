@@ -1,6 +1,6 @@
 /**
- * Others hear of the end of a login when it comes, and not when somebody asks for it: looks every minute for logins of this host
- * that are over, and signs what nobody else has ended.
+ * Checks every minute for expired logins on this host and revokes them, so that other hosts learn of an expiry
+ * promptly. It also revokes stale keys that no other host has revoked.
  */
 import type { HostId, SessionId } from '../../crdt/ids.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
@@ -15,9 +15,9 @@ export interface LoginWatchOptions {
   readonly logins: Logins;
   readonly roster: RosterAccess;
   readonly clock: Clock;
-  /** Before the host is ready it may not have heard of what others have signed. */
+  /** Whether this host is ready. Before that, it may not have received everything that other hosts have signed. */
   readonly isReady: () => boolean;
-  /** Everything that was signed there has arrived here. */
+  /** Whether everything signed on the given host has been received here. */
   readonly isInStep: (host: HostId) => boolean;
   readonly add: (record: SignedBytes) => void;
 }
@@ -32,7 +32,7 @@ export class LoginWatch {
 
   start(): void {
     const { logins, clock, isReady } = this.#options;
-    // Listing them ends those that are over.
+    // Listing the sessions closes the expired ones as a side effect.
     logins.sessions.list();
     const session = logins.current();
     if (session !== null && isReady()) this.#tieLooseEnds(session.id);

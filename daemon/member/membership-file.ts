@@ -1,6 +1,7 @@
 /**
- * `cluster.json` in the state directory: its presence means that this host is a member. Written last, removed first, kept
- * twice, because without it a host would not know whose its other files are.
+ * Reads and writes `cluster.json` in the state directory, whose presence means that this host is a member. It is
+ * written last when joining and removed first when leaving. It has a backup copy, because it identifies the cluster
+ * that all other state files belong to.
  */
 import { existsSync } from 'node:fs';
 import { join as joinPath } from 'node:path';
@@ -19,7 +20,10 @@ export interface Membership {
   readonly hints: readonly PeerHint[];
 }
 
-/** The copy counts only while the file itself is there: `leave` removes that first. */
+/**
+ * Reads the membership file. The backup copy is ignored if the main file is missing, because `leave` removes the main
+ * file first.
+ */
 export function readMembership(stateDir: string, mended: string[]): Membership | null {
   const path = joinPath(stateDir, membershipFile);
   if (!existsSync(path)) return null;
@@ -43,7 +47,7 @@ function parseMembership(bytes: Buffer): Membership | null {
   try {
     value = JSON.parse(bytes.toString('utf8')) as typeof value;
   } catch {
-    // Damaged, which is what was asked.
+    // A file that is not valid JSON is corrupt.
     return null;
   }
   const { v, clusterId, hints, check } = value;

@@ -1,4 +1,4 @@
-/** The node of this host and the network that it speaks on. Each asks the other, so they are made together. */
+/** Creates this host's node and its peer network together, because each depends on the other. */
 import { join } from 'node:path';
 import type { ClusterId, NodeId } from '../../crdt/ids.ts';
 import type { Config } from '../config.ts';
@@ -16,7 +16,7 @@ import type { Store } from '../store/open-store.ts';
 export interface NodeOnNetworkOptions {
   readonly clusterId: ClusterId;
   readonly store: Store;
-  /** Multiaddrs. */
+  /** The multiaddrs to listen on. */
   readonly listen: readonly string[];
   readonly config: Config;
   readonly leases: PlanningLeases;
@@ -31,7 +31,7 @@ export interface NodeOnNetworkParts {
   addressesOf(node: NodeId): readonly string[];
 }
 
-/** Neither of them is started. */
+/** Creates the node and the network without starting either. */
 export function makeNodeOnNetwork(
   options: NodeOnNetworkOptions,
   parts: NodeOnNetworkParts,

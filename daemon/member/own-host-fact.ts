@@ -1,6 +1,6 @@
 /**
- * The fact `host`, by which this host tells the others of itself; published again whenever it differs. It also says whether the
- * host is ready, which `init` and `join` wait for.
+ * Publishes this host's `host` status fact whenever it changes. The fact describes the host to the other members and
+ * includes its readiness, which `init` and `join` wait for.
  */
 import { knownLevel } from '../../crdt/levels.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
@@ -13,18 +13,18 @@ export interface OwnHostFactOptions {
   readonly node: Pick<NodeApi, 'self' | 'hosts' | 'publishFact'>;
   readonly version: string;
   readonly bootId: string;
-  /** Multiaddrs. */
+  /** The multiaddrs to listen on. */
   readonly listen: readonly string[];
-  /** Null: the first usable address. */
+  /** The address to advertise, or null to use the first usable address. */
   readonly advertise: string | null;
-  /** Where this host was before it started; null: it never said. */
+  /** The address that this host advertised before the daemon started, or null if it never did. */
   readonly lastAddress: string | null;
   readonly clock: Clock;
   readonly peerPort: () => number;
   readonly apiPort: () => number;
 }
 
-/** Parts that others tell; absent ones stay as they are. */
+/** The fields of the host fact that other components supply. Omitted fields keep their values. */
 export type HostState = Partial<
   Pick<HostFact, 'isLeaving' | 'isDraining' | 'engine' | 'plan' | 'isBusy'>
 >;
@@ -42,7 +42,7 @@ export class OwnHostFact {
     this.#lastAddress = options.lastAddress ?? '127.0.0.1';
   }
 
-  /** As it was published last; null: not yet. */
+  /** The most recently published fact, or null if none has been published yet. */
   get published(): HostFact | null {
     return this.#published;
   }
@@ -56,7 +56,7 @@ export class OwnHostFact {
     return node.hosts().find((host) => host.id === node.self.host)?.name ?? 'host';
   }
 
-  /** The address at which others shall find this host. */
+  /** Returns the address at which other hosts should reach this one. */
   advertise(): string {
     if (this.#options.advertise !== null) return this.#options.advertise;
     const listened = /^\/ip[46]\/([^/]+)\//.exec(this.#options.listen[0] ?? '')?.[1];
@@ -90,7 +90,10 @@ export class OwnHostFact {
     node.publishFact('host', fact);
   }
 
-  /** Resolves once the plugins have looked at this host, or after the limit: then it becomes ready by itself later. */
+  /**
+   * Resolves once the plugins have inspected this host, or after `limitMs`. After a timeout, the host still becomes
+   * ready later.
+   */
   whenReady(limitMs: number): Promise<void> {
     if (this.#isReady) return Promise.resolve();
     return new Promise((resolve) => {

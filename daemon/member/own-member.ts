@@ -1,6 +1,6 @@
 /**
- * This host as a member of its cluster: its node on the network, the logins that were made here, and the door for hosts that
- * join. `member/life.ts` makes it, and ends it.
+ * This host's role as a cluster member: its node on the network, its logins, and the admission of joining hosts.
+ * `member/life.ts` creates and stops it.
  */
 import { join } from 'node:path';
 import type { ClusterId, HostId, NodeId, SessionId } from '../../crdt/ids.ts';
@@ -49,23 +49,28 @@ export interface OwnMemberOptions {
   readonly random: Random;
   readonly log: Log;
   readonly config: Config;
-  /** Multiaddrs. */
+  /** The multiaddrs to listen on. */
   readonly listen: readonly string[];
-  /** Null: the first usable address. */
+  /** The address to advertise, or null to use the first usable address. */
   readonly advertise: string | null;
   readonly version: string;
-  /** First addresses of others, from the join answer; own facts replace them. */
+  /**
+   * The initial addresses of other members, from the join response. The addresses that they publish take precedence.
+   */
   readonly hints: readonly PeerHint[];
-  /** Names of small files that came back from their copies; reported. */
+  /** The names of the state files that were restored from their backup copies. Each is reported as damage. */
   readonly mended: string[];
   readonly leases: PlanningLeases;
-  /** 0 while the API is closed. */
+  /** Returns the port of the HTTPS API, or 0 while it is not listening. */
   readonly apiPort: () => number;
   onJoinAttempt(attempt: JoinAttempt): void;
   onCertificate(certificate: Certificate): void;
 }
 
-/** Told members answer within this time, or the joiner is answered anyway: anti-entropy brings the rest. */
+/**
+ * How long to let a new member record propagate before responding to the joining host. Anti-entropy reaches any members
+ * that missed it.
+ */
 const admitPushMs = 300;
 
 export class OwnMember {
@@ -79,7 +84,7 @@ export class OwnMember {
   readonly sessionEnds: SessionEnds;
   readonly addresses: PeerAddresses;
   readonly ownFact: OwnHostFact;
-  /** The cluster's certificate authority. */
+  /** The cluster's CA certificate in PEM format. */
   readonly caPem: string;
   readonly #options: OwnMemberOptions;
   readonly #gateway: Gateway;
@@ -88,7 +93,7 @@ export class OwnMember {
   readonly #joinProgress: JoinProgress;
   #stopWatching: () => void = () => {};
 
-  /** Throws ROSTER_LOST, STATE_DAMAGED. */
+  /** Throws ROSTER_LOST or STATE_DAMAGED if the stored state is unusable. */
   constructor(options: OwnMemberOptions) {
     const { store, clusterId, log, clock } = options;
     this.#options = options;
@@ -195,17 +200,20 @@ export class OwnMember {
     await this.network.stop();
   }
 
-  // ---- Who may what -------------------------------------------------------------------------------------------
+  // ---- Authorization ----
 
   mayAct({ id }: EditSession, right: Right, env: string): boolean {
     const { roster } = this.node.replica;
     const signer = roster.signer(id);
-    // An admin's commands concern the whole cluster.
+    // The admin permission applies to the whole cluster, not to one environment.
     const need = { right, env: right === 'admin' ? null : env };
     return signer !== null && roster.standing().mayAct(signer, need);
   }
 
-  /** Knows of this host's own logins also when nobody else has heard of them. */
+  /**
+   * Whether a session has expired, been revoked or been closed. This also covers local logins that other hosts never
+   * learned of.
+   */
   #isOver({ id, expiresAtWallMs }: EditSession): boolean {
     if (expiresAtWallMs <= this.#options.clock.wallMs() || this.roster.endOf(id) !== null)
       return true;
@@ -223,9 +231,9 @@ export class OwnMember {
     return null;
   }
 
-  // ---- Records of the roster ----------------------------------------------------------------------------------
+  // ---- Roster records ----
 
-  /** Makes a signed record durable and tells others. Fails with JOIN_REFUSED, DISK_FULL. */
+  /** Persists a signed record and replicates it. Throws JOIN_REFUSED or DISK_FULL. */
   async keep(record: SignedBytes): Promise<void> {
     const written = Promise.withResolvers<void>();
     const outcome = this.node.addRecord(record, (error) => {
@@ -242,13 +250,16 @@ export class OwnMember {
     });
   }
 
-  /** As `keep`, for records about members: the network lets them in, or cuts them off, at once. */
+  /** Like `keep`, but for a member's admission or removal, which takes effect on the network immediately. */
   async keepMember(record: SignedBytes): Promise<void> {
     await this.keep(record);
     this.network.rosterChanged();
   }
 
-  /** Signs and spreads that a member is out, and the logins that were made there. Fails with LOGIN_REQUIRED, FORBIDDEN, DISK_FULL. */
+  /**
+   * Removes a member from the cluster and revokes the logins created on it. Throws LOGIN_REQUIRED, FORBIDDEN or
+   * DISK_FULL.
+   */
   async removeMember(session: EditSession, node: NodeId, reason: string): Promise<void> {
     const member = this.node.replica.roster.memberEver(node);
     const env = member?.record.env ?? this.node.env;
@@ -262,7 +273,7 @@ export class OwnMember {
     await this.keepMember(endOf(this.roster, { subject: 'member', id: node }, ending));
   }
 
-  /** This host's own departure; returns how many live members were told. */
+  /** Announces that this host is leaving the cluster. Returns the number of connected members that were notified. */
   async depart(): Promise<number> {
     const { clock, store } = this.#options;
     const { nodeId, keyPair } = store.identity;
@@ -280,7 +291,7 @@ export class OwnMember {
     return told;
   }
 
-  // ---- Inside -------------------------------------------------------------------------------------------------
+  // ---- Internals ----
 
   #makeOwnFact(bootId: string): OwnHostFact {
     const { version, listen, advertise, clock, apiPort } = this.#options;
@@ -298,7 +309,9 @@ export class OwnMember {
     });
   }
 
-  /** Throws ROSTER_LOST: see `member/roster-recovery.ts`. */
+  /**
+   * Returns the authority record. Throws ROSTER_LOST if the roster must be recovered (see `member/roster-recovery.ts`).
+   */
   #authority(): NonNullable<ReturnType<RosterAccess['authority']>> {
     const authority = this.roster.authority();
     if (authority !== null && this.node.replica.roster.memberEver(this.node.self.node) !== null)
@@ -350,7 +363,7 @@ export class OwnMember {
     this.#introductions.look(this.#others());
   }
 
-  /** Shows our chain of trust to a member that does not let us in, over its HTTPS API. */
+  /** Sends this host's admission chain to the HTTPS API of a member that rejects its connections. */
   async #introduceTo(node: NodeId): Promise<void> {
     const peer = this.addresses.apiOf(node);
     if (peer === null) return;
@@ -379,7 +392,10 @@ export class OwnMember {
     return this.node.fact('host', node)?.value as HostFact | undefined;
   }
 
-  /** Per host, since several daemons may share a run directory. */
+  /**
+   * Returns the directory for login files. It is specific to this host, because several daemons may share a run
+   * directory.
+   */
   #loginDir(): string {
     return join(this.#options.runDir, this.#options.store.identity.hostId.slice(0, 8));
   }

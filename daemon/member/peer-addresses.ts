@@ -1,4 +1,6 @@
-/** Where other members are to be found: by what they say of themselves, and until then by what the join answer said. */
+/**
+ * Resolves the addresses of other members from their status facts, falling back to the addresses in the join response.
+ */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import { addressPort, tcpMultiaddr } from '../net/written-address.ts';
@@ -8,7 +10,10 @@ const peerPortDefault = 7440;
 
 export class PeerAddresses {
   readonly #hints: ReadonlyMap<NodeId, readonly string[]>;
-  /** Given by an operator. Not stored: a member publishes its addresses as soon as it is connected. */
+  /**
+   * The addresses supplied by an operator. They are not persisted, because a member publishes its own as soon as it
+   * connects.
+   */
   readonly #given = new Map<NodeId, string>();
   readonly #hostFactOf: (node: NodeId) => HostFact | undefined;
 
@@ -17,7 +22,7 @@ export class PeerAddresses {
     this.#hostFactOf = hostFactOf;
   }
 
-  /** Multiaddrs, best first. */
+  /** Returns a member's multiaddrs, best first. */
   of(node: NodeId): readonly string[] {
     const fact = this.#hostFactOf(node);
     const known =
@@ -32,13 +37,13 @@ export class PeerAddresses {
     return [...new Set([...first, ...known, ...(this.#hints.get(node) ?? [])])];
   }
 
-  /** Puts an IP address ahead of the known ones. Null removes it. */
+  /** Sets an IP address to try before the member's known addresses. Pass null to remove it. */
   give(node: NodeId, address: string | null): void {
     if (address === null) this.#given.delete(node);
     else this.#given.set(node, address);
   }
 
-  /** 'address:port' of its HTTPS API; null while that is closed, or nothing is known of it. */
+  /** Returns the 'address:port' of a member's HTTPS API, or null if it is unknown or not listening. */
   apiOf(node: NodeId): string | null {
     const fact = this.#hostFactOf(node);
     if (fact === undefined || fact.apiPort === 0 || fact.advertise === '') return null;

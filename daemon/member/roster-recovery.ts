@@ -1,7 +1,7 @@
 /**
- * The roster back from other members, for a host whose disk has lost both copies of it. Without a roster nobody can be
- * verified but by the cluster id itself, which is the hash of the authority's key: every record that we take proves itself
- * from there. Whom to ask is known from the addresses that were kept apart, and they know our key.
+ * Recovers the roster from other members when both local copies are lost. The only remaining trust anchor is the
+ * cluster ID, which is the hash of the root public key, and every received record is verified from there. The members'
+ * addresses are stored separately, and the members still recognize this host's key.
  */
 import { decode } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -24,7 +24,7 @@ export interface RosterRecoveryOptions {
   readonly clusterId: ClusterId;
   readonly store: Store;
   readonly listen: readonly string[];
-  /** From the join; newer addresses are on disk. */
+  /** The peer addresses from the join response. More recent addresses are read from disk. */
   readonly hints: readonly PeerHint[];
   readonly config: Config;
   readonly clock: Clock;
@@ -33,12 +33,18 @@ export interface RosterRecoveryOptions {
 }
 
 const answerMsMax = 60_000;
-/** The roster comes in several frames; after such a pause nothing more is expected of whoever has answered. */
+/** The roster arrives in several frames. After this long without one, the responses so far are considered complete. */
 const quietMs = 300;
-/** The first to answer may be a host that was removed, and has not heard of it: the others are waited for as well. */
+/**
+ * How long to wait for the remaining members, since the first to respond may be a host that does not know that it was
+ * removed.
+ */
 const othersMsMax = 5_000;
 
-/** Records in an order in which a roster takes them. Fails with ROSTER_LOST when nobody answers. */
+/**
+ * Fetches the roster records from other members, in the order in which they must be added. Throws ROSTER_LOST if none
+ * responds.
+ */
 export async function fetchRoster(options: RosterRecoveryOptions): Promise<readonly SignedBytes[]> {
   const { clusterId, store, clock, log } = options;
   const self = store.identity.nodeId;
@@ -69,7 +75,7 @@ export async function fetchRoster(options: RosterRecoveryOptions): Promise<reado
     if (isQuiet && (isLate || unheard.size === 0)) resolve();
   };
   network.onPeer((peer, isConnected) => {
-    // As if we had been asked what we have: nothing.
+    // Claim to have an empty roster, so that the peer sends all its records.
     const nothing = { t: 'det', back: true, r: new Uint8Array() } as const;
     if (isConnected) network.send(peer, encodeMessage(clusterId, nothing));
   });
@@ -104,7 +110,7 @@ export async function fetchRoster(options: RosterRecoveryOptions): Promise<reado
   return [...roster.records().values()];
 }
 
-/** Multiaddrs by node. */
+/** Returns the stored multiaddrs of each other member. */
 function knownAddresses({ store, hints }: RosterRecoveryOptions): Map<NodeId, readonly string[]> {
   const known = new Map(hints.map((hint) => [hint.node as NodeId, hint.addresses]));
   const { bytes } = store.storage.readFile('addresses');

@@ -1,4 +1,7 @@
-/** The replicated roster as trust sees it. `add` also makes durable and spreads. */
+/**
+ * Adapts the replicated roster to the `RosterAccess` interface. Its `add` method also persists and replicates the
+ * record.
+ */
 import type { SignedBytes } from '../../crdt/records.ts';
 import type { Roster, RosterOutcome } from '../replication/roster.ts';
 import type { RosterAccess, RosterAdded } from '../trust/roster-access.ts';

@@ -1,13 +1,13 @@
 /**
- * A shell, followed logs or a stream of events end with the session that opened them: at logout, after 12 hours, and when its login,
- * its operator or its host is removed, on whatever host that was decided.
+ * Closes shells, followed logs and event streams together with the session that opened them. That happens on logout,
+ * after 12 hours, and when the session's login, operator or host is revoked on any host.
  */
 import type { SessionId } from '../../crdt/ids.ts';
 import { ClusterError } from '../errors.ts';
 import type { EditSession } from '../node-api.ts';
 import type { Clock, Timer } from '../ports.ts';
 
-/** Expiry can only be noticed by looking; ends that others decide are looked at when they arrive. */
+/** How often to poll for expired sessions. Revocations are handled as soon as they arrive. */
 const lookMs = 30_000;
 
 interface Open {
@@ -30,7 +30,10 @@ export class SessionEnds {
     this.#options = options;
   }
 
-  /** Aborted with LOGIN_REQUIRED when the session is over. `release` when nobody listens any more. */
+  /**
+   * Returns a signal that is aborted with LOGIN_REQUIRED when the session closes. Call `release` when the signal is no
+   * longer needed.
+   */
   watch(session: EditSession): { readonly signal: AbortSignal; release(): void } {
     const open = this.#open.get(session.id) ?? {
       session,
@@ -49,7 +52,7 @@ export class SessionEnds {
     };
   }
 
-  /** After a logout, and after every change of the roster. */
+  /** Aborts the signals of closed sessions. Call this after a logout and after every roster change. */
   look(): void {
     for (const [id, { session, controller }] of this.#open) {
       if (!this.#options.isOver(session)) continue;

@@ -1,6 +1,6 @@
 /**
- * The state directory while this daemon holds it: store and audit log, which are opened and closed together. What was
- * appended before a node exists is read back by closing and opening them once more.
+ * Manages the store and the audit log in the state directory, which are opened and closed together. Records appended
+ * before the node exists are loaded by reopening them.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,13 +17,13 @@ export interface StateDirOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  /** See `AuditLogOptions`. */
+  /** Called when the head of the audit log changes. See `AuditLogOptions`. */
   readonly onAuditHead: (head: AuditHead) => void;
 }
 
 const identityFiles = ['host.key.copy', 'host.key', 'host.id.copy', 'host.id', 'incarnation'];
 
-/** Everything of a cluster besides `cluster.json` itself. */
+/** All files that belong to a cluster, except `cluster.json` itself. */
 const clusterFiles = [
   `${membershipFile}.copy`,
   'index.log',
@@ -42,14 +42,14 @@ export class StateDir {
   #store: Store;
   #audit: AuditLog;
 
-  /** Throws STATE_LOCKED, STATE_NEWER, DISK_FULL. */
+  /** Opens the state directory. Throws STATE_LOCKED, STATE_NEWER or DISK_FULL. */
   constructor(options: StateDirOptions) {
     this.#options = options;
     this.#store = openStore(options.path, options);
     this.#audit = this.#openAudit();
   }
 
-  /** Another one after `reopen` and `wipe`. */
+  /** The current store. `reopen` and `wipe` replace it with a new instance. */
   get store(): Store {
     return this.#store;
   }
@@ -78,14 +78,15 @@ export class StateDir {
     this.#open();
   }
 
-  /** From here on the host belongs to nobody, whatever else is still there. */
+  /** Removes the membership file. From then on the host is not in any cluster, even if other state files remain. */
   endMembership(): void {
     rmSync(join(this.#options.path, membershipFile), { force: true });
   }
 
   /**
-   * Removes all that is of a cluster. After `leave` the identity goes too, since the old key must never speak for a member
-   * again; after a join that failed half-way it stays, so that trying again with the same code costs no use.
+   * Removes all cluster state. After `leave` the host identity is removed too, because the old key must never be used
+   * by a member again. After a failed join it is kept, so that retrying with the same code does not consume another
+   * use.
    */
   async wipe({ keepsIdentity }: { readonly keepsIdentity: boolean }): Promise<void> {
     await this.close();
