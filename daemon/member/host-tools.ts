@@ -87,7 +87,7 @@ function tryConnect(address: string, port: number, timeoutMs: number): Promise<s
       socket.destroy();
       resolve(reason);
     };
-    socket.setTimeout(timeoutMs, () => done(`no answer within ${timeoutMs} ms`));
+    socket.setTimeout(timeoutMs, () => done(`no response within ${timeoutMs} ms`));
     socket.on('connect', () => done(null));
     socket.on('error', (error) => done(error.message));
   });

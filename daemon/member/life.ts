@@ -166,17 +166,17 @@ export class MemberLife {
     const others = isOut ? [] : node.members().filter((other) => !other.isSelf);
     if (others.length > 0 && network.connected().length === 0 && !isForced) {
       throw new ClusterError('CONFLICT', {
-        reason: 'no other member can be told that this host leaves',
-        todo: 'connect it again, or use --force and `trellis host remove` it elsewhere',
+        reason: 'cannot leave the cluster because no other member is reachable',
+        todo: 'reconnect this host, or use --force and then run `trellis host remove` on another host',
       });
     }
     // Release the leases while still a member, because the guard process needs the other hosts to give up its leases
     // and its vote.
     const kept = await this.leases.leave(control.signal, (text) => control.progress(text));
-    for (const what of kept) control.progress(`not given up: ${what}`);
-    control.progress('telling the others');
+    for (const what of kept) control.progress(`could not release: ${what}`);
+    control.progress('notifying the other hosts');
     const toldPeers = await this.member.depart();
-    control.progress('removing what Trellis owns on this host');
+    control.progress('removing Trellis resources from this host');
     const left = await this.workload.purge();
     for (const what of left) control.progress(`could not remove ${what}`);
     try {

@@ -31,7 +31,7 @@ export function readMembership(stateDir: string, mended: string[]): Membership |
   if (found.kind === 'found') return found.value;
   throw new ClusterError('STATE_DAMAGED', {
     name: membershipFile,
-    detail: 'neither it nor its copy makes sense',
+    detail: 'both the file and its backup copy are invalid',
     todo: 'restore a backup, or remove the state directory and join again',
   });
 }

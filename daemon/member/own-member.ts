@@ -134,7 +134,7 @@ export class OwnMember {
         name,
         kind: 'corrupt',
         setAside: null,
-        detail: 'it came back from its copy',
+        detail: 'it was restored from its backup copy',
       });
     this.certificate = this.#makeCertificate(authority.name, issuing);
     this.#joinProgress = new JoinProgress({

@@ -57,7 +57,7 @@ export class SessionEnds {
     for (const [id, { session, controller }] of this.#open) {
       if (!this.#options.isOver(session)) continue;
       this.#open.delete(id);
-      const action = 'going on after the end of the login';
+      const action = 'continuing this command';
       controller.abort(new ClusterError('LOGIN_REQUIRED', { action }));
     }
   }
