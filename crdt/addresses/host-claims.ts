@@ -133,9 +133,9 @@ function areOneProject({ follows }: Service, other: Service): boolean {
  * name in a message.
  */
 export function claimWords({ key, isGuessed }: HostClaim, holder: string): string {
-  if (key.startsWith('host/')) return `has ${holder} in its network, with the same image`;
+  if (key.startsWith('host/')) return `already runs ${holder} with host networking and the same image`;
   const [port] = key.split('/');
   return isGuessed
-    ? `has ${holder} on port ${port}, which the image declares: \`expose\` names the ports that are really used`
+    ? `already runs ${holder} on port ${port}, which the image exposes: use \`expose\` to list the ports that are actually used`
     : `port ${port} is taken by ${holder}`;
 }
