@@ -1,7 +1,7 @@
 /**
- * The level: what a release knows, as one number. Hosts say theirs, an environment's document says what it needs, and so do
- * plans and single objects of them. Below the level of an environment nobody writes a field that came with a higher one, so
- * that hosts of two releases work side by side. How to add a field: `daemon/docs/releases.md`.
+ * Feature levels. A level is one number that identifies what a release supports. Hosts report theirs, and documents,
+ * plans and individual objects record the level they need. No host writes a field above the environment's level, so
+ * hosts on two releases can work together. To add a field, see `daemon/docs/releases.md`.
  */
 import { isHostAddress } from './addresses/host-address.ts';
 import { firewallGroup } from './firewall-settings.ts';
@@ -14,58 +14,65 @@ import type { LeafPut, LeafReader, LeafValue } from './document/leaves.ts';
 import { isServiceNumber } from './addresses/numbers.ts';
 import { segmentsOf } from './document/pointer.ts';
 
-/** Of a host, document, plan or object that does not say. */
+/** The feature level assumed for a host, document, plan or object that does not specify one. */
 export const firstLevel: number = 1;
 
-/** Level of this release. Raised once for a release, with the first field that it adds. */
+/** The feature level of this release. Raise it once per release, when the first new field is added. */
 export const knownLevel: number = 7;
 
-/** From here on every host can ask whoever joins to prove that it has the code. */
+/** From this level on, every host can require a joining host to prove that it has the invite code. */
 export const provenInvitesLevel = 3;
 
-/** From here on every service has an address of its own, see `service-address.ts`. */
+/** From this level on, every service has its own IP address; see `service-address.ts`. */
 export const serviceAddressLevel = 4;
 
-/** From here on a port that is open on one host alone leaves the number to another service on all other hosts. */
+/** From this level on, a port published on a single host can be used by another service on other hosts. */
 export const narrowPortsLevel = 4;
 
-/** Work that needs this is planned on the host where its storage is to begin. */
+/** From this level on, a service is placed on the host where its storage is to be initialized. */
 export const plannedBeginLevel = 4;
 
-/** From here on a plan counts room in whole numbers, and moves instances to make room for others. */
+/** From this level on, plans count capacity in integers and move instances to free capacity for others. */
 export const roomMadeLevel = 5;
 
-/** From here on hosts close ports, see `firewall-settings.ts`. */
+/** From this level on, hosts can close ports with a firewall; see `firewall-settings.ts`. */
 export const firewallLevel = 6;
 
-/** From here on replicated storage may use btrfs snapshots. */
+/** From this level on, replicated storage can use btrfs snapshots. */
 export const snapshotsLevel = 7;
 
-/** From here on no host signs an edit or plan in which an operator grants privileges, so hosts refuse those that they receive. */
+/**
+ * From this level on, no host signs an edit or plan in which a non-admin operator grants privileges, so hosts reject
+ * any that they receive.
+ */
 export const privilegesLevel = 7;
 
-/** From here on a service may have more ports, longer health checks and more kinds of variable names. */
+/** From this level on, a service can have more ports, longer health checks and a wider range of variable names. */
 export const raisedLimitsLevel = 7;
 
-/** Ports of one service below `raisedLimitsLevel`. */
+/** The maximum number of ports per service below `raisedLimitsLevel`. */
 export const earlierPortsMax = 64;
 
-/** From here on, exclusive work on two hosts prefers the only voter. */
+/** From this level on, exclusive services in a two-host environment prefer the host that is the only voter. */
 export const soleVoterLevel = 7;
 
 interface FieldLevel {
-  /** Kind of object, as its leaf /kind says, or 'settings'. */
+  /** The object kind, as in its `/kind` leaf, or 'settings'. */
   readonly of: string;
-  /** Of the leaf, and of everything below it; '*' is any name. [] is the whole object: a new kind. */
+  /**
+   * The path of the leaf, including everything below it. '*' matches any name, and [] means the entire object, for a
+   * new kind.
+   */
   readonly path: readonly string[];
   readonly level: number;
-  /** Only these values need it; earlier releases know the others. Absent: all. */
+  /** Selects the values that need this level, if older releases support the others. By default all values do. */
   readonly isFor?: (value: LeafValue, leaf: readonly string[]) => boolean;
 }
 
 /**
- * Fields that the first release did not know. Those of objects say so in the tables of `kinds/`; settings of the environment have a
- * line here, as `{ of: 'settings', path: ['gates'], level: 5 }`. It stays for as long as there may be environments below its level.
+ * The fields that were added after the first release. Object fields declare their level in the `kinds/` tables, and
+ * environment settings are listed here, as in `{ of: 'settings', path: ['gates'], level: 5 }`. Keep an entry as long as
+ * environments below its level may exist.
  */
 const fieldLevels: readonly FieldLevel[] = [
   { of: 'settings', path: ['addresses'], level: serviceAddressLevel },
@@ -111,22 +118,25 @@ function levelsIn(fields: Readonly<Record<string, Levelled>>): readonly Omit<Fie
   });
 }
 
-/** Where an environment's document keeps its level. */
+/** The settings leaf that stores an environment's feature level. */
 export const levelPointer = '/needs';
 
-/** For edits: raises the level of the environment whose document they change. */
+/** Returns the write that raises an environment's feature level. */
 export function levelPut(level: number): LeafPut {
   return { object: 'settings', pointer: levelPointer, value: level };
 }
 
-/** `firstLevel` for anything that is no level. */
+/** Parses a feature level. Returns `firstLevel` for invalid values. */
 export function levelOf(value: unknown): number {
   return Number.isSafeInteger(value) && (value as number) > firstLevel
     ? (value as number)
     : firstLevel;
 }
 
-/** To spread into an object of `kind`: what its leaves need; nothing where every release knows them. */
+/**
+ * Returns `{ needs }` with the feature level that an object's leaves require, or an empty object if every release
+ * supports them.
+ */
 export function needsOf(
   kind: string,
   leaves: ReadonlyMap<string, LeafValue>,
@@ -142,11 +152,14 @@ export function needsOf(
 
 export interface NeededLevel {
   readonly level: number;
-  /** For people: 'service site: /mounts/data'. */
+  /** The field that requires the level, as shown in messages: 'service site: /mounts/data'. */
   readonly field: string;
 }
 
-/** The highest level that these writes need, and the field that needs it; null where every release knows them. */
+/**
+ * Returns the highest feature level that a set of writes requires and the field responsible, or null if every release
+ * supports them.
+ */
 export function levelOfPuts(
   puts: readonly LeafPut[],
   reader: LeafReader,
@@ -159,7 +172,7 @@ export function levelOfPuts(
   };
   let needed: NeededLevel | null = null;
   for (const { object, pointer, value } of puts) {
-    // To take a field away harms nobody.
+    // Removing a field is safe for every release.
     if (value === null || object === 'names') continue;
     const kind = object === 'settings' ? object : textOf(object, '/kind');
     const level = levelOfLeaf(fieldsOfKind(fields, kind), pointer, value);
@@ -170,7 +183,10 @@ export function levelOfPuts(
   return needed;
 }
 
-/** Fields of one kind of object, and what their paths begin with; null: with anything. */
+/**
+ * The leveled fields of one object kind. `heads` is the set of their first path segments, or null if any segment can
+ * match.
+ */
 interface KindFields {
   readonly fields: readonly FieldLevel[];
   readonly heads: ReadonlySet<string> | null;
@@ -190,7 +206,10 @@ function fieldsOfKind(all: readonly FieldLevel[], kind: string): KindFields {
   return made;
 }
 
-/** Asked for every leaf of every object, and most leaves begin like none of the fields. */
+/**
+ * Returns the feature level that a leaf requires. It is called for every leaf of every object, so it checks the first
+ * path segment before anything else.
+ */
 function levelOfLeaf({ fields, heads }: KindFields, pointer: string, value: LeafValue): number {
   const end = pointer.indexOf('/', 1);
   if (heads?.has(pointer.slice(1, end < 0 ? undefined : end)) === false) return firstLevel;

@@ -1,6 +1,6 @@
 /**
- * A cluster as planner, plugins and surfaces see it: an environment's settings and objects, made from its document by `view.ts`, and
- * its hosts. Plain, typed, read-only values; nothing here is stored as such.
+ * The read-only cluster model used by the planner, plugins, CLI and API: an environment's settings and objects, which
+ * `view.ts` builds from its document, and its hosts. These types are never stored directly.
  */
 import type { Problem } from './document/problem.ts';
 import type { FirewallSettings } from './firewall-settings.ts';
@@ -8,70 +8,84 @@ import type { Hash, HostId, NodeId } from './ids.ts';
 import type { ObjectMaps } from './kinds/kinds.ts';
 import type { SiteSettings } from './sites/site.ts';
 
-/** `roles`, `services`, `storage`: by name; of two live objects with one name the index's winner is listed, the other is a problem. */
+/**
+ * An environment's settings and its objects by name. If two objects have the same name, the one in the name index is
+ * listed and the other is reported as a problem.
+ */
 export interface EnvView extends ObjectMaps {
   readonly env: string;
   readonly hosts: ReadonlyMap<HostId, HostSettings>;
   readonly images: ReadonlyMap<string, ImageEntry>;
-  /** '<service>/<port>' to the cluster-wide number, 20000 to 29999. Also of ports that only images declare. */
+  /**
+   * Maps '<service>/<port>' to its cluster-wide service number, from 20000 to 29999. It includes ports that only the
+   * image declares.
+   */
   readonly numbers: ReadonlyMap<string, number>;
-  /** By service: the place of its own address, see `service-address.ts`. Absent: not every host knows of such addresses. */
+  /**
+   * Maps each service to the index of its IP address; see `service-address.ts`. Omitted until every host supports
+   * service addresses.
+   */
   readonly addresses?: ReadonlyMap<string, number>;
   readonly autoApply: 'off' | 'safe';
-  /** Voters that an operator has chosen, sorted; null: chosen by the holder of the planner's lease. */
+  /** The sorted voters that an operator chose, or null if the holder of the planner lease chooses them. */
   readonly voters: readonly HostId[] | null;
-  /** Freeze of the whole environment: no automatic acquisition, handover or restart of anything exclusive. */
+  /**
+   * Whether the environment is frozen, so that no exclusive service is acquired, handed over or restarted
+   * automatically.
+   */
   readonly isFrozen: boolean;
-  /** Level that a host must know to change anything here, see `levels.ts`. Absent: the first. */
+  /** The feature level that a host needs to change this environment; see `levels.ts`. Defaults to the first level. */
   readonly needs?: number;
-  /** When steps that cost an outage may be taken, see `window-text.ts`. Absent: at any time. */
+  /**
+   * The maintenance window for steps that cause downtime; see `window-text.ts`. If omitted, they can run at any time.
+   */
   readonly window?: string;
-  /** Absent: nothing is set. */
+  /** The environment's site settings. Omitted if none are set. */
   readonly siteSettings?: SiteSettings;
-  /** Absent: `firewallDefaults`. */
+  /** The environment's firewall settings. Defaults to `firewallDefaults`. */
   readonly firewall?: FirewallSettings;
   readonly problems: readonly Problem[];
 }
 
-/** Settings that operators gave a host; the member record has the initial values. */
+/** The host settings that operators have changed. The initial values are in the host's member record. */
 export interface HostSettings {
   readonly name?: string;
-  /** true: added, false: taken away, absent: as the member record says. */
+  /** Role overrides: true adds a role and false removes it. Unlisted roles come from the member record. */
   readonly roles: Readonly<Record<string, boolean>>;
   readonly meta: Readonly<Record<string, string>>;
   readonly isDrained: boolean;
-  /** Takes nothing exclusive by itself while set. Absent: false. */
+  /** Whether the host is frozen, so that it acquires no leases automatically. Defaults to false. */
   readonly isFrozen?: boolean;
-  /** Absent: the drain lasts until somebody ends it, and nobody knows since when. */
+  /** The drain's options. If omitted, the drain lasts until an operator ends it, and its start time is unknown. */
   readonly drain?: DrainTerms;
 }
 
-/** Terms of a drain, as an operator has set them. */
+/** The options that an operator set for draining a host. */
 export interface DrainTerms {
-  /** Boot identifier that the host had: the drain is over when it has another one. */
+  /** The host's boot ID when the drain started. The drain ends when the host reboots. */
   readonly boot?: string;
-  /** By the wall clock of the host where it was asked for. */
+  /** When the drain was requested, by the wall clock of the host that handled the request. */
   readonly sinceMs?: number;
-  /** Nothing waits for a maintenance window. */
+  /** Set if the drain ignores maintenance windows. */
   readonly isNow?: true;
 }
 
-/** An image that the cluster itself holds. */
+/** An image that is stored in the cluster. */
 export interface ImageEntry {
-  /** As services name it, e.g. 'demo/site:7.1'. */
+  /** The image name that services use, such as 'demo/site:7.1'. */
   readonly reference: string;
-  /** Blob with the image manifest (OCI), which names config and layers. */
+  /** The blob that contains the OCI image manifest, which lists the configuration and layers. */
   readonly manifest: Hash;
-  /** The engine's image id: 'sha256:…' of the config. */
+  /** The Docker image ID: the 'sha256:…' digest of the image's configuration. */
   readonly imageId: string;
   readonly sizeBytes: number;
-  /** System and processor that it is for, such as 'linux/arm64'. Absent: nobody has said. */
+  /** The image's platform, such as 'linux/arm64'. Omitted if it is unknown. */
   readonly platform?: string;
-  /** Declared by the image, as '5432/tcp'. Absent: nobody has looked. */
+  /** The ports that the image exposes, such as '5432/tcp'. Omitted if the image has not been inspected. */
   readonly ports?: readonly string[];
 }
 
-/** One host as the planner and everybody else sees it: roster, settings and facts put together. */
+/** A host as seen by the planner and other components, combining the roster, its settings and its status facts. */
 export interface HostView {
   readonly id: HostId;
   readonly node: NodeId;
@@ -80,20 +94,20 @@ export interface HostView {
   /** Effective roles, sorted. */
   readonly roles: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
-  /** Metadata that the host said of itself when it joined, where nobody has confirmed it. */
+  /** Metadata that the host reported about itself when it joined and that no operator has confirmed. */
   readonly ownMeta?: Readonly<Record<string, string>>;
-  /** The one liveness function. */
+  /** Whether the host is alive, suspect, dead or has left. All components use this same value. */
   readonly liveness: Liveness;
   readonly isDrained: boolean;
-  /** Null until its inventory has arrived. */
+  /** The host's CPU and memory, or null until its inventory has been received. */
   readonly capacity: { readonly cpu: number; readonly memoryBytes: number } | null;
-  /** Advertised address, null until known. */
+  /** The host's advertised address, or null if it is not known yet. */
   readonly address: string | null;
-  /** Level of its release, see `levels.ts`. Absent: the host has not said. */
+  /** The feature level of the host's release; see `levels.ts`. Omitted if the host has not reported it. */
   readonly level?: number;
-  /** Processors whose programs the host runs, as images name them: ['amd64', '386']. Absent: not known. */
+  /** The CPU architectures that the host can run, by Docker's names, such as ['amd64', '386']. Omitted if unknown. */
   readonly processors?: readonly string[];
 }
 
-/** SWIM status. `left` is voluntary, `dead` is inferred. */
+/** A host's SWIM membership status. `left` means that it left voluntarily, and `dead` that it stopped responding. */
 export type Liveness = 'alive' | 'suspect' | 'dead' | 'left';

@@ -1,6 +1,6 @@
 /**
- * Roles, services and storage as everybody sees them: plain, read-only values. Durations are milliseconds and sizes bytes, with the unit
- * in the name. Documents keep leaves instead, and files have fields of their own: the tables in `kinds/` lead from one to the other.
+ * Read-only types for roles, services and storage. Durations are in milliseconds and sizes in bytes, with the unit in
+ * the field name. The tables in `kinds/` convert between these types, document leaves and file fields.
  */
 import type { HostAddress } from './addresses/host-address.ts';
 import type { ContainerSettings } from './containers/container-settings.ts';
@@ -10,64 +10,86 @@ import type { HostId, ObjectId } from './ids.ts';
 export interface Service extends ContainerSettings {
   readonly id: ObjectId;
   readonly name: string;
-  /** The file or command that made it, for `apply --prune`. */
+  /** The file or command that created the service, used by `apply --prune`. */
   readonly source: string;
   readonly role: string;
   readonly image: string;
-  /** Arguments for the image's entry point; empty: the image's own. */
+  /** Arguments for the image's entrypoint. If empty, the image's default command is used. */
   readonly command: readonly string[];
-  /** `perRole` absent means only per-host counts apply. Both may be given: perRole slots, at most perHost.max on a host. */
+  /**
+   * The number of instances. Without `perRole`, only the per-host count applies. With both, there are `perRole` slots
+   * and at most `perHost.max` on each host.
+   */
   readonly count: { readonly perHost?: Range; readonly perRole?: Range };
   readonly ports: readonly ServicePort[];
-  /** How far fixed ports reach, by port name. Absent: each is found on the host where the service runs. */
+  /** Where each fixed port is published, by port name. By default it is published on the host that runs the service. */
   readonly publish?: Readonly<Record<string, PortReach>>;
-  /** May contain {{services.X.host}}, {{services.X.ports.P}}, {{services.X.address}}, {{config.X}}. */
+  /**
+   * Environment variables. Values can contain {{services.X.host}}, {{services.X.ports.P}}, {{services.X.address}} and
+   * {{config.X}}.
+   */
   readonly env: Readonly<Record<string, string>>;
   readonly files?: readonly FileMount[];
-  /** A signal such as 'USR1', or a command. Absent: 'HUP'. */
+  /** The signal, such as 'USR1', or command that reloads configuration files. Defaults to 'HUP'. */
   readonly reload?: string | readonly string[];
-  /** Only in plans, and only where the service uses values or files. */
+  /** A snapshot of the values and files that the service uses. Set only in plans, and only if it uses any. */
   readonly given?: Given;
   readonly resources: { readonly cpu?: number; readonly memoryBytes?: number };
   readonly health?: HealthCheck;
   readonly dependsOn: readonly Dependency[];
-  /** Absent: the planner does not move it, failover after the death of its host does. `no`: neither. */
+  /**
+   * When the service may move. By default the planner leaves it in place and only a failover moves it; `no` prevents
+   * both.
+   */
   readonly relocatable?: 'yes' | 'no' | 'careful';
   readonly placement: {
     readonly policy: PlacementPolicy;
     readonly where: Readonly<Record<string, string>>;
-    /** Preferred hosts by name, best first; for `order`, `pinned`. Absent: none. */
+    /** Host names in order of preference, for the `order` and `pinned` policies. */
     readonly hosts?: readonly string[];
-    /** Metadata key whose equal value is preferred to be near, for `location`; or that holds a number, for `score`. */
+    /**
+     * The metadata key whose value must match for the `location` policy, or that contains a number for the `score`
+     * policy.
+     */
     readonly key?: string;
   };
-  /** At most one instance runs in the environment, held by a lease. Absent: it may run twice. */
+  /** Set if a lease ensures that at most one instance runs in the environment. */
   readonly isExclusive?: true;
-  /** Storage by name: runs exactly where that is active, under its lease. */
+  /**
+   * The name of the storage that the service follows. The service runs where the storage is active, under its lease.
+   */
   readonly follows?: string;
-  /** Absent: the defaults of `leaseDefaults`. */
+  /** The lease settings. Defaults to `leaseDefaults`. */
   readonly lease?: LeaseSettings;
-  /** How a change replaces its instances. Absent fields have the defaults of `updateDefaults`. */
+  /** How a rollout replaces instances. Omitted fields default to `updateDefaults`. */
   readonly update?: UpdateSettings;
-  /** When steps that cost an outage may be taken, see `window-text.ts`. Absent: as its environment says. */
+  /**
+   * The maintenance window for steps that cause downtime; see `window-text.ts`. Defaults to the environment's window.
+   */
   readonly window?: string;
-  /** A job: `once` after each change, or at the times of a schedule as crontab(5) writes it. Absent: it runs all the time. */
+  /**
+   * Makes the service a job: `once` after each change, or a crontab(5) schedule. If omitted, the service runs
+   * continuously.
+   */
   readonly run?: string;
-  /** Of the schedule. Absent: UTC. */
+  /** The time zone of the job's schedule. Defaults to UTC. */
   readonly timeZone?: string;
-  /** Seconds since 1970: times of the schedule count after it, and a job that runs once does so for it. */
+  /** A Unix time in seconds. Only scheduled times after it count, and a `once` job runs once for each value. */
   readonly runSince?: number;
-  /** Seconds since 1970 at which an operator last asked for a run by itself. */
+  /** When an operator last requested a manual run, as a Unix time in seconds. */
   readonly runAsked?: number;
-  /** Networks that may use its fixed ports. Absent: as each port says. */
+  /** The networks that may connect to the service's fixed ports. By default, each port's `expose` setting decides. */
   readonly allow?: readonly string[];
   readonly onIsolation: 'keep' | 'stop';
   readonly stopGraceMs: number;
-  /** `service stop` sets false: placements stay, containers are stopped. */
+  /** False after `service stop`: the containers are stopped but keep their placements. */
   readonly isEnabled: boolean;
-  /** Raised by `service restart`; part of the container's spec, so a change recreates it. */
+  /**
+   * A counter that `service restart` increments. It is part of the container spec, so changing it recreates the
+   * containers.
+   */
   readonly restarts: number;
-  /** Level that a host must know to run it, see `levels.ts`. Absent: every host does. */
+  /** The feature level that a host needs to run the service; see `levels.ts`. Omitted if every host can. */
   readonly needs?: number;
 }
 
@@ -78,28 +100,30 @@ export interface Range {
 
 export interface ServicePort {
   readonly name: string;
-  /** Port inside the container. */
+  /** The port inside the container. */
   readonly container: number;
-  /** Fixed port on the host, published by the engine; absent: only the service number leads to it. */
+  /** The fixed host port to publish. If omitted, the port is only reachable through its service number. */
   readonly host?: number;
   readonly protocol: 'tcp' | 'udp';
-  /** `members`: published on the advertised address; `public`: on every address of the host. */
+  /**
+   * Whether the port is published on the host's advertised address (`members`) or on all of its addresses (`public`).
+   */
   readonly expose: 'members' | 'public';
 }
 
 /**
- * `cluster`: every host of the environment answers on the port and forwards to where the service runs. `loopback`: only
- * 127.0.0.1 of the host where it runs. An address: the host that has it answers there, and forwards likewise.
+ * Where a fixed port is published. `cluster`: on every host of the environment, forwarding to the service. `loopback`:
+ * only on 127.0.0.1 of the service's host. An IP address: on the host that has it, forwarding to the service.
  */
 export type PortReach = 'cluster' | 'loopback' | HostAddress;
 
 export interface HealthCheck {
   readonly kind: 'http' | 'tcp' | 'exec';
-  /** Port name, for http and tcp. */
+  /** The name of the port to check, for http and tcp checks. */
   readonly port?: string;
-  /** For http, e.g. '/healthz'. */
+  /** The URL path for an http check, such as '/healthz'. */
   readonly path?: string;
-  /** For exec. */
+  /** The command for an exec check. */
   readonly command?: readonly string[];
   readonly intervalMs: number;
   readonly timeoutMs: number;
@@ -110,23 +134,23 @@ export interface HealthCheck {
 export interface Dependency {
   readonly service: string;
   readonly port?: string;
-  /** Whether this service is made anew when a value that it takes from the other one changes. */
+  /** Whether this service is recreated when a value that it uses from the other service changes. */
   readonly onChange: 'restart' | 'none';
 }
 
 export interface UpdateSettings {
-  /** A number, or a share such as '25%'. */
+  /** The maximum number of unavailable instances, or a percentage such as '25%'. */
   readonly maxUnavailable?: number | string;
   readonly order?: 'start-first' | 'stop-first';
   readonly watchMs?: number;
   readonly healthTimeoutMs?: number;
   readonly drainMs?: number;
   readonly onFailure?: 'rollback' | 'halt';
-  /** Runs in the new image once for each change, before any instance is replaced. */
+  /** A command that runs in the new image once per rollout, before any instance is replaced. */
   readonly before?: readonly string[];
 }
 
-/** `spread` and `pack` are for work that may run twice and for exclusive work alike; the others order candidates. */
+/** A placement policy. `spread` and `pack` apply to any service; the others rank the candidates for a lease. */
 export type PlacementPolicy =
   | 'spread'
   | 'pack'
@@ -137,7 +161,7 @@ export type PlacementPolicy =
   | 'pinned'
   | 'location';
 
-/** How an exclusive service or storage is held. */
+/** The lease settings of an exclusive service or storage. */
 export interface LeaseSettings {
   readonly profile: 'fast' | 'wan' | 'fenced';
   readonly onLoss: 'stop' | 'freeze' | 'keep';
@@ -145,43 +169,51 @@ export interface LeaseSettings {
   readonly fenceCommand: readonly string[];
   readonly lockDelayMs: number;
   readonly onDaemonDown: 'stay' | 'move';
-  /** When a better candidate may take over from a healthy holder: never (null), or after it was better for so long. */
+  /** How long a preferred candidate must be available before it takes over from a healthy holder, or null for never. */
   readonly preemptAfterMs: number | null;
-  /** `lease freeze`: no automatic acquisition, handover or restart; renewal and fencing go on. */
+  /**
+   * Set by `lease freeze`, which disables automatic acquisition, handover and restart. Renewal and fencing continue.
+   */
   readonly isFrozen: boolean;
 }
 
-/** A directory of one role's hosts, active on one of them at a time. */
+/** A directory on the hosts of a role that is active on one of them at a time. */
 export interface Storage {
   readonly id: ObjectId;
   readonly name: string;
   readonly source: string;
   readonly role: string;
-  /** `local`: a directory of each host. `sync`: the active host's, copied to the other hosts of the role. */
+  /**
+   * `local`: each host has its own directory. `sync`: the active host's directory is replicated to the role's other
+   * hosts.
+   */
   readonly driver: 'local' | 'sync';
-  /** Absolute path on the hosts. */
+  /** The absolute path of the directory on the hosts. */
   readonly path: string;
-  /** All hosts see the same directory under it. Absent: each has its own. */
+  /** Set if all hosts see the same files at the path. By default each host has its own directory. */
   readonly isShared?: true;
   readonly begin?: StorageBegin;
-  /** The replication method that it starts with. Absent: snapshots where all hosts support them. */
+  /** The initial replication method. Defaults to snapshots if all hosts support them. */
   readonly replication?: 'snapshots' | 'rsync';
-  /** Shortest time between two replicated versions. Absent: one second. */
+  /** The minimum time between two replicated versions. Defaults to one second. */
   readonly intervalMs?: number;
-  /** Hourly and daily snapshots to keep. Absent: 24 and 7. */
+  /** The number of hourly and daily snapshots to keep. The defaults are 24 and 7. */
   readonly keepHourly?: number;
   readonly keepDaily?: number;
   readonly isExclusive: boolean;
   readonly lease?: LeaseSettings;
   readonly placement: Service['placement'];
-  /** As of a service. */
+  /** The feature level that a host needs to use the storage. Omitted if every host can. */
   readonly needs?: number;
 }
 
-/** An operator's word on which host has the files of a storage: as if that had run on it last. */
+/**
+ * An operator's choice of the host that has a storage's files. The storage is treated as if it had last been active
+ * there.
+ */
 export interface StorageBegin {
   readonly host: HostId;
-  /** See `StorageFact`: higher than all that were known when it was said. */
+  /** A use counter (see `StorageFact`) above all those known when the operator made the choice. */
   readonly use: number;
 }
 
@@ -189,8 +221,8 @@ export interface Role {
   readonly id: ObjectId;
   readonly name: string;
   readonly source: string;
-  /** 0: none required. */
+  /** The minimum number of hosts with this role, or 0 for no minimum. */
   readonly minHosts: number;
-  /** A host with this role carries no other. */
+  /** Whether a host with this role is barred from having other roles. */
   readonly isDedicated: boolean;
 }

@@ -1,6 +1,6 @@
 /**
- * Plans and their inputs as they come from peers: shapes are checked before anything reads them, since whoever signed
- * them may be broken or lying, and what reads them is in every daemon. Unknown fields are kept.
+ * Validates plans and plan inputs received from peers before anything reads them. The signer may be faulty or
+ * malicious, and every daemon processes them. Unknown fields are preserved.
  */
 import { z } from 'zod';
 import { decode } from './codec.ts';
@@ -60,7 +60,7 @@ const files = z.looseObject({
   hosts: z.array(z.looseObject({ host: text, use: count, hasFiles: z.boolean() })),
 });
 
-/** A list for each kind. */
+/** The schema of the object list for each kind. */
 const objects = Object.fromEntries(
   objectKinds.map((kind) => {
     const { section } = tableOf(kind);
@@ -98,13 +98,13 @@ const inputs = z.looseObject({
   previous: z.array(placement),
 });
 
-/** Null for bytes that hold no plan. */
+/** Decodes a plan, or returns null if the bytes are not a valid plan. */
 export function decodePlan(bytes: Uint8Array): Plan | null {
   const value = decode(bytes);
   return plan.safeParse(value).success ? (value as Plan) : null;
 }
 
-/** Null for bytes that hold no inputs of a plan. */
+/** Decodes a plan's inputs, or returns null if the bytes are not valid. */
 export function decodePlanInputs(bytes: Uint8Array): PlanInputs | null {
   const value = decode(bytes);
   return inputs.safeParse(value).success ? (value as PlanInputs) : null;

@@ -1,4 +1,4 @@
-/** Plans: where everything is to run, the inputs that decide it, and the steps that lead there. */
+/** Types for plans: where each instance should run, the inputs that determine this, and the steps to get there. */
 import type { StorageFiles } from './facts/storage-files.ts';
 import type { Hash, HostId, NodeId, ObjectId, SessionId } from './ids.ts';
 import type { ObjectLists } from './kinds/kinds.ts';
@@ -9,7 +9,7 @@ export interface Plan {
   readonly v: 1;
   readonly env: string;
   readonly inputHash: Hash;
-  /** Sorted by service, slot. */
+  /** The placements, sorted by service and slot. */
   readonly placements: readonly Placement[];
   readonly unplaceable: readonly Unplaceable[];
   readonly warnings: readonly string[];
@@ -22,65 +22,75 @@ export interface Placement {
   readonly host: HostId;
 }
 
-/** One running thing of a service is an instance; its place is a slot. Example slots: '0', '3', 'a1b2c3-0'. */
+/** Identifies the position of one instance within its service, such as '0', '3' or 'a1b2c3-0'. */
 export type Slot = string;
 
 export interface Unplaceable {
   readonly service: string;
   readonly slot: Slot;
-  /** Why each host was passed over. */
+  /** Why each host was ineligible. */
   readonly perHost: readonly { readonly host: string; readonly reason: string }[];
 }
 
 /**
- * Everything that decides a plan, and nothing else: canonical, hashable, kept as a blob beside the plan so that every
- * host can recompute it. Arrays are sorted by id; numbers are bucketed by whoever builds it so that noise changes nothing.
+ * Exactly the data that determines a plan. It is canonical and hashable, and is stored as a blob with the plan so that
+ * every host can recompute it. Arrays are sorted by ID, and numbers are rounded into buckets so that noise has no
+ * effect.
  */
 export interface PlanInputs extends ObjectLists {
   readonly v: 1;
   readonly env: string;
   /**
-   * Hosts with files of services that follow storage of one host, sorted by storage; no part of the hash. Absent: whoever made these inputs
-   * did not say.
+   * Which hosts have the files of services that follow host-local storage, sorted by storage. Not part of the hash, and
+   * omitted if the author did not report it.
    */
   readonly files?: readonly StorageFiles[];
-  /** Voters that an operator has chosen, sorted, or the only voter of two hosts. Absent: chosen automatically. */
+  /**
+   * The sorted voters that an operator chose, or the only voter of a two-host environment. Omitted if voters are chosen
+   * automatically.
+   */
   readonly voters?: readonly HostId[];
   readonly hosts: readonly PlanHost[];
-  /** Images of those services that the cluster holds, sorted by reference: a later push of a name changes nothing until it is committed. */
+  /**
+   * The services' images that are stored in the cluster, sorted by reference. Pushing a name again has no effect until
+   * a new plan is committed.
+   */
   readonly images?: readonly ImageEntry[];
-  /** '<service>/<port>', number; sorted. */
+  /** Sorted pairs of '<service>/<port>' and service number. */
   readonly numbers: readonly (readonly [string, number])[];
-  /** The committed plan's placements: what is preferred to stay. */
+  /** The placements of the committed plan, which the planner prefers to keep. */
   readonly previous: readonly Placement[];
   /**
-   * Services that have changed since they were made, by id, with what they were before; no part of the hash. Absent: the environment's
-   * level is lower, or nobody changed anything.
+   * The latest rollout of each service that has changed, with its previous spec, sorted by ID. Not part of the hash.
+   * Omitted if nothing changed or the environment's feature level is too low.
    */
   readonly changes?: readonly ServiceChange[];
-  /** For people: services that stay as they were, or out, for lack of a value or a file; no part of the hash. Absent: none. */
+  /**
+   * Messages about services that were not updated or not added because a value or file is missing. Not part of the
+   * hash.
+   */
   readonly lacking?: readonly string[];
 }
 
 export interface ServiceChange {
   readonly service: ObjectId;
-  /** Higher than that of any change of the service before. */
+  /** The rollout number, which is higher than that of any earlier rollout of the service. */
   readonly number: number;
-  /** The description that served last on all its places. */
+  /** The last spec that was ready in all of the service's slots. */
   readonly former: Service;
-  /** The image of that, where the cluster held it. */
+  /** The image of the previous spec, if it was stored in the cluster. */
   readonly formerImage: ImageEntry | null;
-  /** The last change that was more than a restart, where this one is none: `service rollback` takes that back. */
+  /** If this rollout is only a restart, the last real configuration change, which `service rollback` reverts. */
   readonly earlier?: Pick<ServiceChange, 'number' | 'former' | 'formerImage'>;
-  /** The service was made by it: there is no former description, and `former` is the present one. */
+  /** Set if this rollout created the service. There is no previous spec, so `former` is the current one. */
   readonly isFirst?: true;
-  /** All instances go back to the former description, because the new one did not serve. */
+  /** Set if all instances are rolling back to the previous spec because the new one did not become ready. */
   readonly isBack?: true;
-  /** Where and why the new one did not serve, with `isBack`. Absent: no host had said it. */
+  /** With `isBack`, the host where the new spec failed and the reason. Omitted if no host reported it. */
   readonly refusal?: { readonly host: string; readonly reason: string };
-  /** All instances are as they are to be: from now on the former description counts only for a way back. */
+  /** Set once the rollout is complete. The previous spec is then only kept for a rollback. */
   readonly isDone?: true;
-  /** An operator wants every host to replace its instances at once. */
+  /** Set if an operator requested that all hosts replace their instances immediately. */
   readonly isNow?: true;
 }
 
@@ -89,57 +99,63 @@ export interface PlanHost {
   readonly name: string;
   readonly roles: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
-  /** False: keeps what it has, gets nothing new. Drained: loses what may move. */
+  /** A host that is not alive keeps its placements but gets no new ones. A drained host loses all that can move. */
   readonly isAlive: boolean;
   readonly isDrained: boolean;
   readonly cpu: number;
   readonly memoryBytes: number;
-  /** Level of its release. Absent: the first one, or the host has not said. */
+  /** The feature level of the host's release. Omitted if it is the first level or was not reported. */
   readonly level?: number;
-  /** As of `HostView`. Absent: not known, or left out by the planner. */
+  /** The CPU architectures that the host can run. Omitted if they are unknown or the planner left them out. */
   readonly processors?: readonly string[];
 }
 
 export interface PlanStep {
   readonly kind: 'start' | 'stop' | 'move' | 'update';
-  /** As people notice it. Absent: a daemon of an earlier release answers. */
+  /** The step's effect as users see it. Omitted by daemons of older releases. */
   readonly effect?: StepEffect;
-  /** Absent: an instance. `storage`: `service` is its name, `slot` is '', `host` where it is preferred. */
+  /**
+   * Set to `storage` if the step concerns storage instead of an instance. `service` is then the storage name, `slot` is
+   * '', and `host` is the preferred host.
+   */
   readonly object?: 'storage';
   readonly service: string;
   readonly slot: Slot;
-  /** '': it is not known yet, see `lease`. */
+  /** The target host, or '' if it is not known yet because a lease decides it. */
   readonly host: string;
   readonly from?: string;
-  /** Lease under which the step's work runs, as 'storage shop': `host` is who holds it now. Absent: the plan decides where. */
+  /**
+   * The lease that the workload runs under, such as 'storage shop'; `host` is then its current holder. Omitted if the
+   * plan decides the host.
+   */
   readonly lease?: string;
   readonly reason: string;
 }
 
 /**
- * `add` and `remove` are for good, `start` and `stop` of work that keeps its place. `anew`: it stops and begins again. `change`: nothing of it
- * stops.
+ * The effect of a plan step. `add` and `remove` are permanent, whereas `start` and `stop` keep the placement. `anew`
+ * recreates the instance, and `change` updates it without stopping it.
  */
 export type StepEffect = 'add' | 'remove' | 'start' | 'stop' | 'move' | 'anew' | 'change';
 
-/** Signed; the highest by (planEpoch, seq, hash) wins whole. */
+/** A signed reference to a committed plan. The one with the highest (planEpoch, seq, hash) replaces all others. */
 export interface PlanPointer {
   readonly env: string;
-  /** Epoch of the planner lease; 0 while there is none. */
+  /** The epoch of the planner lease, or 0 if there is none. */
   readonly planEpoch: number;
   readonly seq: number;
   readonly inputHash: Hash;
   readonly inputBlob: Hash;
   readonly blob: Hash;
   readonly author: { readonly session: SessionId } | { readonly host: NodeId };
-  /** The plan it was made after; '' for the first. */
+  /** The hash of the preceding plan, or '' for the first plan. */
   readonly after: Hash | '';
-  /** Plans that it takes account of, newest first. */
+  /** The earlier plans that this one incorporates, newest first. */
   readonly past: readonly Hash[];
-  /** Hash of what operators decided in its inputs; null when it does not say. */
+  /** The hash of the operators' decisions in the plan's inputs, or null if it is not recorded. */
   readonly decided: Hash | null;
-  /** Of the documents that its author had, by name. */
+  /** The heads of each document that the plan's author had, by document name. */
   readonly heads: Readonly<Record<string, readonly Hash[]>>;
-  /** Level that a host must know to judge it, or to commit another after it. Absent: the first. */
+  /** The feature level that a host needs to validate this plan or commit a successor. Defaults to the first level. */
   readonly needs?: number;
 }

@@ -1,4 +1,4 @@
-/** Services: containers that run on the hosts of a role. */
+/** Declares services: containers that run on the hosts of a role. */
 import { settingNames } from '../containers/container-settings.ts';
 import { formatSize, parseCpu, parseSize } from '../durations.ts';
 import { cpuMin, memoryBytesMin } from '../least-resources.ts';
@@ -51,7 +51,7 @@ import { givenForm, mountsForm, reloadForm } from './service-files.ts';
 import { updateForm } from './update.ts';
 import { windowForm } from './window.ts';
 
-/** A service as somebody has set it; everything absent has its default. A `Service` is one too. */
+/** A service as the user defined it. Omitted fields have their defaults. A complete `Service` is also a valid spec. */
 export interface ServiceSpec
   extends
     SaidObject,
@@ -59,7 +59,7 @@ export interface ServiceSpec
     Partial<Omit<Service, keyof Named | 'role' | 'image' | keyof Partly>>,
     Partly {}
 
-/** Fields of which somebody may set a part. */
+/** Service fields that may be specified partially. */
 interface Partly {
   readonly count?: CountSpec;
   readonly ports?: readonly PortSpec[];
@@ -71,7 +71,7 @@ interface Partly {
 
 type DependencySpec = Pick<Dependency, 'service'> & Partial<Dependency>;
 
-/** A lease can still be numbered by it, see `daemon/jobs/`. */
+/** The largest timestamp, in seconds, that can still be used to number a lease; see `daemon/jobs/`. */
 const secondsMax = 2 ** 39;
 const variablesMax = 512;
 const dependenciesMax = 128;
@@ -82,13 +82,13 @@ const image: Form<string> = {
   schema: { type: 'string' },
   leaves: '',
   read: (node, path, errors) => {
-    // By its text: an id of nothing but digits is a name too.
+    // Use the source text, because an image ID that consists only of digits is also a valid name.
     const name = node.kind === 'scalar' ? node.text : '';
     const fault = imageNameFault(name);
     return fault === null ? name : wrong(node, path, errors, fault);
   },
   store: (leaves, at, said) => leaves.set(at, said),
-  // Text that is no image's name would fail on every host in its own way, or lead its engine astray.
+  // An invalid image name would fail differently on every host, or redirect a request to the container engine.
   find: (leaves, at) => {
     const name = leaves.text(at);
     const fault = name === undefined ? null : imageNameFault(name);
@@ -121,7 +121,7 @@ const resources: PartsOf<Service['resources']> = {
         return wrong(node, path, errors, "must be cores such as 0.5, or '500m', at least 0.01");
       },
       isGood: amount,
-      // Earlier releases took less, which containers are given this much for.
+      // Older releases accepted smaller values, for which containers get the minimum.
       print: (cores) => Math.max(cpuMin, cores),
     }),
     privilege: 'none',
@@ -174,7 +174,7 @@ const dependencyInFile = group<Dependency, DependencySpec>({
   ...dependency,
 });
 
-/** A dependency exists while the leaf with its name is true. */
+/** The `dependsOn` field. A dependency exists as long as the leaf with its name is true. */
 const dependsOn: Form<Service['dependsOn'], readonly DependencySpec[]> = {
   type: `a list of at most ${dependenciesMax} names or maps`,
   schema: {
@@ -217,7 +217,7 @@ const dependsOn: Form<Service['dependsOn'], readonly DependencySpec[]> = {
     ),
 };
 
-/** YAML 1.1 habits and JSON write `yes` as true. */
+/** The `relocatable` field. It also accepts booleans, because YAML 1.1 tools and JSON write `yes` as true. */
 const relocatable: Form<NonNullable<Service['relocatable']>> = {
   ...oneOf(['yes', 'no', 'careful']),
   schema: { enum: ['yes', 'no', 'careful', true, false] },
@@ -387,7 +387,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       form: {
         ...mark,
         read: (...file) => (flag.read(...file) === true ? true : undefined),
-        // A job is, without a word of its own.
+        // Jobs are implicitly exclusive, so the field is not exported for them.
         print: (value, of) => ((of as Partial<Service>).run === undefined ? value : undefined),
       },
       change: 'restart',
@@ -561,7 +561,10 @@ function isStartedByItself(run: string | undefined, restart: string | undefined)
   return run !== undefined && restart !== undefined && restart !== 'never';
 }
 
-/** The command runs while the former instances still write to their files. */
+/**
+ * Rejects `update.before` for exclusive services and services with storage, because the command would run while the
+ * previous instances are still writing to their files.
+ */
 function checkBefore(
   { update, isExclusive, follows }: Partial<ServiceSpec>,
   { fields, path, errors }: FieldReader,

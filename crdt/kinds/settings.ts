@@ -1,4 +1,4 @@
-/** The settings of `container-settings.ts` as fields of a service. */
+/** Turns the settings in `container-settings.ts` into service fields. */
 import { containerSettings, settingNames } from '../containers/container-settings.ts';
 import type { ContainerSettings, SettingName } from '../containers/container-settings.ts';
 import type { Setting } from '../containers/settings/setting.ts';
@@ -23,12 +23,15 @@ const schemas: Readonly<Record<Setting['as'], Schema>> = {
   lists: { type: 'object', additionalProperties: list },
 };
 
-/** Nothing here has a default of its own. A leaf per setting, lists whole, maps leaf by leaf. */
+/**
+ * Builds the field type of a setting. Settings have no defaults. Each is one leaf, except for maps, which have one leaf
+ * per key.
+ */
 function settingForm(name: SettingName): Form {
   const { as }: Setting = containerSettings[name];
   const isMap = as === 'pairs' || as === 'lists';
   return {
-    // The example is told beside it.
+    // Strip the example, because the reference shows one separately.
     type: settingWords(name).replace(/,? such as .+$/, ''),
     schema: schemas[as],
     leaves: isMap ? '/[^/]+' : '',
@@ -37,7 +40,8 @@ function settingForm(name: SettingName): Form {
       if (isMap) storeMap(leaves, at, said as object);
       else leaves.set(at, said as LeafValue);
     },
-    // A value that must not be makes the service unusable, with the name of the field: engines would refuse it on every host.
+    // An invalid value makes the service unusable, with an error that names the field. Docker would reject it on every
+    // host anyway.
     find: (leaves, at) => {
       const value = find(leaves, at, as);
       const fault = value === undefined ? null : settingFault(name, value);

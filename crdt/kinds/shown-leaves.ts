@@ -1,9 +1,9 @@
-/** Leaves of objects that the history of changes shows to people. */
+/** Determines which leaves of an object the change history may display. */
 import type { Described } from './field.ts';
 import { objectKinds, tableOf } from './kinds.ts';
 import { isFileLeaf } from './object.ts';
 
-/** Names of leaves at any depth whose field is one of those. */
+/** Returns the leaf names, at any depth, of the fields that match a predicate. */
 function leavesWhere(
   fields: Described,
   isOne: (field: Described[string]) => boolean,
@@ -18,7 +18,7 @@ function leavesWhere(
 
 const tables = objectKinds.map((kind) => tableOf(kind));
 
-/** Set by commands, and by no file. */
+/** Leaves that are set by commands and never by files. */
 const ofCommands: ReadonlySet<string> = new Set([
   'kind',
   'name',
@@ -38,7 +38,9 @@ export function isFreeTextLeaf(pointer: string): boolean {
   return freeText.some((name) => pointer === `/${name}` || pointer.startsWith(`/${name}/`));
 }
 
-/** Not what a later release has put there, nor text into which people write passwords. */
+/**
+ * Whether the history may show a leaf's value. It hides fields from later releases and text that may contain passwords.
+ */
 export function isShownLeaf(pointer: string): boolean {
   const leaf = pointer.slice(1);
   if (isFreeTextLeaf(pointer)) return false;

@@ -1,4 +1,4 @@
-/** Sites: a domain or a port of the balancers, and the service that answers there. */
+/** Declares sites, which route a domain or TCP port on the load balancers to a service. */
 import { flagOf, labelPattern, scalarText, valueOf, wrong } from '../file/field-reader.ts';
 import type { FieldReader } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';

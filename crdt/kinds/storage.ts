@@ -1,4 +1,4 @@
-/** Storage: a directory of one role's hosts, active on one of them at a time. */
+/** Declares storage: a directory on the hosts of a role that is active on one of them at a time. */
 import { needsAdmin } from '../privileges/host-paths.ts';
 import { choice, scalarText, valueOf, wrong } from '../file/field-reader.ts';
 import type { FieldReader } from '../file/field-reader.ts';
@@ -16,7 +16,7 @@ import type { PlacementSpec } from './placement.ts';
 
 type ReplicationField = 'replication' | 'intervalMs' | 'keepHourly' | 'keepDaily';
 
-/** A storage as somebody has set it. A `Storage` is one too. */
+/** A storage as the user defined it. A complete `Storage` is also a valid spec. */
 export interface StorageSpec
   extends
     SaidObject,
@@ -28,7 +28,7 @@ export interface StorageSpec
   readonly placement?: PlacementSpec;
 }
 
-/** In one file, and in one environment. */
+/** The maximum number of storage objects per file and per environment. */
 export const storageMax = 1_000;
 
 const drivers = ['local', 'sync'] as const;
@@ -42,7 +42,7 @@ const driver: Form<Storage['driver']> = {
   },
 };
 
-/** Judged wherever it comes from: files are checked, documents and plans may be of a version that knew less. */
+/** The `path` field. It is also validated in documents and plans, which may come from a release with fewer checks. */
 const directory: Form<string> = oneLeaf({
   type: 'an absolute path that neither the system nor others use',
   schema: { type: 'string', pattern: '^/' },
@@ -55,7 +55,9 @@ const directory: Form<string> = oneLeaf({
   fault: storagePathProblem,
 });
 
-/** One atomic list of a host's identifier and a number. A word that makes no sense is none. */
+/**
+ * The `begin` field, stored as one atomic list of a host ID and a use counter. An invalid value is treated as unset.
+ */
 const begin: Form<StorageBegin> = {
   type: 'a host',
   schema: {},

@@ -1,4 +1,4 @@
-/** How a running service is replaced when it changes: `update` of services. */
+/** Defines a service's `update` field, which controls how instances are replaced during a rollout. */
 import { texts, valueOf, wrong } from '../file/field-reader.ts';
 import type { UpdateSettings } from '../objects.ts';
 import type { Form, PartsOf } from './field.ts';
@@ -91,7 +91,7 @@ const parts: PartsOf<UpdateSettings> = {
 
 export const updateForm: Form<UpdateSettings> = group<UpdateSettings, UpdateSettings>(parts);
 
-/** Of a service that says nothing else. */
+/** The default update policy of a service. */
 export const updateDefaults = Object.freeze({
   maxUnavailable: 1,
   watchMs: 5_000,

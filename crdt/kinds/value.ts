@@ -1,4 +1,4 @@
-/** Values: declared by a file for all environments, and set by each environment for itself. */
+/** Declares configuration values. A file declares them for all environments, and each environment can set its own. */
 import { scalarText, textMax } from '../file/field-reader.ts';
 import { filesLevel } from '../files/model.ts';
 import type { ConfigValue } from '../files/model.ts';
@@ -10,10 +10,10 @@ export interface ValueSpec extends SaidObject, Omit<ConfigValue, keyof Named | '
   readonly isSecret?: boolean;
 }
 
-/** Leaf with the environment's own value. */
+/** The leaf that stores the value set for this environment. */
 export const ownPointer = '/own';
 
-/** Why a text can be no value; completes 'it …'. */
+/** Explains why a string is not a valid value, as a phrase that follows 'it'. Returns null if it is valid. */
 export function valueFault(text: string): string | null {
   if (text.length > textMax) return `is longer than ${textMax} characters`;
   return text.includes('\0') ? 'holds a zero byte' : null;

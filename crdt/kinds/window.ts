@@ -1,4 +1,4 @@
-/** Maintenance windows: `window` of services. One text, or a list of them. */
+/** Defines a service's `window` field: one maintenance window or a list of them. */
 import { valueOf, wrong } from '../file/field-reader.ts';
 import { formatWindows, isWindowText, parseWindows } from '../window-text.ts';
 import type { Form } from './field.ts';

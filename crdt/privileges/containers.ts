@@ -1,4 +1,7 @@
-/** Privileges that container settings grant. Only listed values are harmless; every other value needs an admin. */
+/**
+ * Determines the host privileges that container settings grant. Only the values listed here are harmless; all others
+ * require an admin.
+ */
 import { isAtOrBelow } from '../files/names.ts';
 import { isPublicPath, needsAdmin, normalizePath } from './host-paths.ts';
 import type { Grant } from './privilege.ts';
@@ -15,7 +18,10 @@ const sockets: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** Docker's default set, and those that affect only the container's own processes, files and network. */
+/**
+ * Capabilities that need no admin: Docker's default set, and those that affect only the container's own processes,
+ * files and network.
+ */
 const harmlessCapability =
   /^(AUDIT_WRITE|CHOWN|DAC_OVERRIDE|FOWNER|FSETID|IPC_LOCK|IPC_OWNER|KILL|LEASE|MKNOD|NET_(ADMIN|BIND_SERVICE|BROADCAST|RAW)|SET(FCAP|GID|PCAP|UID)|SYS_(CHROOT|NICE|RESOURCE))$/;
 const harmlessDevice = /^\/dev\/(null|zero|full|random|urandom|tty|net\/tun)$/;
@@ -31,7 +37,7 @@ export function hostPathGrants(hostPaths: Readonly<Record<string, string>>): rea
   return Object.values(hostPaths).flatMap((text) => {
     const [source = '', options = ''] = text.split(':');
     const path = normalizePath(source);
-    // A socket also answers through a read-only mount.
+    // A socket is usable even through a read-only mount.
     const controls = Object.entries(sockets)
       .filter(([, paths]) => paths.some((socket) => path === '/' || isAtOrBelow(socket, path)))
       .map(([what]) => ({ what }));
@@ -68,7 +74,10 @@ export function capabilityGrants(
   );
 }
 
-/** Names without a slash in front are devices that the administrator has registered for containers (CDI). */
+/**
+ * Returns the privileges granted by devices. Names without a leading slash are CDI devices, which the administrator has
+ * registered for containers.
+ */
 export function deviceGrants(devices: readonly string[]): readonly Grant[] {
   const paths = devices.map((device) => device.split(':')[0] ?? '');
   return each(
@@ -95,7 +104,10 @@ export function runtimeGrants(runtime: string): readonly Grant[] {
   return each('is started by another runtime', harmlessRuntime.test(runtime) ? [] : [runtime]);
 }
 
-/** The host routes these ranges to the containers, also its own requests to registries and package mirrors. */
+/**
+ * Treats public subnets as a privilege, because the host routes them to the containers, including its own requests to
+ * registries and package mirrors.
+ */
 export function subnetGrants(subnets: Readonly<Record<string, string>>): readonly Grant[] {
   const isPrivate = (range: string): boolean =>
     privateNetwork.test(range) &&

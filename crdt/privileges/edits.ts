@@ -1,4 +1,4 @@
-/** The privileges that an edit of an environment's document would newly grant. */
+/** Determines the host privileges that an edit of an environment's document would newly grant. */
 import { Reading } from '../document/leaf-reading.ts';
 import type { LeafSource } from '../document/leaf-source.ts';
 import type { LeafPut, LeafValue } from '../document/leaves.ts';
@@ -23,7 +23,7 @@ interface Draft {
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
-/** Sentences for people; none if an operator may make the edit. */
+/** Describes each privilege that an edit grants. An empty list means that a non-admin operator may make the edit. */
 export function privilegesOfPuts(
   puts: readonly LeafPut[],
   document: LeafSource,
@@ -76,7 +76,7 @@ function newlyNested(
   return [...after].flatMap(([key, sentence]) => (before.has(key) ? [] : sentence));
 }
 
-/** Also of an object that is incomplete or invalid: the rest may come with the next edit. */
+/** Reads an object's fields even if it is incomplete or invalid, because a later edit could complete it. */
 function draftOf(leaves: Leaves): Draft | null {
   const kind = objectKinds.find((one) => one === leaves.get('/kind'));
   if (kind === undefined || leaves.get('/deleted') === true) return null;
@@ -88,7 +88,7 @@ function grantsOfDraft(draft: Draft | null): readonly Grant[] {
   return draft === null ? [] : grantsOf(draft.kind, draft.fields);
 }
 
-/** A variable that templates can read: `config.shop`, `meta.rack`. */
+/** A variable that templates can read, such as `config.shop` or `meta.rack`. */
 interface TemplateInput {
   readonly group: 'config' | 'meta';
   readonly name: string;
@@ -108,7 +108,7 @@ function changedValues(before: Draft | null, after: Draft | null): TemplateInput
   );
 }
 
-/** Setting a variable of a system file's template writes that file. */
+/** Reports system files whose templates use the changed variables, since changing a variable rewrites the file. */
 function systemFilesUsing(
   inputs: readonly TemplateInput[],
   document: LeafSource,
@@ -126,7 +126,7 @@ function systemFilesUsing(
   });
 }
 
-/** True also if the template uses the whole group, as in a loop or with brackets. */
+/** Whether a template might read a variable, including through its whole group, as in a loop or with brackets. */
 function mayRead(template: string, { group, name }: TemplateInput): boolean {
   const code = template.match(/\{[{%][^]*?(?:[}%]\}|$)/g)?.join(' ') ?? '';
   return [...code.matchAll(new RegExp(`\\b${group}\\b((?:\\.[\\w-]+)*)`, 'g'))].some(
@@ -140,7 +140,7 @@ function mayGrant(parts: Described): boolean {
   );
 }
 
-/** The grants of files and values depend on all their fields. */
+/** The leaves that can affect privileges. For files and values, every field counts. */
 const relevantLeaves: ReadonlySet<string> = new Set([
   ...pathLeaves,
   ...objectKinds.flatMap((kind) =>
@@ -150,7 +150,7 @@ const relevantLeaves: ReadonlySet<string> = new Set([
   ),
 ]);
 
-/** A quick test that needs no document. False: a write to this leaf, of an object or of the settings, never grants anything. */
+/** A fast check that needs no document. If it returns false, writing this leaf can never grant a privilege. */
 export function mayGrantPrivilege(pointer: string): boolean {
   const [first = '', , third] = segmentsOf(pointer);
   return relevantLeaves.has(first) || third === 'meta' || settingPrivilege(pointer, true) !== null;
