@@ -78,7 +78,7 @@ const dependenciesMax = 128;
 const imageCharsShown = 100;
 
 const image: Form<string> = {
-  type: 'the name of an image',
+  type: 'an image name',
   schema: { type: 'string' },
   leaves: '',
   read: (node, path, errors) => {
@@ -100,7 +100,7 @@ const image: Form<string> = {
 };
 
 const command: Form<readonly string[]> = oneLeaf({
-  type: 'a list of words, or one text that is split into words',
+  type: 'a list of arguments, or a string that is split into arguments',
   schema: { type: ['array', 'string'], items: { type: ['string', 'number', 'boolean'] } },
   read: (node, path, errors) => texts(node, path, errors, { hasTemplates: true }),
   isGood: isTexts,
@@ -110,15 +110,21 @@ const amount = (value: unknown): boolean => Number.isFinite(value) && (value as 
 
 const resources: PartsOf<Service['resources']> = {
   cpu: {
-    about: 'Cores that the program may use, and that are reserved for it.',
+    about:
+      'The number of CPU cores that the container may use. The same amount is reserved for it.',
     example: '0.5',
     form: oneLeaf<number>({
-      type: "cores such as 0.5, or '500m', at least 0.01",
+      type: "a number of cores such as 0.5 or '500m', at least 0.01",
       schema: { type: ['number', 'string'] },
       read: (node, path, errors) => {
         const cores = parseCpu(valueOf(node));
         if (cores !== null && cores >= cpuMin && cores <= 1_024) return cores;
-        return wrong(node, path, errors, "must be cores such as 0.5, or '500m', at least 0.01");
+        return wrong(
+          node,
+          path,
+          errors,
+          "must be a number of cores such as 0.5 or '500m', at least 0.01",
+        );
       },
       isGood: amount,
       // Older releases accepted smaller values, for which containers get the minimum.
@@ -129,7 +135,7 @@ const resources: PartsOf<Service['resources']> = {
   memoryBytes: {
     inFile: 'memory',
     about:
-      'Memory that the program may use, and that is reserved for it. A program that needs more is killed.',
+      'The memory that the container may use. The same amount is reserved for it. A process that exceeds the limit is killed.',
     example: '128Mi',
     form: oneLeaf<number>({
       type: 'a size such as 128Mi or 1Gi, at least 6Mi',
@@ -148,14 +154,14 @@ const resources: PartsOf<Service['resources']> = {
 
 const dependency: PartsOf<Omit<Dependency, 'service'>> = {
   port: {
-    about: 'A port that the service must have.',
+    about: 'A port that the other service must have.',
     example: 'sql',
     form: nameOf('port'),
     privilege: 'none',
   },
   onChange: {
     about:
-      'What happens to this service when a value of the other one changes, such as its address.',
+      'Whether to restart this service when a value that it uses from the other service changes, such as its address.',
     example: 'none',
     form: oneOf(['restart', 'none']),
     default: 'restart',
@@ -165,7 +171,7 @@ const dependency: PartsOf<Omit<Dependency, 'service'>> = {
 
 const dependencyInFile = group<Dependency, DependencySpec>({
   service: {
-    about: 'Name of the service.',
+    about: 'The name of the service that this one depends on.',
     example: 'db',
     form: nameOf('service'),
     isRequired: true,
@@ -192,7 +198,7 @@ const dependsOn: Form<Service['dependsOn'], readonly DependencySpec[]> = {
       const one = dependencyInFile.read(item, at, errors);
       if (one === undefined) return [];
       if (seen.has(one.service))
-        errors.add(item, at, `${at}: ${one.service} is listed twice; name each service once`);
+        errors.add(item, at, `${at}: ${one.service} is listed twice; list each service once`);
       seen.add(one.service);
       return [one];
     });
@@ -244,7 +250,7 @@ function readVariables(
       errors.add(
         at,
         where,
-        `${where}: not a name of a variable; use at most 256 characters, without spaces or =`,
+        `${where}: invalid variable name; use at most 256 characters, without spaces or =`,
       );
     const text = scalarText(value, where, errors);
     if (text === undefined) continue;
@@ -269,7 +275,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
   fields: {
     role: {
       title: 'role',
-      about: 'The role of the hosts that run the service.',
+      about: 'The role whose hosts run the service.',
       example: 'web',
       form: nameOf('role'),
       isRequired: true,
@@ -277,7 +283,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     image: {
       title: 'image',
-      about: 'The image of the containers, from a registry or from `trellis image push`.',
+      about: 'The container image, from a registry or uploaded with `trellis image push`.',
       example: 'demo/site:1',
       form: image,
       isRequired: true,
@@ -287,7 +293,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     command: {
       title: 'command',
       about:
-        "Arguments for the image's entry point. Absent: the image's own. Templates such as `{{services.db.host}}` are filled in.",
+        "Arguments for the image's entrypoint. Defaults to the image's command. Templates such as `{{services.db.host}}` are expanded.",
       example: '[httpd, -f]',
       form: command,
       default: [],
@@ -297,7 +303,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     count: {
       title: 'number of instances',
-      about: 'How many instances run.',
+      about: 'The number of instances to run.',
       example: '{ perHost: 1 }',
       form: countForm,
       default: { perRole: { min: 1, max: 1 } },
@@ -305,7 +311,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     ports: {
       title: 'ports',
-      about: 'Ports on which the program listens, and where they are reached from outside.',
+      about: 'The ports that the container listens on, and how they are published.',
       example: '[{ name: http, container: 80, host: 8080 }]',
       form: portsForm,
       default: [],
@@ -313,9 +319,9 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       privilege: 'parts',
     },
     publish: {
-      title: 'where its ports are open',
+      title: 'port publishing',
       inFile: 'ports',
-      about: 'How far fixed ports reach, by port.',
+      about: 'Which hosts publish each fixed port.',
       form: publishForm,
       level: 2,
       change: 'nothing',
@@ -323,7 +329,8 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     env: {
       title: 'environment variables',
-      about: 'Variables of the program. Templates such as `{{services.db.host}}` are filled in.',
+      about:
+        'Environment variables for the container. Templates such as `{{services.db.host}}` are expanded.',
       example: '{ DB: "{{services.db.host}}" }',
       form: { ...textMap(readVariables), type: 'a map of NAME: value' },
       default: {},
@@ -333,7 +340,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     resources: {
       title: 'CPU and memory',
-      about: 'Limits and reservations on the host.',
+      about: 'CPU and memory limits, which are also reserved on the host.',
       example: '{ cpu: 0.5, memory: 128Mi }',
       form: group(resources, {
         later: {
@@ -348,41 +355,41 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     health: {
       title: 'health check',
       about:
-        'How to check that an instance is healthy. Unhealthy instances get no traffic while another one is healthy, and none from a site. Absent: the check of the image.',
+        "The health check for each instance. An unhealthy instance gets no site traffic, and no other traffic while a healthy instance exists. Defaults to the image's health check.",
       example: '{ http: /healthz, interval: 2s }',
       form: healthForm,
       change: 'restart',
       privilege: 'parts',
     },
     dependsOn: {
-      title: 'services that it needs',
-      about: 'Services that are started before it on the same host.',
+      title: 'dependencies',
+      about: 'Services that are started before this one when they run on the same host.',
       example: '[db]',
       form: dependsOn,
       default: [],
       privilege: 'parts',
     },
     relocatable: {
-      title: 'whether it may move',
+      title: 'relocation policy',
       about:
-        'Whether the service moves to another host. Absent: when its host dies or is drained, and with `trellis plan spread` or `trellis plan make-room`. `careful`: the same, but an instance that serves waits for its maintenance window. `yes`: also by itself, to make room or to spread. `no`: not even when its host dies.',
+        'When the service may move to another host. By default it moves when its host fails or is drained, and with `trellis plan spread` or `trellis plan make-room`. `careful`: the same, but a ready instance waits for its maintenance window. `yes`: it also moves automatically, to free capacity or balance load. `no`: it never moves, even if its host fails.',
       example: 'no',
       form: relocatable,
       privilege: 'none',
     },
     placement: {
-      title: 'choice of hosts',
-      about: 'Which hosts of the role are preferred.',
+      title: 'placement',
+      about: "Which of the role's hosts are preferred.",
       example: '{ where: { dc: east } }',
       form: placementForm,
       default: placementDefault,
       privilege: 'parts',
     },
     isExclusive: {
-      title: 'whether it may run twice',
+      title: 'exclusivity',
       inFile: 'exclusive',
       about:
-        'Runs the service at most once, even while hosts cannot reach each other, under a lease.',
+        'Uses a lease to ensure that at most one instance runs, even during a network partition.',
       example: 'true',
       form: {
         ...mark,
@@ -394,7 +401,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       privilege: 'none',
     },
     follows: {
-      title: 'storage that it uses',
+      title: 'storage',
       about:
         'The storage that the service uses. The service runs on the host where the storage is active.',
       example: 'data',
@@ -404,15 +411,16 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     lease: {
       title: 'lease settings',
-      about: 'Settings of its lease. Needs `exclusive: true`, or storage that is exclusive.',
+      about:
+        "The service's lease settings. Requires `exclusive: true`, or `follows` with exclusive storage.",
       example: '{ profile: wan }',
       form: leaseForm,
       privilege: 'parts',
     },
     ...settingFields,
     update: {
-      title: 'how it is updated',
-      about: 'How its instances are replaced when the service changes.',
+      title: 'update policy',
+      about: 'How instances are replaced during a rollout.',
       example: '{ order: stop-first }',
       form: updateForm,
       level: 5,
@@ -422,7 +430,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     window: {
       title: 'maintenance window',
       about:
-        'When steps that cost an outage may be taken. Everything else goes on at any time. Without a zone it is UTC. Absent: as `trellis env set window` says.',
+        'The maintenance window for steps that cause downtime; other steps run at any time. Times are UTC unless a zone is given. Defaults to the window set with `trellis env set window`.',
       example: 'Sun 02:00-05:00 Europe/Berlin',
       form: windowForm,
       level: 5,
@@ -430,17 +438,17 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       privilege: 'none',
     },
     run: {
-      title: 'when it runs',
+      title: 'job schedule',
       about:
-        'Makes the service a job, which runs on one host at a time: `once` after each change, or a schedule as in crontab: minute, hour, day of the month, month, day of the week. Absent: it runs all the time.',
+        'Makes the service a job, which runs on one host at a time. Use `once` to run it after each change, or a crontab schedule: minute, hour, day of month, month, day of week. By default the service runs continuously.',
       example: "'0 3 * * *'",
       form: runForm,
       level: 5,
       privilege: 'none',
     },
     timeZone: {
-      title: 'time zone of its schedule',
-      about: 'The time zone in which the schedule of `run` counts. Absent: UTC.',
+      title: 'schedule time zone',
+      about: 'The time zone of the `run` schedule. Defaults to UTC.',
       example: 'Europe/Berlin',
       form: timeZoneForm,
       level: 5,
@@ -448,27 +456,27 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       privilege: 'none',
     },
     runSince: {
-      title: 'its next run',
+      title: 'next run',
       inFile: null,
-      about: 'Set by every edit that gives the job a new schedule or something new to do.',
+      about: "Set by every edit that changes the job's schedule or what it runs.",
       form: whole({ min: 0, max: secondsMax }),
       level: 5,
       change: 'nothing',
       privilege: 'none',
     },
     runAsked: {
-      title: 'a run that was asked for',
+      title: 'manual run',
       inFile: null,
-      about: 'Set by `trellis job run`.',
+      about: 'The time of the last manual run request. Set by `trellis job run`.',
       form: whole({ min: 0, max: secondsMax }),
       level: 5,
       change: 'nothing',
       privilege: 'none',
     },
     allow: {
-      title: 'who is let in',
+      title: 'allowed networks',
       about:
-        'Networks that may use its fixed ports, besides the hosts of the cluster. Absent: as `expose` of each port says.',
+        "The networks that may connect to the service's fixed ports, in addition to the cluster's hosts. By default, each port's `expose` setting decides.",
       example: '[192.0.2.0/24]',
       form: networksForm,
       level: 6,
@@ -477,7 +485,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     files: {
       title: 'files',
-      about: 'Files of the section `files` that its containers have.',
+      about: "Configuration files from the `files` section to mount in the service's containers.",
       example: '[{ file: shop.ini, mount: /etc/shop.ini }]',
       form: mountsForm,
       level: filesLevel,
@@ -485,9 +493,9 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       privilege: 'parts',
     },
     reload: {
-      title: 'how it reloads',
+      title: 'reload method',
       about:
-        'Tells the program that a file with `onChange: reload` has new content: a signal, or a command that runs in the container. Absent: HUP.',
+        'How to notify the process when a file with `onChange: reload` changes: a signal, or a command to run in the container. Defaults to HUP.',
       example: '[nginx, -s, reload]',
       form: reloadForm,
       level: filesLevel,
@@ -496,17 +504,18 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       privilege: 'none',
     },
     given: {
-      title: 'values and files that it uses',
+      title: 'configuration values and files',
       inFile: null,
-      about: 'Set by plans.',
+      about: 'The values and files that the service uses. Set by the planner.',
       form: givenForm,
       level: filesLevel,
       change: 'restart',
       privilege: 'none',
     },
     onIsolation: {
-      title: 'what it does when its host is cut off',
-      about: 'What happens when its host has heard no other host for 3 s.',
+      title: 'behavior when isolated',
+      about:
+        'Whether to keep or stop the service when its host has had no contact with any other host for 3 s.',
       example: 'stop',
       form: oneOf(['keep', 'stop']),
       default: 'keep',
@@ -514,9 +523,9 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       privilege: 'none',
     },
     stopGraceMs: {
-      title: 'time to stop',
+      title: 'stop grace period',
       inFile: 'stopGrace',
-      about: 'Time in which the program must end before it is killed.',
+      about: 'How long to wait for the process to exit before killing it.',
       example: '30s',
       form: time({ minMs: 0, maxMs: 3_600_000 }),
       default: 10_000,
@@ -524,9 +533,9 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       privilege: 'none',
     },
     isEnabled: {
-      title: 'whether it runs',
+      title: 'stopped or started',
       inFile: null,
-      about: 'Set by `trellis service stop` and `start`: it keeps its places.',
+      about: 'Set by `trellis service stop` and `start`. A stopped service keeps its placements.',
       form: flag,
       default: true,
       privilege: 'none',
@@ -534,7 +543,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     restarts: {
       title: 'restart',
       inFile: null,
-      about: 'Raised by `trellis service restart`.',
+      about: 'A counter that `trellis service restart` increments.',
       form: whole({ min: 0, max: Number.MAX_SAFE_INTEGER }),
       default: 0,
       change: 'restart',
@@ -551,11 +560,11 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
   },
   judge: ({ run, restart, isExclusive }, leaves) => {
     if (isStartedByItself(run, restart)) leaves.refuse(`/restart ${jobRestartWords}`);
-    if (run !== undefined && isExclusive !== true) leaves.refuse('/run needs /isExclusive');
+    if (run !== undefined && isExclusive !== true) leaves.refuse('/run requires /isExclusive');
   },
 };
 
-const jobRestartWords = 'is not for a job, which begins when `run` says: leave it out';
+const jobRestartWords = 'cannot be used for a job, which starts according to `run`: remove it';
 
 function isStartedByItself(run: string | undefined, restart: string | undefined): boolean {
   return run !== undefined && restart !== undefined && restart !== 'never';
@@ -573,6 +582,6 @@ function checkBefore(
   if (at === undefined || update?.before === undefined) return;
   if (isExclusive !== true && follows === undefined) return;
   const why = follows === undefined ? '`exclusive`' : 'storage';
-  const words = `is not for a service with ${why}: make it a service of its own with \`run: once\``;
+  const words = `cannot be used for a service with ${why}: define a separate service with \`run: once\``;
   errors.add(at, `${path}.update`, `${path}.update.before ${words}`);
 }

@@ -28,7 +28,7 @@ const aliasesMax = 20;
 
 const port: Form<string> = {
   ...nameOf('port'),
-  type: 'name of a port, or its number inside the container',
+  type: 'a port name or container port number',
   schema: { type: ['string', 'integer'] },
 };
 
@@ -48,7 +48,7 @@ const tls: Form<string> = {
 };
 
 const include: Form<string> = oneLeaf({
-  type: 'a text of lines, or a list of lines',
+  type: 'a multiline string or a list of lines',
   schema: { type: ['string', 'array'], items: { type: 'string' } },
   read: (node, path, errors) => {
     const nodes = node.kind === 'list' ? node.items : [node];
@@ -75,7 +75,7 @@ const protocol: Form<SiteProtocol> = {
 };
 
 const basicAuth = oneLeaf<readonly string[]>({
-  type: 'a list of USER:HASH, or the text of an htpasswd file',
+  type: 'a list of USER:HASH entries, or the contents of an htpasswd file',
   schema: { type: ['array', 'string'], items: { type: 'string' } },
   read: (node, path, errors) => {
     const entries = (node.kind === 'list' ? node.items : [node]).flatMap((item) =>
@@ -91,7 +91,7 @@ const basicAuth = oneLeaf<readonly string[]>({
 export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
   section: 'sites',
   about:
-    "Domains and ports at which balancers lead visitors to a service. A name is `DOMAIN`, `DOMAIN/path`, `'*.DOMAIN'`, or `':PORT'` for plain TCP.",
+    "Domains and ports that load balancers route to a service. A site's name is `DOMAIN`, `DOMAIN/path`, `'*.DOMAIN'`, or `':PORT'` for plain TCP.",
   countMax: 1_000,
   level: sitesLevel,
   readName: readSiteName,
@@ -111,7 +111,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
   fields: {
     service: {
       title: 'service',
-      about: 'The service that answers.',
+      about: "The service that handles the site's traffic.",
       example: 'site',
       form: nameOf('service'),
       isRequired: true,
@@ -120,7 +120,8 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     },
     port: {
       title: 'port',
-      about: 'The port of the service. Absent: its only TCP port, else the one called `http`.',
+      about:
+        "The service port to route to. Defaults to the service's only TCP port, or else the one named `http`.",
       example: 'http',
       form: port,
       change: 'nothing',
@@ -129,7 +130,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     lb: {
       title: 'balancers',
       about:
-        'The role whose hosts carry the site. Absent: `lb` if a host has that role, else the role of the service.',
+        "The role whose hosts serve the site as load balancers. Defaults to `lb` if any host has that role, or else the service's role.",
       example: 'edge',
       form: nameOf('role'),
       change: 'nothing',
@@ -138,7 +139,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     tls: {
       title: 'certificate',
       about:
-        'Where its certificate comes from. `acme`: it is ordered and renewed. `off`: plain HTTP. Or a name given to `trellis cert put`. Absent: as its domain has it, else `acme`.',
+        "The source of the site's certificate: `acme` to obtain and renew it automatically, `off` for plain HTTP, or the name of a certificate uploaded with `trellis cert put`. Defaults to the setting of other sites on the domain, or else `acme`.",
       example: "'off'",
       form: tls,
       change: 'nothing',
@@ -146,26 +147,26 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     },
     aliases: {
       title: 'aliases',
-      about: 'Further domains, which are redirected to this one.',
+      about: 'Additional domains that redirect to this site.',
       example: '[www.example.com]',
       form: listForm({ words: 'a domain', countMax: aliasesMax, read: readAlias }),
       change: 'nothing',
       privilege: 'none',
     },
     allow: {
-      title: 'who is let in',
+      title: 'allowed networks',
       about:
-        'Networks that are let in. Others get 403, and at a TCP port no connection. Absent: everybody is let in.',
+        'The networks that may access the site. Other clients get status 403, or no connection on a TCP site. By default everyone is allowed.',
       example: '[10.0.0.0/8]',
       form: networksForm,
       change: 'nothing',
       privilege: 'none',
     },
     isSticky: {
-      title: 'whether visitors stay with one host',
+      title: 'sticky sessions',
       inFile: 'sticky',
       about:
-        'Sends a visitor to the same host again, by a cookie; at a TCP port by the address. Among the instances of one host chance still decides.',
+        "Routes each client to the same host, using a cookie or, on a TCP site, the client's address. The instance within that host is still chosen at random.",
       example: 'true',
       form: mark,
       change: 'nothing',
@@ -175,16 +176,16 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       title: 'timeout',
       inFile: 'timeout',
       about:
-        'How long the service may be silent in a request. Absent: 60s. Websockets and TCP connections may be silent for a day, or for this if it is longer.',
+        'How long the service may be idle during a request. Defaults to 60s. WebSocket and TCP connections may be idle for a day, or for this timeout if it is longer.',
       example: '5m',
       form: time({ minMs: 1_000, maxMs: 7 * 86_400_000 }),
       change: 'nothing',
       privilege: 'none',
     },
     protocol: {
-      title: 'protocol of the service',
+      title: 'backend protocol',
       about:
-        'The protocol between balancer and service. `h2c` (or `grpc`): HTTP/2 without TLS. `https` (or `grpcs`): HTTP/1.1 or HTTP/2 over TLS, without verifying the certificate. Absent: `http`.',
+        'The protocol between the load balancer and the service. `h2c` (or `grpc`): HTTP/2 without TLS. `https` (or `grpcs`): HTTP/1.1 or HTTP/2 over TLS, without verifying the certificate. Defaults to `http`.',
       example: 'h2c',
       form: protocol,
       level: 7,
@@ -194,7 +195,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     basicAuth: {
       title: 'users and passwords',
       about:
-        'Users who may log in with HTTP basic authentication, each with a bcrypt or SHA-crypt hash from `trellis site hash-password`. Absent: no password is required.',
+        'The users who may log in with HTTP basic authentication, each with a bcrypt or SHA-crypt hash from `trellis site hash-password`. By default no password is required.',
       example: "['ann:$2a$06$Zk0uQ1lS8wq3nV5tY7xB2eJ4hR6mC9pD1fG3kL5oN7sT9vX0zA2cW']",
       form: basicAuth,
       level: 7,
@@ -203,10 +204,10 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       isFreeText: true,
     },
     isPrefixStripped: {
-      title: 'whether the path prefix is removed',
+      title: 'path prefix stripping',
       inFile: 'stripPrefix',
       about:
-        "Removes the site's path from each request, so that the service of `example.com/tool` sees `/tool/a` as `/a`.",
+        "Strips the site's path from each request, so that the service behind `example.com/tool` sees `/tool/a` as `/a`.",
       example: 'true',
       form: mark,
       level: 7,
@@ -214,14 +215,14 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       privilege: 'none',
     },
     include: {
-      title: 'lines for haproxy',
-      about: 'Lines for the backend of the site in haproxy.',
+      title: 'custom haproxy configuration',
+      about: "Custom configuration lines for the site's haproxy backend.",
       example: "'http-response set-header X-Frame-Options DENY'",
       form: include,
       change: 'nothing',
       isFreeText: true,
       privilege: (detail: string) => [
-        { what: 'has lines for haproxy, which reads files as root', detail },
+        { what: 'adds configuration to haproxy, which reads files as root', detail },
       ],
     },
   },
@@ -240,12 +241,12 @@ function checkTogether(said: Partial<SiteSpec>, { fields, path, errors }: FieldR
   };
   const place = placeOfSite(said.name ?? '');
   if (place.kind === 'tcp' && said.tls !== 'off')
-    report('tls', 'is for domains: a TCP site passes on what it gets');
+    report('tls', 'only applies to domains: a TCP site forwards traffic unchanged');
   if (place.kind === 'tcp')
     for (const field of ['protocol', 'basicAuth'])
-      report(field, 'is for domains: a TCP site passes on what it gets');
+      report(field, 'only applies to domains: a TCP site forwards traffic unchanged');
   if (said.isPrefixStripped === true && (place.kind === 'tcp' || place.path === ''))
-    report('stripPrefix', 'is for a site with a path, such as example.com/tool');
+    report('stripPrefix', 'only applies to a site with a path, such as example.com/tool');
   if (place.kind === 'tcp' || place.path !== '' || isWildcard(place.domain))
-    report('aliases', 'is for a site that is one whole domain');
+    report('aliases', 'only applies to a site that covers one entire domain');
 }

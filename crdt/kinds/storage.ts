@@ -37,14 +37,14 @@ const driver: Form<Storage['driver']> = {
   ...oneOf(drivers),
   read: (node, path, errors) => {
     if (valueOf(node) !== 'external') return choice(node, path, errors, drivers);
-    errors.notSupported(node, path, 'driver external (storage that another system moves)');
+    errors.notSupported(node, path, 'driver external (storage managed by another system)');
     return undefined;
   },
 };
 
 /** The `path` field. It is also validated in documents and plans, which may come from a release with fewer checks. */
 const directory: Form<string> = oneLeaf({
-  type: 'an absolute path that neither the system nor others use',
+  type: 'an absolute path that is not used by the system or other software',
   schema: { type: 'string', pattern: '^/' },
   read: (node, path, errors) => {
     const text = scalarText(node, path, errors);
@@ -82,14 +82,14 @@ export function beginLeaf({ host, use }: StorageBegin): LeafValue {
 
 export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
   section: 'storage',
-  about: 'Directories on the hosts of a role, which services `follow`.',
+  about: 'Directories on the hosts of a role. Services use them through `follows`.',
   countMax: storageMax,
   storedLast: ['lease'],
   notes: { origin: { level: 2 }, profiles: { level: 4 } },
   fields: {
     role: {
       title: 'role',
-      about: 'The role of the hosts that have the directory.',
+      about: 'The role whose hosts store the directory.',
       example: 'db',
       form: nameOf('role'),
       isRequired: true,
@@ -98,7 +98,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     driver: {
       title: 'driver',
       about:
-        'Whether other hosts have copies of the files. `local`: the files stay on their host, and so do the services that follow the storage. `sync`: the other hosts of the role keep copies, and the newest takes over; needs `exclusive: true`.',
+        "Whether the files are replicated. `local`: the files stay on one host, and so do the services that follow the storage. `sync`: the role's other hosts keep replicas, and the most recent one takes over on failure; requires `exclusive: true`.",
       example: 'sync',
       form: driver,
       default: 'local',
@@ -106,7 +106,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     },
     path: {
       title: 'path',
-      about: 'The directory on the hosts. Trellis creates it for new storage.',
+      about: 'The path of the directory on the hosts. Trellis creates it for new storage.',
       example: '/srv/shop',
       form: directory,
       isRequired: true,
@@ -114,20 +114,20 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
         needsAdmin(path) ? [{ what: 'is a system directory', item: path }] : [],
     },
     isShared: {
-      title: 'whether all hosts see the same files',
+      title: 'shared file system',
       inFile: 'shared',
       about:
-        'Says that all hosts see the same directory under the path, as on a network file system. Absent: each has its own.',
+        'Declares that all hosts see the same files at the path, as on a network file system. By default each host has its own directory.',
       example: 'true',
       form: mark,
       level: 2,
       privilege: 'none',
     },
     isExclusive: {
-      title: 'whether it may run twice',
+      title: 'exclusivity',
       inFile: 'exclusive',
       about:
-        'Makes the storage, and all services that follow it, active on one host at a time, under a lease.',
+        'Uses a lease to keep the storage, and all services that follow it, active on one host at a time.',
       example: 'true',
       form: flag,
       default: false,
@@ -135,14 +135,14 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     },
     lease: {
       title: 'lease settings',
-      about: 'Settings of its lease. Needs `exclusive: true`.',
+      about: "The storage's lease settings. Requires `exclusive: true`.",
       example: '{ profile: wan }',
       form: leaseForm,
       privilege: 'parts',
     },
     placement: {
-      title: 'choice of hosts',
-      about: 'Which hosts of the role are preferred. Needs `exclusive: true`.',
+      title: 'placement',
+      about: "Which of the role's hosts are preferred. Requires `exclusive: true`.",
       example: '{ where: { dc: east } }',
       form: placementForm,
       default: placementDefault,
@@ -151,7 +151,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     replication: {
       title: 'replication method',
       about:
-        'The replication method of new storage with `driver: sync`. `snapshots`: btrfs snapshots, if all hosts of the role support them. `rsync`: a plain directory. `trellis storage convert` changes the method of existing storage. Absent: `snapshots`.',
+        "The replication method for new storage with `driver: sync`. `snapshots`: btrfs snapshots, if all of the role's hosts support them. `rsync`: a plain directory. Use `trellis storage convert` to change the method of existing storage. Defaults to `snapshots`.",
       example: 'rsync',
       form: oneOf(['snapshots', 'rsync'] as const),
       level: 7,
@@ -161,7 +161,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       title: 'replication interval',
       inFile: 'interval',
       about:
-        'How often changes are replicated. A longer interval makes writes faster, and a failover loses more of them. Absent: 1s.',
+        'How often changes are replicated. A longer interval makes writes faster, but a failover loses more of them. Defaults to 1s.',
       example: '10s',
       form: time({ minMs: 1_000, maxMs: 300_000 }),
       level: 7,
@@ -169,7 +169,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     },
     keepHourly: {
       title: 'number of hourly snapshots',
-      about: 'How many hourly snapshots each host keeps. Absent: 24.',
+      about: 'The number of hourly snapshots that each host keeps. Defaults to 24.',
       example: '6',
       form: whole({ min: 0, max: 168 }),
       level: 7,
@@ -177,16 +177,16 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     },
     keepDaily: {
       title: 'number of daily snapshots',
-      about: 'How many daily snapshots each host keeps. Absent: 7.',
+      about: 'The number of daily snapshots that each host keeps. Defaults to 7.',
       example: '30',
       form: whole({ min: 0, max: 90 }),
       level: 7,
       privilege: 'none',
     },
     begin: {
-      title: 'host with the files that count',
+      title: 'host with the initial files',
       inFile: null,
-      about: 'Set by `trellis storage begin`: the host that has the files.',
+      about: 'The host whose files initialize the storage. Set by `trellis storage init`.',
       form: begin,
       level: 2,
       privilege: 'none',
@@ -194,9 +194,10 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
   },
   check: checkTogether,
   judge: ({ driver: by, isExclusive, isShared }, leaves) => {
-    if (by === 'sync' && !isExclusive) leaves.refuse('/driver is sync, which needs /isExclusive');
+    if (by === 'sync' && !isExclusive)
+      leaves.refuse('/driver is sync, which requires /isExclusive');
     if (by === 'sync' && isShared === true)
-      leaves.refuse('/driver is sync, which copies what /isShared says is everywhere already');
+      leaves.refuse('/driver is sync, which cannot be combined with /isShared');
   },
 };
 
@@ -207,12 +208,15 @@ function checkTogether(said: Partial<StorageSpec>, { fields, path, errors }: Fie
       errors.add(entry.value, join(path, field), `${path}.${field}: ${words}`);
   };
   if (said.driver === 'sync' && said.isShared === true)
-    report('shared', 'sync copies what each host has of its own; leave one of the two out');
+    report(
+      'shared',
+      'shared storage cannot be replicated with sync; remove one of the two settings',
+    );
   if (said.driver === 'sync' && said.isExclusive !== true)
-    report('driver', 'sync copies from the host where it is active; write `exclusive: true`');
+    report('driver', 'sync replicates from the one active host; set `exclusive: true`');
   for (const field of ['lease', 'placement'] as const) {
     const at = fields.get(field)?.at;
     if (said.isExclusive !== true && at !== undefined)
-      errors.add(at, join(path, field), `${path}.${field} needs \`exclusive: true\``);
+      errors.add(at, join(path, field), `${path}.${field} requires \`exclusive: true\``);
   }
 }

@@ -6,7 +6,7 @@ import { isTexts, oneLeaf, oneOf, time } from './forms.ts';
 import { group } from './group.ts';
 
 const unavailableMax = 10_000;
-const shareWords = `a whole number from 1 to ${unavailableMax}, or a share such as 25%`;
+const shareWords = `a whole number from 1 to ${unavailableMax}, or a percentage such as 25%`;
 const share = /^([1-9]\d?|100)%$/;
 
 function isUnavailable(value: unknown): value is number | string {
@@ -18,7 +18,7 @@ function isUnavailable(value: unknown): value is number | string {
 const parts: PartsOf<UpdateSettings> = {
   maxUnavailable: {
     about:
-      'How many instances may be missing at a time because of the change: a number, or a share of all. Absent: 1.',
+      'The maximum number or percentage of instances that may be unavailable during a rollout. Defaults to 1.',
     example: '25%',
     form: oneLeaf<number | string>({
       type: shareWords,
@@ -39,7 +39,7 @@ const parts: PartsOf<UpdateSettings> = {
   },
   order: {
     about:
-      'Which instance comes first. `start-first`: the new one serves before the old one ends; `stop-first`: the old one ends first. Absent: `start-first`, wherever two instances can run beside each other.',
+      'The order of replacement. `start-first`: the old instance stops after the new one is ready; `stop-first`: the old instance stops first. Defaults to `start-first` if both instances can run at the same time.',
     example: 'stop-first',
     form: oneOf(['start-first', 'stop-first']),
     privilege: 'none',
@@ -47,14 +47,14 @@ const parts: PartsOf<UpdateSettings> = {
   watchMs: {
     inFile: 'watch',
     about:
-      'How long the first new instance must serve before it gets traffic and others follow. Absent: 5s.',
+      'How long the first new instance must stay ready before it gets traffic and the rollout continues. Defaults to 5s.',
     example: '30s',
     form: time({ minMs: 0, maxMs: 3_600_000 }),
     privilege: 'none',
   },
   healthTimeoutMs: {
     inFile: 'healthTimeout',
-    about: 'How long a new instance may take until it serves. Absent: 2m.',
+    about: 'How long a new instance may take to become ready. Defaults to 2m.',
     example: '10m',
     form: time({ minMs: 1_000, maxMs: 86_400_000 }),
     privilege: 'none',
@@ -62,24 +62,24 @@ const parts: PartsOf<UpdateSettings> = {
   drainMs: {
     inFile: 'drain',
     about:
-      'How long an old instance may go on with the connections that it has, before it is stopped. Absent: 30s.',
+      'How long an old instance may keep serving its open connections before it is stopped. Defaults to 30s.',
     example: '5m',
     form: time({ minMs: 0, maxMs: 3_600_000 }),
     privilege: 'none',
   },
   onFailure: {
     about:
-      'What happens when a new instance does not serve. `rollback`: all go back to the former version; `halt`: no other instance is replaced. Absent: `rollback`.',
+      'What happens if a new instance does not become ready. `rollback`: all instances return to the previous version; `halt`: no further instances are replaced. Defaults to `rollback`.',
     example: 'halt',
     form: oneOf(['rollback', 'halt']),
     privilege: 'none',
   },
   before: {
     about:
-      'A command that runs in the new image once for each change, before any instance is replaced, such as a migration.',
+      'A command, such as a database migration, that runs in the new image once per rollout, before any instance is replaced.',
     example: '[./manage, migrate]',
     form: oneLeaf<readonly string[]>({
-      type: 'a list of words, or one text that is split into words',
+      type: 'a list of arguments, or a string that is split into arguments',
       schema: { type: ['array', 'string'], items: { type: ['string', 'number', 'boolean'] } },
       read: (node, path, errors) => texts(node, path, errors, { hasTemplates: true }),
       isGood: isTexts,

@@ -16,11 +16,11 @@ export const ownPointer = '/own';
 /** Explains why a string is not a valid value, as a phrase that follows 'it'. Returns null if it is valid. */
 export function valueFault(text: string): string | null {
   if (text.length > textMax) return `is longer than ${textMax} characters`;
-  return text.includes('\0') ? 'holds a zero byte' : null;
+  return text.includes('\0') ? 'contains a NUL byte' : null;
 }
 
 const text: Form<string> = oneLeaf({
-  type: 'a text',
+  type: 'a string',
   schema: { type: ['string', 'number', 'boolean'] },
   read: scalarText,
   isGood: isText,
@@ -32,7 +32,7 @@ const secret: Form<true, boolean> = {
   type: 'false',
   read: (node, path, errors, beside) => {
     if (flag.read(node, path, errors, beside) === true)
-      errors.notSupported(node, path, 'secret: true', 'every host can read a value');
+      errors.notSupported(node, path, 'secret: true', 'values are readable by every host');
     return undefined;
   },
 };
@@ -41,7 +41,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
   section: 'values',
   inFile: 'config',
   about:
-    'Values that templates use as `{{config.NAME}}`. A file declares them, and `trellis config set` gives an environment its own.',
+    'Configuration values that templates use as `{{config.NAME}}`. A file declares them, and `trellis config set` sets them for an environment.',
   countMax: 1_000,
   level: filesLevel,
   readName: (name) => {
@@ -52,17 +52,17 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
   fields: {
     default: {
       title: 'default',
-      about: 'The value in environments that have not set their own.',
+      about: 'The value to use in environments that do not set one.',
       example: 'EUR',
       form: text,
       isFreeText: true,
       privilege: 'none',
     },
     isRequired: {
-      title: 'whether it is required',
+      title: 'required flag',
       inFile: 'required',
       about:
-        'With `false` a value that has no default may stay unset, and is empty. Absent: `apply` asks for it.',
+        'If `false`, a value without a default may stay unset and is treated as empty. By default, `apply` prompts for it.',
       example: 'false',
       form: flag,
       change: 'nothing',
@@ -70,14 +70,14 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
     },
     description: {
       title: 'description',
-      about: 'Shown to whoever is asked for the value.',
-      example: 'address that orders are mailed from',
+      about: 'A description that is shown when prompting for the value.',
+      example: 'sender address for order emails',
       form: text,
       change: 'nothing',
       privilege: 'none',
     },
     isSecret: {
-      title: 'whether it is secret',
+      title: 'secret flag',
       inFile: 'secret',
       about: 'Secret values are not supported yet: every host and every viewer can read a value.',
       example: 'false',
@@ -88,13 +88,14 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
     own: {
       title: 'value',
       inFile: null,
-      about: 'Set by `trellis config set`.',
+      about: 'The value for this environment. Set by `trellis config set`.',
       form: text,
       isFreeText: true,
       privilege: 'none',
     },
   },
   judge: ({ isSecret }, leaves) => {
-    if (isSecret === true) leaves.refuse('/isSecret is set, and this version cannot keep a secret');
+    if (isSecret === true)
+      leaves.refuse('/isSecret is set, but this version does not support secrets');
   },
 };

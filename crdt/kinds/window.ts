@@ -5,7 +5,7 @@ import type { Form } from './field.ts';
 import { oneLeaf } from './forms.ts';
 
 export const windowForm: Form<string> = oneLeaf<string>({
-  type: "a time such as 'Sun 02:00-05:00 Europe/Berlin', or a list of them",
+  type: "a time range such as 'Sun 02:00-05:00 Europe/Berlin', or a list of them",
   schema: { type: ['string', 'array'], items: { type: 'string' } },
   read: (node, path, errors) => {
     const texts = node.kind === 'list' ? node.items.map(valueOf) : [valueOf(node)];

@@ -7,15 +7,12 @@ import { isPublicPath, needsAdmin, normalizePath } from './host-paths.ts';
 import type { Grant } from './privilege.ts';
 
 const sockets: Readonly<Record<string, readonly string[]>> = {
-  'controls the engine of its host, and so every container there': [
+  "controls the host's container engine, and therefore every container on it": [
     '/run/docker.sock',
     '/run/containerd/containerd.sock',
     '/run/podman/podman.sock',
   ],
-  'controls the system services of its host': [
-    '/run/dbus/system_bus_socket',
-    '/run/systemd/private',
-  ],
+  "controls the host's system services": ['/run/dbus/system_bus_socket', '/run/systemd/private'],
 };
 
 /**
@@ -43,17 +40,14 @@ export function hostPathGrants(hostPaths: Readonly<Record<string, string>>): rea
       .map(([what]) => ({ what }));
     if (!needsAdmin(path) || Object.values(sockets).flat().includes(path)) return controls;
     if (!options.split(',').includes('ro'))
-      return [...controls, { what: 'may write to files of its host', item: path }];
-    return [
-      ...controls,
-      ...each('reads system files of its host', isPublicPath(path) ? [] : [path]),
-    ];
+      return [...controls, { what: 'can write to host files', item: path }];
+    return [...controls, ...each('can read host system files', isPublicPath(path) ? [] : [path])];
   });
 }
 
 export function networkVolumeGrants(volumes: Readonly<Record<string, string>>): readonly Grant[] {
   return Object.values(volumes).map((text) => ({
-    what: "mounts shares with its host's root identity",
+    what: "mounts network shares as the host's root user",
     item: text.split(' ')[0] ?? '',
     detail: text,
   }));
@@ -64,7 +58,7 @@ export function capabilityGrants(
   { networkMode }: { readonly networkMode?: string },
 ): readonly Grant[] {
   return each(
-    'has rights that reach beyond its container',
+    'has capabilities that reach beyond its container',
     names
       .map((name) => name.replace(/^CAP_/, ''))
       .filter(
@@ -81,27 +75,27 @@ export function capabilityGrants(
 export function deviceGrants(devices: readonly string[]): readonly Grant[] {
   const paths = devices.map((device) => device.split(':')[0] ?? '');
   return each(
-    'uses devices of its host',
+    'uses host devices',
     paths.filter((path) => path.startsWith('/') && !harmlessDevice.test(path)),
   );
 }
 
 export function deviceRuleGrants(rules: readonly string[]): readonly Grant[] {
-  return each('may use devices of its host by number', rules);
+  return each('can access host devices by number', rules);
 }
 
 export function securityOptionGrants(options: readonly string[]): readonly Grant[] {
   return options
     .filter((option) => !harmlessSecurityOption.test(option))
     .map((detail) => ({
-      what: 'runs without what confines containers',
+      what: 'runs with weakened container isolation',
       item: detail.split('=')[0] ?? '',
       detail,
     }));
 }
 
 export function runtimeGrants(runtime: string): readonly Grant[] {
-  return each('is started by another runtime', harmlessRuntime.test(runtime) ? [] : [runtime]);
+  return each('uses a custom container runtime', harmlessRuntime.test(runtime) ? [] : [runtime]);
 }
 
 /**
@@ -114,7 +108,7 @@ export function subnetGrants(subnets: Readonly<Record<string, string>>): readonl
     (range.startsWith('10.') ||
       Number(range.split('/')[1]) >= (range.startsWith('172.') ? 12 : 16));
   return each(
-    "receives its host's traffic to public addresses",
+    "receives the host's traffic to public addresses",
     Object.values(subnets).filter((range) => !isPrivate(range)),
   );
 }
