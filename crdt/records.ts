@@ -1,12 +1,13 @@
 /**
- * The signed records that members exchange. Each is `[payload, signature]`: the payload is CBOR with `kind`, `v` and
- * `clusterId`, the signature covers `signedBytes(payload)`. A record is named by the sha-256 of its payload.
+ * Schemas of the signed records that members exchange. A record is `[payload, signature]`: the payload is CBOR with
+ * `kind`, `v` and `clusterId`, and the signature covers `signedBytes(payload)`. A record is identified by the SHA-256
+ * of its payload.
  *
- * Parsing is loose: unknown fields are kept in the bytes, which are stored and forwarded untouched. Whether the signer
- * was entitled is decided in `daemon/replication/`; here only shapes.
+ * Parsing is lenient: unknown fields stay in the bytes, which are stored and forwarded unchanged. This module checks
+ * only structure; `daemon/replication/` checks that the signer was authorized.
  *
- * Chain of authority: authority key -> operator -> login (12 h) -> session (one daemon run) -> envelopes, invites,
- * removals, calls. Hosts sign members they admit, their own facts and their own departure.
+ * Chain of trust: authority key -> operator -> login (12 h) -> session (one daemon run) -> envelopes, invites,
+ * removals, calls. Hosts sign the members they admit, their own status facts and their own departure.
  */
 import { z } from 'zod';
 import { decode, encode } from './codec.ts';
@@ -18,7 +19,7 @@ const key = bytes(32);
 const hexId = z.string().regex(/^[0-9a-f]{32}$/);
 const hash = z.string().regex(/^[0-9a-f]{64}$/);
 const wallMs = z.number().int().nonnegative();
-/** Names of hosts, roles, services, environments: DNS labels, so that they can be addresses. */
+/** A host, role, service or environment name. Names are DNS labels so that they can be used in addresses. */
 export const nameSchema = z
   .string()
   .regex(
@@ -28,19 +29,20 @@ export const nameSchema = z
 
 const header = { v: z.number().int().min(1), clusterId: hexId };
 
-/** Root of trust: signed by the authority itself; `clusterId` is derived from `publicKey`. */
+/** The cluster's root of trust. It is self-signed, and `clusterId` is derived from `publicKey`. */
 export const authoritySchema = z.looseObject({
   ...header,
   kind: z.literal('authority'),
   publicKey: key,
   name: nameSchema,
-  /** DER. Issues the API certificates of members. */
+  /** The DER-encoded CA certificate that issues the members' API certificates. */
   caCertificate: anyBytes,
 });
 
 /**
- * Replaceable: highest `seq` per public key wins, but for `rights`: those of all records of a key count, so that everybody judges
- * what it signed alike. Signed by the authority (`isFirst`) or by an admin's session.
+ * An operator's record, signed by the cluster authority (`isFirst`) or an admin's session. The highest `seq` per public
+ * key wins, except that the `rights` of all records for a key count, so that every host validates the key's signatures
+ * the same way.
  */
 export const operatorSchema = z.looseObject({
   ...header,
@@ -48,20 +50,29 @@ export const operatorSchema = z.looseObject({
   publicKey: key,
   name: nameSchema,
   seq: z.number().int().nonnegative(),
-  /** Only honoured under the authority's signature: admin of everything. */
+  /** Makes the operator an admin of everything. Only honored if the cluster authority signed the record. */
   isFirst: z.boolean(),
-  /** Session that signed it; absent under the authority's signature. */
+  /** The session that signed the record. Omitted if the cluster authority signed it. */
   signedBy: hexId.optional(),
-  /** 'viewer', 'operator' or 'admin', in one environment or, without `env`, in all. Others come from a later release. */
+  /**
+   * The operator's permissions: 'viewer', 'operator' or 'admin', in one environment or, without `env`, in all. Other
+   * values come from later releases.
+   */
   rights: z
     .array(z.looseObject({ right: z.string().max(40), env: nameSchema.optional() }))
     .max(64)
     .optional(),
-  /** The key follows from a code. All it may do is sign the record of the operator who was given the code, with these rights. */
+  /**
+   * Marks a key derived from an invitation code. It may only sign the record of the invited operator, with these
+   * permissions.
+   */
   isInvitation: z.boolean().optional(),
-  /** Of an invitation. */
+  /** When the invitation expires. */
   expiresAt: wallMs.optional(),
-  /** argon2id + AES-256-GCM of the private seed; absent for keys kept off the cluster. */
+  /**
+   * The private key seed, encrypted with argon2id and AES-256-GCM. Omitted for keys that are stored outside the
+   * cluster.
+   */
   sealed: z
     .looseObject({
       salt: anyBytes,
@@ -74,7 +85,7 @@ export const operatorSchema = z.looseObject({
     .optional(),
 });
 
-/** Signed by the operator's key; lives in /run only as long as the login. */
+/** A login, signed by the operator's key. It is kept in /run until the login ends. */
 export const loginSchema = z.looseObject({
   ...header,
   kind: z.literal('login'),
@@ -83,19 +94,19 @@ export const loginSchema = z.looseObject({
   expiresAt: wallMs,
 });
 
-/** Signed by the login key. One per login, daemon start and restore. */
+/** A session, signed by the login key. There is a new one for each login, daemon start and restore. */
 export const sessionSchema = z.looseObject({
   ...header,
   kind: z.literal('session'),
-  /** The whole signed login record. */
+  /** The complete signed login record. */
   login: anyBytes,
   sessionKey: key,
-  /** Host on which it was made. */
+  /** The host on which the session was created. */
   host: hexId,
   startedAt: wallMs,
 });
 
-/** Signed by a session. The code itself (128 bits) is never stored. */
+/** An invite, signed by a session. The 128-bit code itself is never stored. */
 export const inviteSchema = z.looseObject({
   ...header,
   kind: z.literal('invite'),
@@ -108,11 +119,14 @@ export const inviteSchema = z.looseObject({
   expiresAt: wallMs,
   hostName: nameSchema.optional(),
   meta: z.record(z.string(), z.string()).optional(),
-  /** Public half of the key that follows from the code: who is admitted shows the other. Absent: of the first release. */
+  /**
+   * The public key derived from the invite code. A joining host proves that it has the private key. Omitted by the
+   * first release.
+   */
   codeKey: key.optional(),
 });
 
-/** Signed by the admitting host's key; the founder's by the authority. */
+/** A member record, signed by the admitting host, or by the cluster authority for the founding host. */
 export const memberSchema = z.looseObject({
   ...header,
   kind: z.literal('member'),
@@ -121,53 +135,59 @@ export const memberSchema = z.looseObject({
   name: nameSchema,
   env: nameSchema,
   roles: z.array(nameSchema).max(64),
-  /** From the invitation; the founder's own. It decides where work may run. */
+  /** Host metadata from the invite, or chosen by the founding host. It affects where services can run. */
   meta: z.record(z.string(), z.string()),
-  /** Metadata that the host said of itself: shown, and used for nothing. */
+  /** Metadata that the host reported about itself. It is only displayed. */
   ownMeta: z.record(z.string(), z.string()).optional(),
-  /** Invite id; absent for the founder. */
+  /** The ID of the invite. Omitted for the founding host. */
   invite: hexId.optional(),
-  /** Host key of the member that admitted it; absent for the founder. */
+  /** The host key of the member that admitted this host. Omitted for the founding host. */
   admittedBy: key.optional(),
-  /** The joining host's own signature, see `consentBytes`. */
+  /** The joining host's own signature; see `consentBytes`. */
   consent: bytes(64),
-  /** See `codeProofBytes`. */
+  /** Proof that the joining host has the invite code; see `codeProofBytes`. */
   proof: bytes(64).optional(),
-  /** A majority of voters had counted the invitation's uses. */
+  /** Whether a quorum of voters counted this use of the invite. */
   isAgreed: z.boolean().optional(),
   admittedAt: wallMs,
 });
 
 /**
- * Records that the author of a removal knew to be signed by whom it ends. Others are void: whoever has the keys of a removed
- * host, or of a login that is over, signs for nobody any more.
+ * The records that a removal's author knew the revoked key to have signed. All other records by that key are invalid,
+ * so the keys of a removed host or an ended login cannot be used afterward.
  */
 export const knownSchema = z.looseObject({
-  /** The first eight bytes of the names of records that are no edits, one after the other. */
+  /** The first eight bytes of the hash of each record other than edits, concatenated. */
   records: anyBytes,
-  /** By document and session: number and name of the last edit. */
+  /** The sequence number and hash of the last edit, by document and session. */
   edits: z.record(z.string().max(80), z.record(hexId, z.tuple([z.number().int().min(1), hash]))),
 });
 
 /**
- * An end. Grow-only. Signed by a session, by the leaving host itself (`self`) or with the recovery key (`authority`). `session` is a session or, with `login`, all
- * that were or will be made with that login.
+ * A revocation, which can never be undone. It is signed by a session, by the departing host (`self`), or with the
+ * recovery key (`authority`). The subject `session` revokes one session or, with `login`, all past and future sessions
+ * of that login.
  */
 export const removalSchema = z.looseObject({
   ...header,
   kind: z.literal('removal'),
   subject: z.enum(['member', 'invite', 'session', 'operator']),
-  /** Hex of the host key, invite id, session id or operator key. */
+  /** The revoked host key, invite ID, session ID or operator key, in hex. */
   id: z.string(),
   by: z.union([z.literal('self'), z.literal('authority'), hexId]),
   reason: z.string().max(200),
-  /** Login key, of subject `session`. */
+  /** For the subject `session`, the login key whose sessions are all revoked. */
   login: key.optional(),
-  /** Absent from removals of the first release: all that was signed counts. */
+  /**
+   * The records that stay valid. Omitted by the first release, in which case everything that was signed stays valid.
+   */
   knew: knownSchema.optional(),
 });
 
-/** Signed by a session: one Automerge change of one document. Seq is per (session, doc), gap-free from 1. */
+/**
+ * One Automerge change to one document, signed by a session. `seq` counts from 1 without gaps for each session and
+ * document.
+ */
 export const envelopeSchema = z.looseObject({
   ...header,
   kind: z.literal('envelope'),
@@ -175,18 +195,21 @@ export const envelopeSchema = z.looseObject({
   epoch: z.looseObject({ n: z.number().int().nonnegative(), id: z.string() }),
   session: hexId,
   seq: z.number().int().min(1),
-  /** Hash of the previous envelope of this chain; '' for the first. */
+  /** The hash of the previous envelope in this chain, or '' for the first. */
   prev: z.union([hash, z.literal('')]),
-  /** Heads of the cluster document that the author's rights are judged by. */
+  /** The heads of the cluster document at which the author's permissions are evaluated. */
   clusterHeads: z.array(hash).max(256),
   change: anyBytes,
   message: z.string().max(500),
   source: z.string().max(200).optional(),
-  /** Author's wall clock, for people only. */
+  /** The author's wall clock time. For display only. */
   at: wallMs,
 });
 
-/** Signed by its owner. Highest (incarnation, seq) per (owner, topic) wins. Its age travels beside it. */
+/**
+ * A status fact, signed by the host that it describes. The highest (incarnation, seq) for each owner and topic wins.
+ * Its age is sent alongside it.
+ */
 export const factSchema = z.looseObject({
   ...header,
   kind: z.literal('fact'),
@@ -194,12 +217,15 @@ export const factSchema = z.looseObject({
   topic: z.string().min(1).max(64),
   incarnation: z.number().int().nonnegative(),
   seq: z.number().int().nonnegative(),
-  /** Owner's wall clock when written, only to notice skew. */
+  /** The owner's wall clock time when the fact was written. Only used to detect clock skew. */
   at: wallMs,
   body: z.unknown(),
 });
 
-/** Signed by a session or a host. Highest (planEpoch, seq, record hash) wins whole. */
+/**
+ * A plan record, signed by a session or a host. The one with the highest (planEpoch, seq, record hash) replaces all
+ * others.
+ */
 export const planSchema = z.looseObject({
   ...header,
   kind: z.literal('plan'),
@@ -211,22 +237,28 @@ export const planSchema = z.looseObject({
   blob: hash,
   session: hexId.optional(),
   host: key.optional(),
-  /** Record hash of the plan it was made after; '' for the first. */
+  /** The record hash of the preceding plan, or '' for the first plan. */
   after: z.union([hash, z.literal('')]),
-  /** Plans that this one takes account of, newest first: `after`, and rivals whose work is in it. */
+  /** The plans that this one incorporates, newest first: `after`, and concurrent plans whose changes it includes. */
   past: z.array(hash).max(64).optional(),
-  /** Hash of what operators decide in its inputs: of two plans that agree in it neither loses anybody's work. */
+  /**
+   * The hash of the operators' decisions in the plan's inputs. If two plans have the same hash, choosing either loses
+   * no changes.
+   */
   decided: hash.optional(),
-  /** Heads of the documents that its author had: who has not got them cannot take account of it. */
+  /** The document heads that the plan's author had. A host that lacks them cannot incorporate this plan. */
   heads: z.record(z.string().max(80), z.array(hash).max(64)).optional(),
-  /** Level that a host must know to judge it; absent: the first. */
+  /** The feature level that a host needs to validate the plan. Defaults to the first level. */
   needs: z.number().int().min(1).optional(),
-  /** Of a plan that a host signed: the whole record of the operator's plan whose decisions it keeps, for those who never had that. */
+  /**
+   * For a plan signed by a host, the complete record of the operator's plan whose decisions it keeps, for hosts that
+   * never received it.
+   */
   decidedBy: anyBytes.optional(),
   at: wallMs,
 });
 
-/** Signed by a session: one operation that another host shall run, once, now. */
+/** A request for another host to run one operation, once and immediately. It is signed by a session. */
 export const callSchema = z.looseObject({
   ...header,
   kind: z.literal('call'),
@@ -269,20 +301,22 @@ export type RecordKind = keyof typeof schemas;
 export type RecordOf<K extends RecordKind> = z.infer<(typeof schemas)[K]>;
 export type AnyRecord = { [K in RecordKind]: RecordOf<K> }[RecordKind];
 
-/** The whole record as stored and sent. */
+/** A complete signed record, as it is stored and sent. */
 export type SignedBytes = Uint8Array;
 
 export interface Opened<K extends RecordKind = RecordKind> {
   readonly record: RecordOf<K>;
   readonly payload: Uint8Array;
   readonly signature: Uint8Array;
-  /** As received. */
+  /** The record's bytes exactly as received. */
   readonly signed: SignedBytes;
 }
 
 const domain = new TextEncoder().encode('trellis/1\n');
 
-/** Bytes that a signature covers: their prefix keeps them apart from anything else that a key may ever sign. */
+/**
+ * Returns the bytes that a signature covers. A fixed prefix separates them from anything else that the key might sign.
+ */
 export function signedBytes(payload: Uint8Array): Uint8Array {
   const out = new Uint8Array(domain.length + payload.length);
   out.set(domain);
@@ -291,8 +325,8 @@ export function signedBytes(payload: Uint8Array): Uint8Array {
 }
 
 /**
- * Bytes that a joining host signs with its own key, `consent` of its member record: nobody is enrolled unasked. With `invite` it is good
- * for that invitation only.
+ * Returns the bytes that a joining host signs as the `consent` of its member record, so that no host is enrolled
+ * without agreeing. With `invite`, the consent is valid only for that invite.
  */
 export function consentBytes(consent: {
   clusterId: string;
@@ -306,7 +340,10 @@ export function consentBytes(consent: {
   );
 }
 
-/** Bytes signed with the key that follows from an invitation's code, `proof` of the member record: only a host that has the code can. */
+/**
+ * Returns the bytes to sign as the `proof` of a member record, using the key derived from the invite code. Only a host
+ * with the code can sign them.
+ */
 export function codeProofBytes(proof: {
   clusterId: string;
   hostId: string;
@@ -322,7 +359,10 @@ export function seal(record: AnyRecord, sign: (bytes: Uint8Array) => Uint8Array)
   return encode([payload, sign(signedBytes(payload))]);
 }
 
-/** Shape only; the signature is not checked here. Null: not a record of a kind this version knows. */
+/**
+ * Parses a signed record without verifying its signature. Returns null if it is malformed or of a kind that this
+ * release does not know.
+ */
 export function open(signed: SignedBytes): Opened | null {
   const outer = decode(signed);
   if (!Array.isArray(outer) || outer.length !== 2) return null;
@@ -343,7 +383,7 @@ export function open(signed: SignedBytes): Opened | null {
   return { record: parsed.data as never, payload, signature, signed };
 }
 
-/** Narrow to one kind, null if it is another. */
+/** Parses a signed record of a specific kind. Returns null for any other kind. */
 export function openAs<K extends RecordKind>(kind: K, signed: SignedBytes): Opened<K> | null {
   const opened = open(signed);
   return opened?.record.kind === kind ? (opened as unknown as Opened<K>) : null;

@@ -1,7 +1,10 @@
-/** Are two values of a plan or a document the same, whatever the order of their fields? As if their canonical bytes were compared, and much faster. */
+/**
+ * Deep equality for values in plans and documents, ignoring field order. It is equivalent to comparing canonical
+ * encodings, but much faster.
+ */
 import { encode, equalBytes } from './codec.ts';
 
-/** A field that is undefined is as good as none. */
+/** Whether two values are deeply equal. An undefined field equals a missing one. */
 export function isSameValue(a: unknown, b: unknown): boolean {
   if (a === b) return true;
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false;

@@ -1,4 +1,4 @@
-/** Reads the settings of an environment: hosts, images, numbers and policies, one leaf each. */
+/** Reads an environment's settings from its document leaves: hosts, images, service numbers and policies. */
 import { compareText } from './codec.ts';
 import { readFirewallSettings } from './firewall-settings.ts';
 import type { FirewallSettings } from './firewall-settings.ts';
@@ -15,13 +15,13 @@ import type { SiteSettings } from './sites/site.ts';
 import { isWindowText } from './window-text.ts';
 
 export interface Settings {
-  /** Sorted by id. */
+  /** The settings of each host, sorted by host ID. */
   readonly hosts: ReadonlyMap<HostId, HostSettings>;
-  /** Sorted by reference. */
+  /** The images stored in the cluster, sorted by reference. */
   readonly images: ReadonlyMap<string, ImageEntry>;
-  /** As recorded, for ports that exist and ports that are gone. */
+  /** The recorded service numbers, including those of removed ports. */
   readonly numbers: ReadonlyMap<string, number>;
-  /** The same of the places of services' own addresses. */
+  /** The recorded address index of each service, including removed services. */
   readonly addresses: ReadonlyMap<string, number>;
   readonly autoApply: EnvView['autoApply'];
   readonly voters: EnvView['voters'];
@@ -44,7 +44,7 @@ interface HostDraft {
   drain?: DrainTerms;
 }
 
-/** Leaves of a newer version, and values that make no sense, are passed over. */
+/** Reads the settings, ignoring invalid values and leaves from newer releases. */
 export function readSettings(leaves: ReadonlyMap<string, LeafValue>): Settings {
   const hosts = new Map<HostId, HostDraft>();
   const images = new Map<string, ImageEntry>();
@@ -68,7 +68,7 @@ export function readSettings(leaves: ReadonlyMap<string, LeafValue>): Settings {
       if (image !== null)
         images.set(image.reference, ports === undefined ? image : { ...image, ports });
     } else if (group === 'exposed' && path.length === 1) {
-      // Sorted before the images themselves.
+      // 'exposed' sorts before 'images', so these ports are known by the time the image is read.
       exposed.set(path[0] ?? '', readImagePorts(value));
     } else if (group === 'numbers' && path.length === 2 && isServiceNumber(value)) {
       numbers.set(`${path[0]}/${path[1]}`, value);
@@ -119,7 +119,7 @@ function drainTermOf(key: string, value: LeafValue): DrainTerms {
   return key === 'now' && value === true ? { isNow: true } : {};
 }
 
-/** Null for anything but a list of one to `votersMax` distinct hosts. */
+/** Parses the voter list. Returns null unless it has 1 to `votersMax` distinct host IDs. */
 function votersOf(value: LeafValue): EnvView['voters'] {
   if (!Array.isArray(value) || value.length === 0 || value.length > votersMax) return null;
   const ids = value as readonly unknown[];

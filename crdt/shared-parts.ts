@@ -1,13 +1,13 @@
 /**
- * Plans come from their bytes, or from a document that was read again, and are nearly what the one before was. Their parts are then made
- * the very objects that are known already: they take no memory twice, and compare and encode at once.
+ * Structural sharing for plans. A newly decoded plan is usually almost identical to the previous one, so its items are
+ * replaced with the existing objects. This saves memory and makes comparison and encoding fast.
  */
 import { isSameValue } from './same-value.ts';
 
-/** Objects that turned out to be the same as a known one. Nobody changes either. */
+/** Maps objects to the known objects that they were found to equal. Both are treated as immutable. */
 const twins = new WeakMap<object, object>();
 
-/** `value` with every item of its lists that `known` has, too, taken from there. */
+/** Returns `value` with each list item replaced by the equal item from `known`, if there is one. */
 export function withPartsOf<T extends object>(value: T, known: object | null | undefined): T {
   if (known === null || known === undefined) return value;
   const fields = Object.entries(value).map(([name, part]: [string, unknown]) => {
@@ -21,7 +21,10 @@ function isList(part: unknown): part is readonly unknown[] {
   return Array.isArray(part);
 }
 
-/** Both lists are sorted alike: an item is looked for where the last one was found, and by its id when others have come or gone. */
+/**
+ * Replaces list items with equal known ones. Both lists are in the same order, so the next position is tried first,
+ * with a lookup by ID as the fallback.
+ */
 function sharedList(items: readonly unknown[], known: readonly unknown[]): readonly unknown[] {
   let byId: ReadonlyMap<unknown, unknown> | null = null;
   let next = 0;
@@ -43,7 +46,7 @@ function sharedList(items: readonly unknown[], known: readonly unknown[]): reado
     : shared;
 }
 
-/** Of an object its id, of a placement its place, of a number the port that has it. */
+/** Returns a list item's identity: an object's ID, a placement's service and slot, or a service number's port. */
 function idOf(item: unknown): unknown {
   if (typeof item !== 'object' || item === null) return item;
   if (Array.isArray(item)) return item[0];

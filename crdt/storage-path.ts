@@ -1,7 +1,9 @@
-/** Which directories of a host storage may be: the contents are copied, mounted and removed, so mistakes are dear. */
+/**
+ * Validates storage paths. Their contents are replicated, mounted and deleted, so a wrong path can do serious damage.
+ */
 
 const charsMax = 512;
-/** Directories of the system and of the daemon: storage is none of these, nor anything below them. */
+/** System and daemon directories. Storage cannot be at or below any of them. */
 const reserved = [
   '/bin',
   '/boot',
@@ -21,7 +23,7 @@ const reserved = [
   '/var/lib/trellis',
   '/var/run',
 ];
-/** Others keep theirs in these; a directory of its own below is fine. */
+/** Directories shared with other software. Storage can use a subdirectory, but not the directory itself. */
 const shared = [
   '/',
   '/home',
@@ -38,7 +40,10 @@ const shared = [
   '/var/spool',
 ];
 
-/** Why it may not be; completes 'path ...'. Null: it may. `more`: directories that are reserved besides. */
+/**
+ * Returns the error for an invalid storage path, worded to follow 'path', or null. `more` lists additional reserved
+ * directories.
+ */
 export function storagePathProblem(path: string, more: readonly string[] = []): string | null {
   if (!path.startsWith('/')) return 'must be absolute, such as /srv/db';
   if (path.length > charsMax) return `is longer than ${charsMax} characters`;
@@ -51,7 +56,10 @@ export function storagePathProblem(path: string, more: readonly string[] = []): 
   return reservedPathProblem(path, more);
 }
 
-/** The same of a path that was found on a host, where names may be odd. */
+/**
+ * Checks a path only against the reserved and shared directories. Use it for existing host paths, which may contain
+ * unusual characters.
+ */
 export function reservedPathProblem(path: string, more: readonly string[] = []): string | null {
   if (shared.includes(path)) return `is shared by others: use a directory of its own below ${path}`;
   const holder = [...reserved, ...more].find((one) => isInside(path, one));
@@ -60,7 +68,7 @@ export function reservedPathProblem(path: string, more: readonly string[] = []):
   return held === undefined ? null : `holds ${held}, which belongs to the system or to us`;
 }
 
-/** Is one of them the other, or inside it? */
+/** Whether two paths are equal or one contains the other. */
 export function pathsOverlap(a: string, b: string): boolean {
   return isInside(a, b) || isInside(b, a);
 }
@@ -69,7 +77,7 @@ function isInside(path: string, directory: string): boolean {
   return path === directory || path.startsWith(`${directory}/`);
 }
 
-/** Name of a storage of which other hosts may have copies. Undefined: none may. */
+/** Returns a storage's name if other hosts may have replicas of it, or else undefined. */
 export function copiedName({
   name,
   driver,
@@ -82,10 +90,13 @@ export function copiedName({
   return driver === 'sync' && hosts.length > 1 ? name : undefined;
 }
 
-/** Of a directory in which something has run; completes 'path …'. `copied`: as of `copiedName`. */
+/**
+ * Returns the error for a previously used storage directory that is missing, worded to follow its path. `copied` is the
+ * result of `copiedName`.
+ */
 export function goneWords(path: string, copied?: string): string {
   const others = `put it back, or begin with nothing: \`mkdir ${path}\``;
   if (copied === undefined) return `is gone: ${others}`;
-  // Hosts tell each other the first 120 characters: what saves the files comes first.
+  // Hosts share only the first 120 characters of this message, so the option that saves the data comes first.
   return `is gone: \`trellis lease switch ${copied}\` goes on with the newest copy; or ${others}`;
 }

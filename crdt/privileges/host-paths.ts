@@ -1,13 +1,21 @@
-/** Which paths of a host hold only applications' data, so that operators may use them. All other paths need an admin. */
+/**
+ * Determines which host paths contain only application data, so that operators may use them. All other paths require an
+ * admin.
+ */
 import { isAtOrBelow } from '../files/names.ts';
 import { reservedPathProblem } from '../storage-path.ts';
 
-/** Besides the paths that no storage may have: root runs programs from these, or keeps keys and sockets there. */
+/**
+ * Directories that require an admin, in addition to those reserved from storage. Root runs programs from them or keeps
+ * keys and sockets there.
+ */
 const systemDirectories = ['/nix', '/opt', '/root', '/snap', '/tmp', '/var'];
-/** Directories whose subdirectories hold data, but which also hold login files or the state of Trellis. */
+/**
+ * Directories whose subdirectories contain application data, but which themselves contain login files or Trellis state.
+ */
 const dataParents = /^\/(home\/[^/]+|srv\/trellis|var\/www)(?=\/|$)/;
 
-/** Every user of a host can read these, and they hold no keys, sockets or devices. */
+/** Paths that every user on a host can read and that contain no keys, sockets or devices. */
 const publicPaths = [
   '/etc/ca-certificates',
   '/etc/group',
@@ -27,7 +35,7 @@ const publicPaths = [
   '/usr/share',
 ];
 
-/** Without '.', '..' and doubled slashes; /var/run is /run on every host. */
+/** Resolves '.', '..' and repeated slashes, and maps /var/run to /run, as on every host. */
 export function normalizePath(path: string): string {
   const parts: string[] = [];
   for (const part of path.split('/')) {
@@ -37,7 +45,7 @@ export function normalizePath(path: string): string {
   return `/${parts.join('/')}`.replace(/^\/var\/run(?=\/|$)/, '/run');
 }
 
-/** False for directories that may be storage. */
+/** Whether a path is reserved, so that it cannot be used as storage. */
 export function isOfSystem(path: string): boolean {
   return reservedPathProblem(normalizePath(path)) !== null;
 }
@@ -55,8 +63,8 @@ export function isPublicPath(path: string): boolean {
 }
 
 /**
- * Whether symbolic links lead from a directory that containers may write to one that needs an admin. No container writes above the topmost
- * such directory, so links up to there are the administrator's own. `resolve` follows all links of a path.
+ * Whether symbolic links lead from a directory that containers can write to a path that requires an admin. Links above
+ * the topmost writable directory were made by the administrator and are trusted. `resolve` follows all links in a path.
  */
 export async function escapesThroughLink(
   given: string,

@@ -1,6 +1,6 @@
 /**
- * Paths inside a directory that a container can write. That container can replace such a path with a link to any file of the host, and
- * Docker follows the link when it starts or restarts a container that mounts the path.
+ * Detects mounted paths inside a directory that a container can write. That container could replace the path with a
+ * link to any host file, and Docker would follow the link the next time it starts a container that mounts the path.
  */
 import { parseStoragePart } from '../containers/mount-text.ts';
 import { segmentsOf } from '../document/pointer.ts';
@@ -12,16 +12,19 @@ type Leaves = ReadonlyMap<string, LeafValue>;
 interface UsedPath {
   readonly user: string;
   readonly path: string;
-  /** False also for system paths, which are a privilege anyway. */
+  /** Whether a container can write to the path. False for system paths, which require an admin anyway. */
   readonly isWritable: boolean;
 }
 
-/** The first segments of the leaves that decide which paths are used. */
+/** The first pointer segments of the leaves that determine which host paths are used. */
 export const pathLeaves: ReadonlySet<string> = new Set(
   'kind name deleted path follows hostPaths mounts keeps imageVolumes'.split(' '),
 );
 
-/** One sentence for each nested path, by a key that stays the same as long as the two paths do. `objects`: the leaves of each. */
+/**
+ * Describes each nested path, given the leaves of all objects. The map's keys are stable as long as both paths stay the
+ * same.
+ */
 export function nestedPaths(objects: readonly Leaves[]): ReadonlyMap<string, string> {
   const live = objects.filter((leaves) => leaves.get('/deleted') !== true);
   const storage = Map.groupBy(

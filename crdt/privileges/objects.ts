@@ -1,4 +1,4 @@
-/** The privileges that configuration objects grant, from the declarations in their field tables. */
+/** Determines the host privileges that configuration objects grant, based on their field tables. */
 import type { Described, Named } from '../kinds/field.ts';
 import { listedIn, objectKinds, tableOf } from '../kinds/kinds.ts';
 import type { ObjectKind, ObjectLists } from '../kinds/kinds.ts';
@@ -6,13 +6,13 @@ import { describeGrants, newGrants } from './privilege.ts';
 import type { Grant } from './privilege.ts';
 
 export interface FieldGrant extends Grant {
-  /** Of the field's leaves: '/lease/fenceCommand'. */
+  /** The pointer of the field that grants the privilege, such as '/lease/fenceCommand'. */
   readonly pointer: string;
 }
 
 const known = new WeakMap<object, readonly FieldGrant[]>();
 
-/** `object` may be incomplete. */
+/** Returns the privileges that an object grants. The object may be incomplete. */
 export function grantsOf(kind: ObjectKind, object: object): readonly FieldGrant[] {
   const grants = known.get(object) ?? grantsIn(tableOf(kind).fields, object, '');
   known.set(object, grants);
@@ -31,7 +31,7 @@ function grantsIn(parts: Described, owner: object, at: string): readonly FieldGr
   });
 }
 
-/** Sentences such as 'agent uses the network of its host' and 'file motd writes a system file: /etc/motd'. */
+/** Describes an object's privileges in sentences such as 'file motd writes a system file: /etc/motd'. */
 export function grantSentences(
   kind: ObjectKind,
   name: string,
@@ -41,7 +41,7 @@ export function grantSentences(
   return describeGrants(grants).map((phrase) => `${subject} ${phrase}`);
 }
 
-/** Sentences on the privileges of objects in `after` that the same objects have in none of `before`. */
+/** Describes the privileges that objects have in `after` but in none of the `before` versions. */
 export function newPrivileges(
   after: Partial<ObjectLists>,
   ...before: readonly Partial<ObjectLists>[]

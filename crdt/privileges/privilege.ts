@@ -1,18 +1,21 @@
-/** Privileges on hosts, which only admins grant: reading, writing or running something as root outside a container. */
+/**
+ * Types for host privileges, which only admins may grant: reading, writing or running anything as root outside a
+ * container.
+ */
 import { firstOf } from '../listed.ts';
 
 export interface Grant {
-  /** Completes a sentence about the object: 'uses devices of its host'. */
+  /** A phrase that follows the object's name, such as 'uses host devices'. */
   readonly what: string;
-  /** A path, device or capability, shown after `what`. */
+  /** The path, device or capability, shown after `what`. */
   readonly item?: string;
-  /** Never shown. A change of it counts as a new grant, as for the content of a system file. */
+  /** Extra data that is never shown, such as a system file's contents. Changing it counts as a new grant. */
   readonly detail?: string;
 }
 
 /**
- * Every field declares one. 'none': no value grants anything. 'parts': its own fields declare theirs. A function returns the grants of a
- * value; `owner` is the object or group that has the field.
+ * Declares the privileges that a field can grant: 'none', 'parts' if its nested fields declare their own, or a function
+ * that returns the grants of a value. `owner` is the object or group that has the field.
  */
 export type Privilege = 'none' | 'parts' | ((value: never, owner: never) => readonly Grant[]);
 
@@ -27,7 +30,7 @@ export function newGrants(after: readonly Grant[], before: readonly Grant[]): re
   return after.filter((grant) => !known.has(grantKey(grant)));
 }
 
-/** One phrase for each kind of grant, with its first items. */
+/** Returns one phrase for each type of grant, with its first few items. */
 export function describeGrants(grants: readonly Grant[]): readonly string[] {
   return [...Map.groupBy(grants, ({ what }) => what)].map(([what, own]) => {
     const items = [...new Set(own.flatMap(({ item }) => item ?? []))];
@@ -35,7 +38,7 @@ export function describeGrants(grants: readonly Grant[]): readonly string[] {
   });
 }
 
-/** For a field that grants `what` with any of these values. */
+/** Declares that a field grants `what` if it has any of these values. */
 export function grantFor(what: string, ...values: readonly unknown[]): Privilege {
   return (value: unknown) => (values.includes(value) ? [{ what }] : []);
 }

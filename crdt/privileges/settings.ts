@@ -1,8 +1,8 @@
-/** The privileges that settings of an environment grant. */
+/** Determines the host privileges that an environment's settings grant. */
 import type { LeafValue } from '../document/leaves.ts';
 import { isAtOrBelow } from '../files/names.ts';
 
-/** By the start of the pointer: 'none', or the start of a sentence that ends with the value. */
+/** The privilege of each setting, by pointer prefix: 'none', or a description that is followed by the value. */
 const settingPrivileges: Readonly<Record<string, string>> = {
   '/acks': 'none',
   '/acme/directory': 'none',
@@ -34,7 +34,10 @@ export function isDeclaredSetting(pointer: string): boolean {
   return declarationOf(pointer) !== undefined;
 }
 
-/** A sentence; null if the value grants nothing. An undeclared setting comes from a later release, and has no effect here. */
+/**
+ * Describes the privilege that a setting grants, or returns null. Undeclared settings come from a later release and
+ * have no effect here.
+ */
 export function settingPrivilege(pointer: string, value: LeafValue): string | null {
   const declared = value === null ? 'none' : (declarationOf(pointer) ?? 'none');
   return declared === 'none' ? null : `${declared}: ${String(value)}`;

@@ -1,6 +1,6 @@
 /**
- * Schedules of jobs as crontab(5) writes them: five fields, or a word such as `@daily`. What people copy from elsewhere is cleaned (line
- * ends, quotes, capital letters, a first field for seconds that says 0), or refused with words that say what to write instead. Pure.
+ * Parses job schedules in crontab(5) syntax: five fields, or a keyword such as `@daily`. Pasted text is normalized
+ * (line endings, quotes, uppercase, a leading seconds field of 0) or rejected with advice on what to write instead.
  */
 import { parseDuration } from '../durations.ts';
 
@@ -8,17 +8,17 @@ export interface Schedule {
   readonly minutes: readonly number[];
   readonly hours: readonly number[];
   readonly days: ReadonlySet<number>;
-  /** 1 to 12. */
+  /** The months, from 1 to 12. */
   readonly months: ReadonlySet<number>;
-  /** 0 is Sunday. */
+  /** The days of the week, where 0 is Sunday. */
   readonly weekdays: ReadonlySet<number>;
-  /** Both kinds of days are restricted: either is enough, as crontab(5) says. */
+  /** Whether both day of month and day of week are restricted. As in crontab(5), matching either one is then enough. */
   readonly isEitherDay: boolean;
-  /** Such a job goes by elapsed time when clocks change, and not by the hour that they show. */
+  /** Whether the job runs every hour. Such a job follows elapsed time instead of local time when the clocks change. */
   readonly isEveryHour: boolean;
 }
 
-/** `text`: the same schedule, clean. */
+/** A parsed schedule with its normalized text, or an error. */
 export type ReadSchedule =
   | { readonly schedule: Schedule; readonly text: string }
   | { readonly fault: string };
@@ -27,7 +27,7 @@ interface FieldKind {
   readonly name: string;
   readonly min: number;
   readonly max: number;
-  /** From `min` on. */
+  /** Names for the field's values, starting at `min`. */
   readonly names?: readonly string[];
 }
 
@@ -51,7 +51,7 @@ const words: Readonly<Record<string, string>> = {
   '@hourly': '0 * * * *',
 };
 
-/** Longest text that is read: lists of single minutes fit. */
+/** The maximum length of a schedule, which is enough to list every minute. */
 const textCharsMax = 500;
 const daysOfMonths = [31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31] as const;
 
@@ -66,13 +66,13 @@ export function readSchedule(given: string): ReadSchedule {
   return readFields(text);
 }
 
-/** `CRON_TZ=Asia/Tokyo 0 3 * * *` as its two parts; a text without a zone is all schedule. */
+/** Splits a schedule such as `CRON_TZ=Asia/Tokyo 0 3 * * *` into its time zone, if any, and the rest. */
 export function splitZone(given: string): { readonly run: string; readonly timeZone?: string } {
   const [, timeZone, run] = /^\s*(?:CRON_)?TZ=(\S+)\s+(.*)$/is.exec(given) ?? [];
   return timeZone === undefined || run === undefined ? { run: given } : { run, timeZone };
 }
 
-/** One line without quotes around it, with single spaces and small letters. */
+/** Normalizes a schedule to one lowercase line with single spaces and no surrounding quotes. */
 function cleaned(given: string): string {
   let text = given.replaceAll(/[\s\u200B\uFEFF]+/g, ' ').trim();
   while (/^(["'`]).*\1$/.test(text) && text.length > 1) text = text.slice(1, -1).trim();
@@ -97,7 +97,10 @@ function readWord(text: string): ReadSchedule {
   return { fault: `${text} is none of ${Object.keys(words).join(', ')}` };
 }
 
-/** `@every 10m` of other programs counts from their own start; here all hosts agree on the clock. */
+/**
+ * Converts `@every 10m` to a clock-aligned schedule. Other schedulers count from their own start, but all hosts must
+ * agree on the times.
+ */
 function readEvery(every: string): ReadSchedule {
   const minutes = (parseDuration(every) ?? Number.NaN) / 60_000;
   const hours = minutes / 60;
@@ -147,7 +150,7 @@ function readFields(text: string): ReadSchedule {
   };
 }
 
-/** Five good fields, and then a word that no sixth field of other programs could be. */
+/** Whether the text is a full crontab line: five valid fields, followed by something that cannot be a sixth field. */
 function isCrontabLine(given: readonly string[]): boolean {
   const next = given[kinds.length];
   if (next === undefined || /^[\d*?]/.test(next) || foreignWords(next) !== null) return false;
@@ -173,7 +176,7 @@ function countFault(given: readonly string[]): string {
   return `has ${given.length} ${given.length === 1 ? 'field' : 'fields'}; ${want}`;
 }
 
-/** Sorted values; a text says what is wrong. */
+/** Parses one schedule field into sorted values, or returns an error message. */
 function readField(field: string, kind: FieldKind): number[] | string {
   const values = new Set<number>();
   for (const part of field.split(',')) {
@@ -196,14 +199,14 @@ function readPart(part: string, kind: FieldKind): readonly number[] | string {
       `a step counts within the ${count} values of its field and then begins anew, so it cannot be more than ${count}`,
     );
   if (range === '*' || (range === '?' && step === undefined))
-    // Sunday has two numbers, and a step must not come to both.
+    // Sunday is both 0 and 7, and a step must not count it twice.
     return stepped(min, max === 7 ? 6 : max, every);
   const ends = range.split('-').map((end) => valueOf(end, kind));
   const [from, to = step === undefined ? from : max] = ends;
   const bounds = kind.names === undefined ? '' : `, or ${kind.names[0]} to ${kind.names.at(-1)}`;
   if (ends.length > 2 || from === undefined || to === undefined || ends.includes(undefined))
     return wrong(foreignWords(range) ?? `it is from ${min} to ${max}${bounds}`);
-  // Friday to Monday, and from Saturday to Sunday.
+  // Weekday ranges can wrap around, as in Friday to Monday or Saturday to Sunday.
   if (from > to && kind.names === dayNames)
     return [...stepped(from, to + 7, every)].map((day) => day % 7);
   return from > to
@@ -211,7 +214,7 @@ function readPart(part: string, kind: FieldKind): readonly number[] | string {
     : stepped(from, to, every);
 }
 
-/** Signs of other programs. */
+/** Returns an error for syntax from other cron implementations, or null. */
 function foreignWords(range: string): string | null {
   if (range === 'h' || range.startsWith('h(') || range.includes('~'))
     return 'a time by chance is not known; choose one';
@@ -229,7 +232,7 @@ function valueOf(text: string, { min, max, names = [] }: FieldKind): number | un
     const value = Number(text);
     return value >= min && value <= max ? value : undefined;
   }
-  // Whole names too: `monday`, `january`.
+  // Also accept full names such as `monday` and `january`.
   const index = /^[a-z]{3,9}$/.test(text) ? names.indexOf(text.slice(0, 3)) : -1;
   return index < 0 || !fullNames.some((full) => full.startsWith(text)) ? undefined : min + index;
 }

@@ -1,10 +1,13 @@
-/** Entries of a site's `basicAuth`: 'USER:HASH', as in an htpasswd file. They are written into haproxy's configuration as they are. Pure. */
+/**
+ * Validates a site's `basicAuth` entries, which are 'USER:HASH' as in an htpasswd file. They are written to the haproxy
+ * configuration without escaping.
+ */
 
 export const userPattern = /^\w[\w.@+-]{0,63}$/;
 export const userWords = 'a user name of at most 64 letters, digits and . _ @ + -';
 const usersMax = 100;
 
-/** haproxy computes the hash for every request and serves nothing else on that thread meanwhile. */
+/** Limits on hash cost. haproxy computes the hash for every request and blocks its thread while doing so. */
 const bcryptCostMax = 10;
 const shaRoundsMax = 50_000;
 const bcrypt = /^\$2[aby]\$(0[4-9]|[1-3]\d)\$[\dA-Za-z./]{53}$/;
@@ -15,7 +18,7 @@ export function userOf(entry: string): string {
   return entry.split(':', 1)[0] ?? '';
 }
 
-/** Completes 'basicAuth …', and never quotes a password or a hash. Null: the entries can be used. */
+/** Returns the error for invalid entries, worded to follow 'basicAuth', or null. It never quotes a password or hash. */
 export function basicAuthFault(entries: readonly string[]): string | null {
   if (entries.length === 0) return 'is empty; leave it out';
   if (entries.length > usersMax) return `has more than ${usersMax} users`;

@@ -1,8 +1,14 @@
-/** Certificates as hosts name them to each other: 'acme/shop.example.com' was ordered, 'own/office' was uploaded. Pure. */
+/**
+ * Certificate IDs that hosts exchange: 'acme/shop.example.com' for an ACME certificate, and 'own/office' for an
+ * uploaded one.
+ */
 import { labelPattern } from '../file/field-reader.ts';
 import { isDomain } from './site-name.ts';
 
-/** `tls`: of a site, and not 'off'. Each domain has an ordered certificate of its own, so that one which cannot be proved holds up no other. */
+/**
+ * Returns the certificate ID for a domain, given a site's `tls` setting other than 'off'. Each domain gets its own ACME
+ * certificate, so one failed validation does not block the others.
+ */
 export function certificateId(tls: string, domain: string): string {
   return tls === 'acme' ? `acme/${domain}` : `own/${tls}`;
 }
@@ -11,7 +17,7 @@ export function isOrdered(id: string): boolean {
   return id.startsWith('acme/');
 }
 
-/** The domain, or the name that it was uploaded under. */
+/** Returns a certificate's domain, or the name that it was uploaded under. */
 export function certificateName(id: string): string {
   return id.slice(id.indexOf('/') + 1);
 }

@@ -1,6 +1,6 @@
 /**
- * Lines that people add to the backend of their site. Each must begin with a word that belongs into a backend: any other could open a
- * section of its own, and change what happens to other sites. Whether the rest of a line is right only haproxy can say. Pure.
+ * The directives allowed in a site's custom haproxy backend lines. Any other directive could start a new section and
+ * affect other sites. Only haproxy can validate the rest of a line.
  */
 const words: ReadonlySet<string> = new Set([
   'acl',
@@ -34,7 +34,7 @@ const words: ReadonlySet<string> = new Set([
 const linesMax = 100;
 const lineCharsMax = 1_000;
 
-/** Without empty ones and comments. */
+/** Splits custom configuration into lines, dropping blank lines and comments. */
 export function includedLines(text: string): readonly string[] {
   return text
     .split('\n')
@@ -42,7 +42,7 @@ export function includedLines(text: string): readonly string[] {
     .filter((line) => line !== '' && !line.startsWith('#'));
 }
 
-/** Completes 'include …'; null: the lines may be given to haproxy. */
+/** Returns the error for invalid lines, worded to follow 'include', or null if they can be passed to haproxy. */
 export function includeFault(text: string): string | null {
   const lines = includedLines(text);
   if (lines.length > linesMax) return `has more than ${linesMax} lines`;

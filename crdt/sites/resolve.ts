@@ -1,4 +1,4 @@
-/** Sites with their defaults filled in: which port of the service, which certificate, and which hosts carry each. Pure. */
+/** Fills in the defaults of sites: the service port, the certificate, and the hosts that serve each site. */
 import { compareText } from '../codec.ts';
 import { imagePortsOf } from '../containers/image-ports.ts';
 import type { ImageEntry } from '../model.ts';
@@ -7,24 +7,24 @@ import { placeOfSite } from './site-name.ts';
 import type { SitePlace } from './site-name.ts';
 import type { Site } from './site.ts';
 
-/** Hosts with this role carry all sites that name no other. */
+/** The role whose hosts serve all sites that do not specify another role. */
 export const balancerRole = 'lb';
 
 export interface ResolvedSite {
   readonly site: Site;
   readonly place: SitePlace;
-  /** Null: there is none of that name, and the site answers 503. */
+  /** The site's service, or null if it does not exist, in which case the site responds with 503. */
   readonly service: Service | null;
-  /** Null: the service has none that fits, see `fault`. */
+  /** The service port, or null if there is no suitable one; see `fault`. */
   readonly port: ServicePort | null;
-  /** Why the site leads nowhere, as a whole clause; null: it leads to `port`. */
+  /** A clause that explains why the site has no backend, or null if it routes to `port`. */
   readonly fault: string | null;
-  /** Of the hosts that carry it. */
+  /** The role of the hosts that serve the site. */
   readonly role: string;
   readonly tls: string;
 }
 
-/** The inputs of a plan fit. */
+/** The data needed to resolve sites. A plan's inputs can be used. */
 export interface SiteWorld {
   readonly sites?: readonly Site[];
   readonly services: readonly Service[];
@@ -34,7 +34,10 @@ export interface SiteWorld {
 
 const known = new WeakMap<SiteWorld, readonly ResolvedSite[]>();
 
-/** Sorted by name. The sites of one domain have the same balancers and the same certificate: the first that says one decides. */
+/**
+ * Resolves all sites, sorted by name. Sites on one domain share load balancers and a certificate, and the first site
+ * that specifies them decides.
+ */
 export function resolveSites(world: SiteWorld): readonly ResolvedSite[] {
   if (world.sites === undefined || world.sites.length === 0) return [];
   const resolved = known.get(world) ?? resolveAll(world.sites, world);
@@ -82,7 +85,10 @@ export function domainKey(name: string): string {
   return name.split('/')[0] ?? name;
 }
 
-/** The port, or why there is none. Ports that only the image declares count where the service has none of its own. */
+/**
+ * Returns the port that a site routes to, or an error message. Ports that only the image exposes are used by default
+ * only if the service lists none.
+ */
 export function portOfSite(
   site: Pick<Site, 'port'>,
   service: Pick<Service, 'name' | 'ports' | 'networkMode' | 'internal'>,
@@ -109,7 +115,7 @@ export function portOfSite(
     : `service ${service.name} has no TCP port ${site.port}; it has ${has}`;
 }
 
-/** Domains that need a certificate for this site. */
+/** Returns the domains of a site that need a certificate. */
 export function domainsOf({
   place,
   site,
@@ -117,7 +123,7 @@ export function domainsOf({
   return place.kind === 'tcp' ? [] : [place.domain, ...(site.aliases ?? [])];
 }
 
-/** Ports on which its balancers listen for it. */
+/** Returns the ports that load balancers listen on for a site. */
 export function listenedFor({
   place,
   tls,

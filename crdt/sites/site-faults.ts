@@ -1,4 +1,4 @@
-/** Sites that are each valid, and do not go together with each other or with the rest of their environment. Pure. */
+/** Detects sites that are valid individually but conflict with each other or with the rest of the environment. */
 import { isServiceNumber } from '../addresses/numbers.ts';
 import type { Problem } from '../document/problem.ts';
 import type { EnvView, ImageEntry } from '../model.ts';
@@ -9,7 +9,7 @@ import type { Site, SiteSettings } from './site.ts';
 
 export interface SiteFault {
   readonly site: string;
-  /** Of the file; null: the name. */
+  /** The field with the error, or null if the error is in the site's name. */
   readonly field: string | null;
   readonly words: string;
 }
@@ -17,16 +17,18 @@ export interface SiteFault {
 type Said = Omit<Site, 'id' | 'source' | 'isSticky' | 'isPrefixStripped'>;
 
 export interface SiteSurroundings {
-  /** Undefined: there is none of that name. Null: there is one that cannot be read, which is told elsewhere. */
+  /**
+   * Looks up a service. Returns undefined if it does not exist, or null if it is invalid, which is reported elsewhere.
+   */
   service(
     name: string,
   ): Pick<Service, 'name' | 'image' | 'ports' | 'networkMode' | 'internal'> | null | undefined;
-  /** Undefined: nobody knows yet which ports it declares. */
+  /** Looks up an image. Returns undefined if its exposed ports are not known yet. */
   image(reference: string): Pick<ImageEntry, 'ports'> | undefined;
   readonly settings: SiteSettings;
 }
 
-/** Ports that no TCP site can have, and whose they are. */
+/** Ports that TCP sites cannot use, each with what it is reserved for. */
 const reserved: Readonly<Record<number, string>> = {
   22: 'the login to the hosts (ssh)',
   7440: 'Trellis itself',
@@ -61,7 +63,7 @@ export function siteFaults(sites: readonly Said[], around: SiteSurroundings): re
   });
 }
 
-/** The same where edits have met in one document. */
+/** Reports site conflicts in a document, which can result from concurrent edits. */
 export function siteProblems(
   view: Pick<EnvView, 'sites' | 'services' | 'images' | 'siteSettings'>,
 ): readonly Problem[] {
@@ -84,7 +86,7 @@ function serviceFault(site: Said, around: SiteSurroundings): readonly [string, s
   if (service === undefined) return ['service', `there is no service named ${site.service}`];
   const image = around.image(service.image);
   const port = portOfSite(site, service, image);
-  // The image may yet turn out to declare the port: the plan warns if it does not.
+  // The image may turn out to expose the port. The plan warns later if it does not.
   const isOpen = image?.ports === undefined && service.ports.length === 0;
   const field = site.port === undefined ? 'service' : 'port';
   return [field, typeof port === 'string' && !isOpen ? port : null];
@@ -116,7 +118,10 @@ function tlsFault(site: Said, kin: readonly Said[], settings: SiteSettings): str
     : null;
 }
 
-/** A visitor's connection leads to one balancer and gets one certificate, before any path is known. */
+/**
+ * Reports sites on one domain with different `tls` or `lb` settings. A client reaches a load balancer and gets a
+ * certificate before the path is known.
+ */
 function disagreement(site: Said, kin: readonly Said[], field: 'tls' | 'lb'): string | null {
   const says = (one: Said): boolean =>
     one[field] !== undefined && !(field === 'tls' && one.tls === 'off');

@@ -1,12 +1,12 @@
 /**
- * Names of sites: 'shop.example.com', 'example.com/api', '*.example.com', '203.0.113.7', or ':5432' for plain TCP. Names are written into
- * configurations as they are, so one strict pattern decides what a name is, and nothing is ever escaped. Pure.
+ * Parses site names: 'shop.example.com', 'example.com/api', '*.example.com', '203.0.113.7', or ':5432' for plain TCP.
+ * Names are written to configuration files without escaping, so the pattern is strict.
  */
 import { octetsOf } from '../addresses/networks.ts';
 
 export type SitePlace =
   | { readonly kind: 'tcp'; readonly port: number }
-  /** `path`: '' or such as '/api'. */
+  /** `path` is '' or a prefix such as '/api'. */
   | { readonly kind: 'http'; readonly domain: string; readonly path: string };
 
 export type ReadName = { readonly name: string } | { readonly fault: string };
@@ -19,7 +19,7 @@ const pathPart = /^(?!\.+$)[\w.~-]+$/;
 export const siteNameWords =
   "a domain such as shop.example.com, example.com/api or '*.example.com', or ':5432' for plain TCP";
 
-/** As people type it: with a scheme, in capitals, in another script, with a slash at its end. */
+/** Normalizes a site name. It accepts a URL scheme, uppercase, non-ASCII characters and a trailing slash. */
 export function readSiteName(text: string): ReadName {
   const bare = text.trim().replace(/^https?:\/\//i, '');
   const port = /^:?(\d{1,5})$/.exec(bare)?.[1];
@@ -42,7 +42,7 @@ function readPort(port: number): ReadName {
     : { fault: 'must have a port from 1 to 65535' };
 }
 
-/** A domain, one with '*.' before it, or an address of IPv4. Null: it is none of these. */
+/** Normalizes a domain, a wildcard domain or an IPv4 address. Returns null for anything else. */
 export function readDomain(text: string): string | null {
   const typed = text.trim().replace(/\.$/, '');
   if (/^[\d.]+$/.test(typed)) return octetsOf(typed) === null ? null : typed;
@@ -56,7 +56,10 @@ export function readDomain(text: string): string | null {
   return isGood ? star + domain : null;
 }
 
-/** Browsers and authorities know 'bücher.example' as 'xn--bcher-kva.example'. */
+/**
+ * Converts a domain to the Punycode form that browsers and certificate authorities use: 'bücher.example' becomes
+ * 'xn--bcher-kva.example'.
+ */
 function inAscii(domain: string): string {
   if (/^[ -~]*$/.test(domain)) return domain.toLowerCase();
   return /^[\p{L}\p{M}\p{N}.-]+$/u.test(domain)

@@ -1,11 +1,14 @@
-/** Settings of an environment about its sites: how each is typed, and how they are read from leaves that anybody may have written. */
+/**
+ * Defines an environment's site settings: how each is parsed from the command line, and how they are read from
+ * untrusted document leaves.
+ */
 import { isNetwork, networkWords, readNetwork } from '../addresses/networks.ts';
 import type { LeafValue } from '../document/leaves.ts';
 import { pointerOf, segmentsOf } from '../document/pointer.ts';
 import { labelPattern } from '../file/field-reader.ts';
 import type { SiteSettings } from './site.ts';
 
-/** First parts of the pointers of these leaves. */
+/** The first pointer segments of the site settings' leaves. */
 export const siteSettingGroups = ['acme', 'lb', 'certificates'] as const;
 
 export const letsEncrypt = 'https://acme-v02.api.letsencrypt.org/directory';
@@ -20,9 +23,9 @@ export const fingerprintPattern = /^[0-9a-f]{64}$/;
 
 interface Setting {
   readonly field: keyof SiteSettings;
-  /** Completes 'KEY must be …'. */
+  /** Describes the valid values, worded to follow 'KEY must be'. */
   readonly words: string;
-  /** Null: the words are no such value. */
+  /** Parses command-line arguments into a value, or returns null if they are invalid. */
   read(words: readonly string[]): LeafValue;
   isGood(value: LeafValue): boolean;
 }
@@ -41,7 +44,7 @@ const directory = text(
   'letsencrypt, staging, or an address such as https://ca.example.com/acme/directory',
 );
 
-/** By the key of `trellis env set`. */
+/** The site settings, by their key in `trellis env set`. */
 export const siteSettings = {
   'acme.email': text('acmeEmail', /^[\w.+%'-]+@[a-z\d.-]+$/i, 'an address for mail'),
   'acme.directory': {
@@ -90,7 +93,7 @@ export function certificatePointer(name: string): string {
   return pointerOf('certificates', name);
 }
 
-/** Undefined: nothing is set. Values that make no sense are passed over. */
+/** Reads the site settings, ignoring invalid values. Returns undefined if none are set. */
 export function readSiteSettings(leaves: ReadonlyMap<string, LeafValue>): SiteSettings | undefined {
   const found: Record<string, unknown> = {};
   for (const key of siteSettingKeys) {

@@ -1,4 +1,4 @@
-/** A site as everybody sees it, and what an environment says about all of its sites. */
+/** Types for sites and for the environment-wide site settings. */
 import type { HostId, ObjectId } from '../ids.ts';
 
 export const siteProtocols = ['http', 'https', 'h2c'] as const;
@@ -6,47 +6,55 @@ export type SiteProtocol = (typeof siteProtocols)[number];
 
 export interface Site {
   readonly id: ObjectId;
-  /** See `site-name.ts`. */
+  /** The site's domain, domain and path, or TCP port; see `site-name.ts`. */
   readonly name: string;
   readonly source: string;
   readonly service: string;
-  /** Name of a port of the service, or its number inside the container. Absent: see `portOfSite`. */
+  /** The service port, by name or container port number. See `portOfSite` for the default. */
   readonly port?: string;
-  /** Role whose hosts carry the site. Absent: see `resolveSites`. */
+  /** The role whose hosts serve the site. See `resolveSites` for the default. */
   readonly lb?: string;
-  /** 'acme', 'off', or the name of an uploaded certificate. Absent: as its domain has it, else 'acme'; 'off' for plain TCP. */
+  /**
+   * 'acme', 'off', or the name of an uploaded certificate. Defaults to the setting of other sites on the domain, or
+   * else 'acme'. Plain TCP sites use 'off'.
+   */
   readonly tls?: string;
-  /** Domains that are redirected to this one. */
+  /** Domains that redirect to this site. */
   readonly aliases?: readonly string[];
-  /** Networks that are let in. Absent: everybody is. */
+  /** The networks that may access the site. By default everyone is allowed. */
   readonly allow?: readonly string[];
   readonly isSticky?: true;
-  /** Absent: `siteTimeoutMsDefault`. */
+  /** The idle timeout of a request. Defaults to `siteTimeoutMsDefault`. */
   readonly timeoutMs?: number;
-  /** Between balancer and service. Absent: 'http'. */
+  /** The protocol between the load balancer and the service. Defaults to 'http'. */
   readonly protocol?: SiteProtocol;
-  /** Each 'USER:HASH', see `basic-auth.ts`. Absent: no password is asked for. */
+  /** The 'USER:HASH' entries for HTTP basic authentication; see `basic-auth.ts`. By default no password is required. */
   readonly basicAuth?: readonly string[];
   readonly isPrefixStripped?: true;
-  /** Lines for its backend in haproxy. */
+  /** Custom configuration lines for the site's haproxy backend. */
   readonly include?: string;
   readonly needs?: number;
 }
 
 export const siteTimeoutMsDefault = 60_000;
 
-/** No part of a plan: each holds as soon as a host has heard of it. */
+/**
+ * An environment's site settings. They are not part of a plan, so each host applies them as soon as it receives them.
+ */
 export interface SiteSettings {
   readonly acmeEmail?: string;
-  /** Absent: Let's Encrypt. */
+  /** The ACME directory URL. Defaults to Let's Encrypt. */
   readonly acmeDirectory?: string;
   readonly acmeProfile?: string;
-  /** Program on the balancers that sets and removes DNS records. */
+  /** A program on the load balancers that creates and removes DNS challenge records. */
   readonly acmeDnsHook?: string;
-  /** Networks of proxies whose word on the client's address counts. */
+  /** The networks of proxies that are trusted to report the client's address. */
   readonly trust?: readonly string[];
-  /** By host: path of an administrator's configuration of haproxy that the balancer there carries too. */
+  /** By host, the path of an administrator's own haproxy configuration that the load balancer also serves. */
   readonly adopted?: Readonly<Record<HostId, string>>;
-  /** By name: fingerprint of the uploaded certificate that counts. Certificate and key are in no document. */
+  /**
+   * The fingerprint of the active uploaded certificate for each name. Certificates and keys are never stored in
+   * documents.
+   */
   readonly certificates?: Readonly<Record<string, string>>;
 }
