@@ -24,7 +24,7 @@ export const nameSchema = z
   .string()
   .regex(
     /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/,
-    'may have small letters, digits and dashes between them, at most 63',
+    'must be at most 63 lowercase letters, digits and dashes, with no dash at either end',
   );
 
 const header = { v: z.number().int().min(1), clusterId: hexId };

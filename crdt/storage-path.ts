@@ -45,14 +45,14 @@ const shared = [
  * directories.
  */
 export function storagePathProblem(path: string, more: readonly string[] = []): string | null {
-  if (!path.startsWith('/')) return 'must be absolute, such as /srv/db';
+  if (!path.startsWith('/')) return 'must be an absolute path, such as /srv/db';
   if (path.length > charsMax) return `is longer than ${charsMax} characters`;
   if (path !== '/' && !/^(\/[A-Za-z0-9._@+-]+)+$/.test(path))
-    return 'must be made of letters, digits and . _ @ + - between single slashes';
+    return 'must consist of letters, digits and . _ @ + -, separated by single slashes';
   if (path.split('/').some((part) => part === '..' || part === '.'))
-    return 'must not hold . or .. as a part';
+    return 'must not contain . or .. components';
   if (path.split('/').some((part) => /^\..+\.trellis$/.test(part)))
-    return 'must not hold a part like .NAME.trellis: copies are kept under such names';
+    return 'must not contain a component like .NAME.trellis: such names are reserved for replicas';
   return reservedPathProblem(path, more);
 }
 
@@ -61,11 +61,12 @@ export function storagePathProblem(path: string, more: readonly string[] = []): 
  * unusual characters.
  */
 export function reservedPathProblem(path: string, more: readonly string[] = []): string | null {
-  if (shared.includes(path)) return `is shared by others: use a directory of its own below ${path}`;
+  if (shared.includes(path))
+    return `is shared with other software: use a dedicated subdirectory of ${path}`;
   const holder = [...reserved, ...more].find((one) => isInside(path, one));
-  if (holder !== undefined) return `is in ${holder}, which belongs to the system or to us`;
+  if (holder !== undefined) return `is in ${holder}, which belongs to the system or to Trellis`;
   const held = [...reserved, ...more].find((one) => isInside(one, path));
-  return held === undefined ? null : `holds ${held}, which belongs to the system or to us`;
+  return held === undefined ? null : `contains ${held}, which belongs to the system or to Trellis`;
 }
 
 /** Whether two paths are equal or one contains the other. */
@@ -95,8 +96,8 @@ export function copiedName({
  * result of `copiedName`.
  */
 export function goneWords(path: string, copied?: string): string {
-  const others = `put it back, or begin with nothing: \`mkdir ${path}\``;
+  const others = `restore it, or start empty with \`mkdir ${path}\``;
   if (copied === undefined) return `is gone: ${others}`;
   // Hosts share only the first 120 characters of this message, so the option that saves the data comes first.
-  return `is gone: \`trellis lease switch ${copied}\` goes on with the newest copy; or ${others}`;
+  return `is gone: \`trellis lease switch ${copied}\` continues with the newest replica; or ${others}`;
 }

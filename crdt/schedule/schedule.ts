@@ -62,7 +62,9 @@ export function readSchedule(given: string): ReadSchedule {
   if (text.startsWith('@')) return readWord(text);
   const zone = /^(?:cron_)?tz=(\S+) /.exec(text);
   if (zone !== null)
-    return { fault: `has a time zone in it: write that as \`timeZone\`, and here only the fields` };
+    return {
+      fault: 'includes a time zone: set it with `timeZone` and keep only the schedule here',
+    };
   return readFields(text);
 }
 
@@ -90,11 +92,11 @@ function readWord(text: string): ReadSchedule {
   if (text === '@reboot')
     return {
       fault:
-        '@reboot has no time: a service without `run` starts whenever its host does, with `restart: never` once',
+        '@reboot is not supported: a service without `run` starts whenever its host boots, and runs once with `restart: never`',
     };
   const every = /^@every (.+)$/.exec(text)?.[1];
   if (every !== undefined) return readEvery(every);
-  return { fault: `${text} is none of ${Object.keys(words).join(', ')}` };
+  return { fault: `${text} is not one of ${Object.keys(words).join(', ')}` };
 }
 
 /**
@@ -110,10 +112,9 @@ function readEvery(every: string): ReadSchedule {
     return readFields(
       hours === 24 ? '0 0 * * *' : hours === 1 ? '0 * * * *' : `0 */${hours} * * *`,
     );
-  const why =
-    minutes < 1 ? 'is shorter than a minute' : 'does not divide an hour or a day into equal parts';
+  const why = minutes < 1 ? 'is shorter than a minute' : 'does not evenly divide an hour or a day';
   return {
-    fault: `@every ${every} ${Number.isNaN(minutes) ? 'has no duration such as 10m' : why}: write five fields such as \`*/10 * * * *\``,
+    fault: `@every ${every} ${Number.isNaN(minutes) ? 'is not a duration such as 10m' : why}: write five fields such as \`*/10 * * * *\``,
   };
 }
 
@@ -135,7 +136,7 @@ function readFields(text: string): ReadSchedule {
   const isAnyDay = /^[*?]/.test(fields[2]!);
   const isAnyWeekday = /^[*?]/.test(fields[4]!);
   if (isAnyWeekday && !months.some((month) => days.some((day) => day <= daysOfMonths[month - 1]!)))
-    return { fault: `never comes: no such month has a day ${days[0]}` };
+    return { fault: `would never run: none of the selected months has a day ${days[0]}` };
   return {
     schedule: {
       minutes,
@@ -160,19 +161,19 @@ function isCrontabLine(given: readonly string[]): boolean {
 }
 
 function commandFault(rest: readonly string[]): string {
-  return `has a command after its times (${rest.join(' ').slice(0, 40)}): the command belongs in \`command\`, and here only the schedule`;
+  return `includes a command (${rest.join(' ').slice(0, 40)}): move it to \`command\` and keep only the schedule here`;
 }
 
-const secondsWords = 'of six fields the first would be seconds: leave it out';
+const secondsWords = 'the first of six fields would be seconds: remove it';
 
 function countFault(given: readonly string[]): string {
-  const want = 'a schedule has five: minute, hour, day of the month, month, day of the week';
+  const want = 'a schedule has five: minute, hour, day of month, month, day of week';
   const isTimes = given.every((field) => /^[\d*?,a-z#-]+(\/\d+)?$/.test(field));
   if (given.length === 6 && isTimes && !/^[a-z-]{3,}$/.test(given[5]!))
-    return `has six fields, the first for seconds (${given[0]}): jobs begin with a full minute; leave that field out`;
+    return `has six fields, the first for seconds (${given[0]}): jobs start on a full minute; remove that field`;
   if (given.length === 7 && isTimes) return `has seven fields, with seconds and a year; ${want}`;
   if (given.length > kinds.length)
-    return `has more than five fields (${given.slice(5).join(' ').slice(0, 40)}); ${want}; the program stands in \`command\``;
+    return `has more than five fields (${given.slice(5).join(' ').slice(0, 40)}); ${want}; put the command in \`command\``;
   return `has ${given.length} ${given.length === 1 ? 'field' : 'fields'}; ${want}`;
 }
 
@@ -192,11 +193,11 @@ function readPart(part: string, kind: FieldKind): readonly number[] | string {
   const wrong = (why: string): string => `has ${JSON.stringify(part)} for the ${name}: ${why}`;
   const [, range = '', step] = /^([^/]*)(?:\/(.*))?$/.exec(part) ?? [];
   const every = step === undefined ? 1 : /^\d{1,3}$/.test(step) ? Number(step) : 0;
-  if (every === 0) return wrong('a step is a number from 1 on');
+  if (every === 0) return wrong('a step must be a number from 1 upward');
   const count = kind.names === dayNames ? dayNames.length : max - min + 1;
   if (every > count)
     return wrong(
-      `a step counts within the ${count} values of its field and then begins anew, so it cannot be more than ${count}`,
+      `a step restarts after the field's ${count} values, so it cannot be more than ${count}`,
     );
   if (range === '*' || (range === '?' && step === undefined))
     // Sunday is both 0 and 7, and a step must not count it twice.
@@ -205,21 +206,21 @@ function readPart(part: string, kind: FieldKind): readonly number[] | string {
   const [from, to = step === undefined ? from : max] = ends;
   const bounds = kind.names === undefined ? '' : `, or ${kind.names[0]} to ${kind.names.at(-1)}`;
   if (ends.length > 2 || from === undefined || to === undefined || ends.includes(undefined))
-    return wrong(foreignWords(range) ?? `it is from ${min} to ${max}${bounds}`);
+    return wrong(foreignWords(range) ?? `valid values are ${min} to ${max}${bounds}`);
   // Weekday ranges can wrap around, as in Friday to Monday or Saturday to Sunday.
   if (from > to && kind.names === dayNames)
     return [...stepped(from, to + 7, every)].map((day) => day % 7);
   return from > to
-    ? wrong('a range goes upwards; write two, with a comma')
+    ? wrong('a range must be ascending; write two ranges separated by a comma')
     : stepped(from, to, every);
 }
 
 /** Returns an error for syntax from other cron implementations, or null. */
 function foreignWords(range: string): string | null {
   if (range === 'h' || range.startsWith('h(') || range.includes('~'))
-    return 'a time by chance is not known; choose one';
+    return 'random times are not supported; choose a fixed value';
   if (/^(l|\d+l|l-\d+|lw|\d+w|\d#\d|[a-z]{3}#\d|[a-z]{3}l)$/.test(range))
-    return 'L, W and # are not known; let the program look at the date';
+    return 'L, W and # are not supported; check the date in the job itself';
   return null;
 }
 

@@ -20,21 +20,21 @@ export function userOf(entry: string): string {
 
 /** Returns the error for invalid entries, worded to follow 'basicAuth', or null. It never quotes a password or hash. */
 export function basicAuthFault(entries: readonly string[]): string | null {
-  if (entries.length === 0) return 'is empty; leave it out';
+  if (entries.length === 0) return 'is empty; remove it';
   if (entries.length > usersMax) return `has more than ${usersMax} users`;
   const users = new Set<string>();
   for (const entry of entries) {
     const user = userOf(entry);
     if (user === entry || !userPattern.test(user))
       return `has an entry that is not USER:HASH, with ${userWords}; ${advice}`;
-    if (users.has(user)) return `has user ${user} twice`;
+    if (users.has(user)) return `lists user ${user} twice`;
     users.add(user);
     const hash = entry.slice(user.length + 1);
     const [cost, sha] = [bcrypt.exec(hash)?.[1], shaCrypt.exec(hash)];
     if (cost === undefined && sha === null)
       return `has no bcrypt or SHA-crypt hash for user ${user}; ${advice}, and put it in single quotes in a shell`;
     if (Number(cost ?? 0) > bcryptCostMax || Number(sha?.[1] ?? 0) > shaRoundsMax)
-      return `has a hash for user ${user} that is too slow to check at every request (bcrypt cost above ${bcryptCostMax}, or more than ${shaRoundsMax} rounds); ${advice}`;
+      return `has a hash for user ${user} that is too slow to verify on every request (bcrypt cost above ${bcryptCostMax}, or more than ${shaRoundsMax} rounds); ${advice}`;
   }
   return null;
 }

@@ -51,7 +51,7 @@ export function includeFault(text: string): string | null {
     if (line.length > lineCharsMax) return `has a line of more than ${lineCharsMax} characters`;
     if (/[^\t\P{Cc}]/u.test(line)) return `has a control character in ${shown}`;
     if (!words.has(line.split(/[ \t]/)[0] ?? ''))
-      return `cannot have the line ${shown}: each begins with one of ${[...words].join(', ')}`;
+      return `cannot contain the line ${shown}: each line must start with one of ${[...words].join(', ')}`;
   }
   return null;
 }

@@ -95,7 +95,7 @@ export function portOfSite(
   image: Pick<ImageEntry, 'ports'> | undefined,
 ): ServicePort | string {
   if (service.networkMode === 'none' || service.internal === true)
-    return `service ${service.name} is in no network that its host reaches`;
+    return `service ${service.name} is not on a network that its host can reach`;
   const isTcp = ({ protocol }: ServicePort): boolean => protocol === 'tcp';
   const own = service.ports.filter(isTcp);
   const all = [...own, ...imagePortsOf(service, image).filter(isTcp)];
@@ -108,11 +108,11 @@ export function portOfSite(
       : all.find(({ name, container }) => name === site.port || String(container) === site.port);
   if (found !== undefined) return found;
   if (all.length === 0)
-    return `service ${service.name} has no TCP port; give it one, as in \`ports: [{ name: http, container: 80 }]\``;
+    return `service ${service.name} has no TCP port; add one, as in \`ports: [{ name: http, container: 80 }]\``;
   const has = all.map(({ name, container }) => `${name} (${container})`).join(', ');
   return site.port === undefined
-    ? `service ${service.name} has several ports: ${has}; name one with \`port\``
-    : `service ${service.name} has no TCP port ${site.port}; it has ${has}`;
+    ? `service ${service.name} has several ports: ${has}; select one with \`port\``
+    : `service ${service.name} has no TCP port ${site.port}; its ports are ${has}`;
 }
 
 /** Returns the domains of a site that need a certificate. */

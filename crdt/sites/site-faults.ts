@@ -30,7 +30,7 @@ export interface SiteSurroundings {
 
 /** Ports that TCP sites cannot use, each with what it is reserved for. */
 const reserved: Readonly<Record<number, string>> = {
-  22: 'the login to the hosts (ssh)',
+  22: 'SSH on the hosts',
   7440: 'Trellis itself',
   7441: 'Trellis itself',
   8443: 'Trellis itself',
@@ -75,7 +75,7 @@ export function siteProblems(
   return faults.map(({ site, field, words }) => {
     const { id = null, service = '' } = view.sites.get(site) ?? {};
     const isLeft = field === 'service' && !view.services.has(service);
-    const needs = `site ${site} needs service ${service}; remove the site with \`trellis site rm '${site}'\``;
+    const needs = `site ${site} requires service ${service}; remove the site with \`trellis site rm '${site}'\``;
     return { kind: 'combined', object: id, detail: isLeft ? needs : `site ${site}: ${words}` };
   });
 }
@@ -97,11 +97,11 @@ function portFault({ name }: Said, hasDomains: boolean): string | null {
   if (place.kind !== 'tcp') return null;
   const { port } = place;
   const owner = isServiceNumber(port)
-    ? 'the numbers of services, 20000 to 29999'
+    ? 'the range of service numbers, 20000 to 29999'
     : hasDomains && (port === 80 || port === 443)
-      ? 'the sites that have a domain'
+      ? 'the HTTP sites'
       : reserved[port];
-  return owner === undefined ? null : `port ${port} belongs to ${owner}; choose another one`;
+  return owner === undefined ? null : `port ${port} belongs to ${owner}; choose another port`;
 }
 
 function tlsFault(site: Said, kin: readonly Said[], settings: SiteSettings): string | null {
@@ -110,11 +110,11 @@ function tlsFault(site: Said, kin: readonly Said[], settings: SiteSettings): str
   if (tls !== 'acme')
     return Object.hasOwn(settings.certificates ?? {}, tls)
       ? null
-      : `there is no certificate named ${tls}; upload it with \`trellis cert put ${tls} CHAIN KEY\`, or write acme or off`;
+      : `there is no certificate named ${tls}; upload it with \`trellis cert put ${tls} CHAIN KEY\`, or use acme or off`;
   const isOrdered = kin.every((one) => (one.tls ?? 'acme') === 'acme');
   const wild = [site.name, ...(site.aliases ?? [])].find(isWildcard);
   return isOrdered && wild !== undefined && settings.acmeDnsHook === undefined
-    ? `a certificate for ${wild} is proved by a DNS record: name the program that sets it with \`trellis env set acme.dnsHook PROGRAM\`, or upload one with \`trellis cert put\``
+    ? `a certificate for ${wild} requires a DNS challenge: set a program that creates the DNS record with \`trellis env set acme.dnsHook PROGRAM\`, or upload a certificate with \`trellis cert put\``
     : null;
 }
 
@@ -127,5 +127,5 @@ function disagreement(site: Said, kin: readonly Said[], field: 'tls' | 'lb'): st
     one[field] !== undefined && !(field === 'tls' && one.tls === 'off');
   const first = kin.find(says);
   if (first === undefined || !says(site) || first[field] === site[field]) return null;
-  return `site ${first.name} says ${field}: ${first[field]}, and one domain has only one`;
+  return `site ${first.name} sets ${field}: ${first[field]}, and all sites on a domain must use the same value`;
 }

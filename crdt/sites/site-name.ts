@@ -26,7 +26,10 @@ export function readSiteName(text: string): ReadName {
   if (port !== undefined) return readPort(Number(port));
   const [host = '', ...parts] = bare.replace(/\/\*?$/, '').split('/');
   if (/^[^:]+:\d+$/.test(host))
-    return { fault: "has a port: domains are served on 80 and 443, and ':PORT' is plain TCP" };
+    return {
+      fault:
+        "cannot include a port: domains are served on ports 80 and 443; use ':PORT' for plain TCP",
+    };
   const domain = readDomain(host);
   if (domain === null) return { fault: `must be ${siteNameWords}` };
   const path = parts.map((part) => `/${part}`).join('');

@@ -41,12 +41,12 @@ function text(field: Setting['field'], pattern: RegExp, words: string): Setting 
 const directory = text(
   'acmeDirectory',
   /^https:\/\/[\w.:[\]-]+(\/[\w./~%+=-]*)?$/,
-  'letsencrypt, staging, or an address such as https://ca.example.com/acme/directory',
+  'letsencrypt, staging, or a URL such as https://ca.example.com/acme/directory',
 );
 
 /** The site settings, by their key in `trellis env set`. */
 export const siteSettings = {
-  'acme.email': text('acmeEmail', /^[\w.+%'-]+@[a-z\d.-]+$/i, 'an address for mail'),
+  'acme.email': text('acmeEmail', /^[\w.+%'-]+@[a-z\d.-]+$/i, 'an email address'),
   'acme.directory': {
     ...directory,
     read: (words) =>
@@ -62,7 +62,7 @@ export const siteSettings = {
   ),
   'lb.trust': {
     field: 'trust',
-    words: `at most ${trustedMax} times ${networkWords}`,
+    words: `at most ${trustedMax} entries, each ${networkWords}`,
     read: (words) => {
       const typed = words.flatMap((word) => word.split(',')).filter((word) => word !== '');
       const networks = [...new Set(typed.map(readNetwork))];
