@@ -1,10 +1,9 @@
 /**
- * From the leaves of an environment's document to the one typed view that everybody works from. Pure and the same on
- * every host for the same leaves. What cannot be used is listed as a problem and the rest goes on.
+ * Builds the typed view of an environment from the leaves of its document. The same leaves give the same view on every
+ * host. Unusable objects are listed as problems, and the rest stay in effect.
  *
- * An edit touches one or two objects of possibly 10,000, so objects are kept as they were read and only touched ones
- * are read again; what follows from all of them together (names, numbers, combined problems) is worked out anew only
- * when a touched object changed in a way that matters for it.
+ * An edit touches one or two of up to 10,000 objects, so parsed objects are cached and only touched ones are read
+ * again. Data derived from all objects (names, numbers, conflicts) is recomputed only if a relevant field changed.
  */
 import { clashWords, clusterPortClashes } from './addresses/cluster-ports.ts';
 import { compareText } from './codec.ts';
@@ -34,26 +33,26 @@ import { readSettings } from './settings.ts';
 import type { Settings } from './settings.ts';
 import { referencesOf } from './file/templates.ts';
 
-/** One view, nothing kept. */
+/** Builds a view once, without caching. */
 export function buildEnvView(env: string, reader: LeafSource): EnvView {
   return new EnvViewCache(env).update(reader, 'all');
 }
 
-/** Object or problem, and all of it that can matter to others. */
+/** A parsed object or its problem. `shape` summarizes the fields that can affect other objects. */
 type Readable =
   | { readonly kind: ObjectKind; readonly object: ConfigObject; readonly shape: string }
   | { readonly kind: 'problem'; readonly problem: Problem; readonly shape: string };
 
-/** A service, and perhaps a port of it, that another one names. */
+/** A reference from one service to another, optionally to a specific port. */
 interface Ref {
   readonly service: string;
   readonly port: string | undefined;
 }
 
-/** Keeps what it read. One per document; not shared between documents. */
+/** Builds views incrementally by caching parsed objects. Use one cache per document. */
 export class EnvViewCache {
   readonly #env: string;
-  /** Live objects only. */
+  /** The parsed objects, excluding deleted ones. */
   readonly #objects = new Map<ObjectId, Readable>();
   #settings: Settings = readSettings(new Map());
   #view: EnvView | null = null;
@@ -63,8 +62,8 @@ export class EnvViewCache {
   }
 
   /**
-   * The view after `touched` objects (or 'names', 'settings') may have changed; 'all' reads everything. Touching too much
-   * is only slow, touching too little gives a stale view. Unchanged parts keep their identity.
+   * Returns the view after the `touched` objects, 'names' or 'settings' may have changed; 'all' rereads everything.
+   * Listing too many is only slow, but listing too few gives a stale view. Unchanged parts keep their object identity.
    */
   update(reader: LeafSource, touched: 'all' | Iterable<LeafOwner>): EnvView {
     const owners =
@@ -88,7 +87,7 @@ export class EnvViewCache {
     return ['names', 'settings', ...reader.objectIds()];
   }
 
-  /** True when the change may matter to other objects. */
+  /** Rereads one object and returns whether the change can affect other objects. */
   #read(id: ObjectId, reader: LeafSource): boolean {
     const before = this.#objects.get(id);
     const after = readObject(id, reader);
@@ -97,7 +96,7 @@ export class EnvViewCache {
     return before?.shape !== after?.shape || this.#isOtherImage(before, after);
   }
 
-  /** Ports that only an image declares have numbers, too. */
+  /** Whether a service switched to or from an image that exposes ports, since those ports also get service numbers. */
   #isOtherImage(before: Readable | undefined, after: Readable | null): boolean {
     const images = [before, after].map((one) =>
       one?.kind === 'service'
@@ -107,7 +106,7 @@ export class EnvViewCache {
     return images[0] !== images[1] && images.some((image) => (image?.ports ?? []).length > 0);
   }
 
-  /** Only fields that concern nobody else have changed. */
+  /** Updates the view for changes that cannot affect other objects. */
   #refresh(view: EnvView, owners: readonly LeafOwner[]): EnvView {
     const changed = new Map<ObjectKind, Map<string, ConfigObject>>();
     for (const owner of owners) {
@@ -197,7 +196,10 @@ export class EnvViewCache {
     return this.#withImagePorts(services, numbers);
   }
 
-  /** Numbers that only hosts use among themselves: nobody wrote them down, and declared ports come first. */
+  /**
+   * Adds service numbers for ports that only images expose. They are internal and never recorded, and listed ports take
+   * priority.
+   */
   #withImagePorts(
     services: ReadonlyMap<string, Service>,
     numbers: ReadonlyMap<string, number>,
@@ -222,14 +224,14 @@ export class EnvViewCache {
     const { numbers } = resolveNumbers(recorded, services.keys(), { range: addressPlaces });
     const taken = new Set(numbers.values());
     const all = new Map(numbers);
-    // A service that was taken out runs until the next plan, and finds its address again when it comes back.
+    // A removed service keeps its address, because it runs until the next plan and may be added again.
     for (const [name, place] of recorded)
       if (!all.has(name) && !taken.has(place)) all.set(name, place);
     return { addresses: all };
   }
 }
 
-/** Null for deleted objects and for kinds of a newer version. */
+/** Reads one object. Returns null if it is deleted or of a kind from a newer release. */
 function readObject(id: ObjectId, reader: LeafSource): Readable | null {
   const leaves = reader.leaves(id);
   if (leaves.size === 0 || leaves.get('/deleted') === true) return null;
@@ -243,15 +245,18 @@ function readObject(id: ObjectId, reader: LeafSource): Readable | null {
   return isProblem(object) ? poison(object) : { kind, object, shape: shapeOf(kind, object) };
 }
 
-/** Of most kinds there are few objects, and every field matters to somebody. */
+/**
+ * Summarizes the fields that can affect other objects. Most kinds have few objects, so all of their fields are
+ * included.
+ */
 function shapeOf(kind: ObjectKind, object: ConfigObject): string {
   if (kind === 'service') return shapeOfService(object as Service);
   return kind === 'role' ? `role ${object.name}` : JSON.stringify(object);
 }
 
 /**
- * Everything of a service that can matter to another object, and nothing else: what is left out here (image, count of
- * most services) can be edited without a look at the other 10,000.
+ * Summarizes the fields of a service that can affect other objects. Other fields, such as the image and usually the
+ * count, can change without rechecking all other services.
  */
 function shapeOfService(service: Service): string {
   const refs = refsOf(service);
@@ -270,7 +275,10 @@ function poison(problem: Problem): Readable {
   return { kind: 'problem', problem, shape: JSON.stringify(problem) };
 }
 
-/** The name index decides; where it names none of them, the lowest id. Sorted by name. */
+/**
+ * Indexes objects by name, in sorted order. Among duplicates, the one in the name index wins, or else the one with the
+ * lowest ID.
+ */
 function byName<T extends ConfigObject>(
   kind: ObjectKind,
   objects: readonly T[],
@@ -300,7 +308,7 @@ function byName<T extends ConfigObject>(
   return out;
 }
 
-/** Services keep their identity while nobody changes them. */
+/** Caches each service's references. A service object keeps its identity until it is changed. */
 const knownRefs = new WeakMap<Service, readonly Ref[]>();
 
 function refsOf(service: Service): readonly Ref[] {
@@ -318,7 +326,10 @@ function readRefs(service: Service): readonly Ref[] {
   return refs;
 }
 
-/** A missing role is fine, it has no hosts yet; a missing service or port leaves a hole in a container's settings. */
+/**
+ * Reports references to missing services and ports, which would leave a container's settings incomplete. A missing role
+ * is allowed, since it just has no hosts yet.
+ */
 function checkReferences(services: ReadonlyMap<string, Service>, problems: Problem[]): void {
   for (const service of services.values()) {
     const own = refsOf(service);
@@ -358,7 +369,7 @@ function checkCircles(services: ReadonlyMap<string, Service>, problems: Problem[
   }
 }
 
-/** Only those that have to do with leases at all are looked at closely. */
+/** Reports contradictions among the services that use leases, storage or host preferences. */
 function checkExclusive(
   services: ReadonlyMap<string, Service>,
   storage: ReadonlyMap<string, Storage>,
@@ -381,7 +392,7 @@ function checkExclusive(
   }
 }
 
-/** Only where one says more than most of its network or of other containers. */
+/** Reports contradictory container settings, if any service has network or namespace settings. */
 function checkContainers(services: ReadonlyMap<string, Service>, problems: Problem[]): void {
   const all = [...services.values()];
   if (!all.some(isConcerned)) return;
@@ -392,8 +403,8 @@ function checkContainers(services: ReadonlyMap<string, Service>, problems: Probl
 }
 
 /**
- * Two services that want one fixed port are a problem when one of them runs on every host of the role, so that the other
- * has no host left. Where both only want some hosts, the planner keeps them apart.
+ * Reports two services that need the same fixed port if one of them runs on every host of the role, leaving no host for
+ * the other. In other cases the planner keeps them apart.
  */
 function checkHostPorts(
   services: ReadonlyMap<string, Service>,
@@ -403,7 +414,7 @@ function checkHostPorts(
   const claims = new Map<string, Service[]>();
   for (const service of services.values()) {
     for (const port of service.ports) {
-      // Ports bound to an address are compared in the whole environment, by `cluster-ports.ts`.
+      // Ports bound to an IP address are checked across the environment by `cluster-ports.ts`.
       const reach = service.publish?.[port.name];
       if (port.host === undefined || isHostAddress(reach)) continue;
       const number = `${port.host}/${port.protocol}`;

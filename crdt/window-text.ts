@@ -1,17 +1,17 @@
 /**
- * Maintenance windows as people write them: `Sun 02:00-05:00 Europe/Berlin`, several of them with `;` between. Days are a list
- * (`Sat,Sun`), a range (`Mon-Fri`), or `daily`, or left out for every day. A part without a zone has the next one that is named, or
- * else the last; without any the times are UTC. An end that is not after the beginning is on the next day.
+ * Parses and formats maintenance windows such as `Sun 02:00-05:00 Europe/Berlin`, separated by `;`. Days are a list
+ * (`Sat,Sun`), a range (`Mon-Fri`), or `daily`, which is the default. A window without a time zone uses the next zone
+ * listed, or else the last one, or else UTC. An end time before the start time is on the next day.
  */
 
 export interface WindowSpan {
-  /** Days on which it begins, sorted; 0 is Sunday. */
+  /** The sorted days on which the window starts, where 0 is Sunday. */
   readonly days: readonly number[];
-  /** Minutes since midnight. */
+  /** The start time, in minutes after midnight. */
   readonly from: number;
-  /** Minutes since the midnight before it begins: over 1,440 on the next day. */
+  /** The end time, in minutes after midnight of the start day. Values above 1,440 are on the next day. */
   readonly to: number;
-  /** As in 'Europe/Berlin'. */
+  /** The time zone, such as 'Europe/Berlin'. */
   readonly zone: string;
 }
 
@@ -24,12 +24,15 @@ const longNames = ['sunday', 'monday', 'tuesday', 'wednesday', 'thursday', 'frid
 const zonePattern = /^[A-Za-z][A-Za-z0-9_+-]*(\/[A-Za-z0-9_+-]+){0,2}$/;
 const utc = 'UTC';
 
-/** The fault of a text, as the end of 'window …'. */
+/** The error for an invalid maintenance window, worded to follow 'window'. */
 export interface WindowFault {
   readonly fault: string;
 }
 
-/** Whether a zone exists is not judged here: that is known where the zones are. */
+/**
+ * Parses maintenance windows. Only the syntax of time zones is checked; callers with a time zone database check that
+ * they exist.
+ */
 export function parseWindows(text: string): readonly WindowSpan[] | WindowFault {
   if (text.length > textCharsMax) return { fault: `is over ${textCharsMax} characters` };
   const parts = text.split(';').filter((part) => part.trim() !== '');
@@ -58,20 +61,20 @@ export function isWindowText(value: unknown): value is string {
   return typeof value === 'string' && !('fault' in parseWindows(value));
 }
 
-/** The one way to write it, so that equal windows are equal texts. */
+/** Formats windows canonically, so that equal windows give equal strings. */
 export function formatWindows(spans: readonly WindowSpan[]): string {
-  // Beside another zone UTC has to be named, or that zone would count for it.
+  // If any window has another zone, UTC must be explicit, or that zone would apply to it.
   const isZoned = spans.some(({ zone }) => zone !== utc);
   return spans.map((span) => formatSpan(span, isZoned)).join('; ');
 }
 
-/** Zones of a text that is a window; none of any other. */
+/** Returns the time zones of a window string, or an empty list if it is invalid. */
 export function zonesOf(text: string): readonly string[] {
   const spans = parseWindows(text);
   return 'fault' in spans ? [] : spans.map(({ zone }) => zone);
 }
 
-/** BST, CEST, EST and the like, but not UTC and GMT. */
+/** Whether a zone is an abbreviation such as BST, CEST or EST. UTC and GMT do not count. */
 export function isZoneAbbreviation(zone: string): boolean {
   return /^(?!utc$|gmt$)[a-z]{3}t?$/i.test(zone);
 }
@@ -82,7 +85,7 @@ export function noZoneWords(zone: string): string {
   return `there is no time zone ${zone}; name one such as Europe/Berlin, or leave it out for UTC`;
 }
 
-/** `Sun 02:00`, as people are told when it begins. */
+/** Formats a day and time, such as `Sun 02:00`. */
 export function formatDayTime(day: number, minutes: number): string {
   return `${dayNames[day]} ${formatTime(minutes)}`;
 }
@@ -113,7 +116,7 @@ function minutesOf(hours = '', minutes = ''): number | null {
   return Number(minutes) < 60 && total <= dayMinutes ? total : null;
 }
 
-/** 'Mon-Fri,Sun', in any case. Null: no such days. */
+/** Parses days such as 'Mon-Fri,Sun', ignoring case. Returns null if they are invalid. */
 function daysOf(text: string): readonly number[] | null {
   const days = new Set<number>();
   for (const part of text.split(',')) {
@@ -128,7 +131,7 @@ function daysOf(text: string): readonly number[] | null {
   return [...days].toSorted((a, b) => a - b);
 }
 
-/** -1: none. */
+/** Returns a weekday's index, or -1 if the name is unknown. */
 function dayOf(word: string): number {
   const lower = word.toLowerCase();
   return longNames.findIndex((name) => name === lower || name.slice(0, 3) === lower);
