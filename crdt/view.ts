@@ -178,7 +178,7 @@ export class EnvViewCache {
     const { numbers, moved, without } = resolveNumbers(recorded, keys, { chosen });
     for (const { key, other, number } of moved) {
       const now = numbers.get(key) ?? 'none';
-      const detail = `number ${number} was given to ${other} and to ${key}; ${key} uses ${now}`;
+      const detail = `service number ${number} was assigned to both ${other} and ${key}; ${key} now uses ${now}`;
       problems.push({
         kind: 'combined',
         object: services.get(key.split('/')[0] ?? '')?.id ?? null,
@@ -239,7 +239,7 @@ function readObject(id: ObjectId, reader: LeafSource): Readable | null {
   const kind = objectKinds.find((one) => one === said);
   if (kind === undefined) {
     if (typeof said === 'string') return null;
-    return poison({ kind: 'poison', object: id, detail: `object ${id} does not say what it is` });
+    return poison({ kind: 'poison', object: id, detail: `object ${id} has no kind` });
   }
   const object = objectFromLeaves(kind, id, leaves);
   return isProblem(object) ? poison(object) : { kind, object, shape: shapeOf(kind, object) };
@@ -301,7 +301,7 @@ function byName<T extends ConfigObject>(
     out.set(name, winner);
     for (const loser of claimants) {
       if (loser === winner) continue;
-      const detail = `${kind} ${name} exists twice: ${winner.id} is in force, ${loser.id} is not`;
+      const detail = `${kind} ${name} exists twice: ${winner.id} is active and ${loser.id} is ignored`;
       problems.push({ kind: 'duplicate-name', object: loser.id, detail });
     }
   }
@@ -344,7 +344,7 @@ function checkReferences(services: ReadonlyMap<string, Service>, problems: Probl
       }
     }
     for (const what of missing) {
-      const detail = `service ${service.name} needs ${what}, which does not exist`;
+      const detail = `service ${service.name} refers to ${what}, which does not exist`;
       problems.push({ kind: 'combined', object: service.id, detail });
     }
   }
@@ -364,7 +364,7 @@ function checkCircles(services: ReadonlyMap<string, Service>, problems: Problem[
     problems.push({
       kind: 'combined',
       object,
-      detail: `services ${cycle.join(', ')} depend on each other in a circle`,
+      detail: `services ${cycle.join(', ')} depend on each other in a cycle`,
     });
   }
 }

@@ -34,10 +34,11 @@ export interface WindowFault {
  * they exist.
  */
 export function parseWindows(text: string): readonly WindowSpan[] | WindowFault {
-  if (text.length > textCharsMax) return { fault: `is over ${textCharsMax} characters` };
+  if (text.length > textCharsMax) return { fault: `exceeds ${textCharsMax} characters` };
   const parts = text.split(';').filter((part) => part.trim() !== '');
-  if (parts.length === 0) return { fault: `must be a time such as '${windowExample}'` };
-  if (parts.length > windowSpansMax) return { fault: `has more than ${windowSpansMax} parts` };
+  if (parts.length === 0) return { fault: `must be a time range such as '${windowExample}'` };
+  if (parts.length > windowSpansMax)
+    return { fault: `has more than ${windowSpansMax} time ranges` };
   const spans: WrittenSpan[] = [];
   for (const part of parts) {
     const span = parseSpan(part.trim());
@@ -81,8 +82,8 @@ export function isZoneAbbreviation(zone: string): boolean {
 
 export function noZoneWords(zone: string): string {
   if (isZoneAbbreviation(zone))
-    return `the time zone abbreviation ${zone} is ambiguous; use a name such as Europe/London or America/New_York (\`timedatectl list-timezones\` lists them), or leave it out for UTC`;
-  return `there is no time zone ${zone}; name one such as Europe/Berlin, or leave it out for UTC`;
+    return `the time zone abbreviation ${zone} is ambiguous; use a name such as Europe/London or America/New_York (see \`timedatectl list-timezones\`), or omit it for UTC`;
+  return `unknown time zone ${zone}; use a name such as Europe/Berlin, or omit it for UTC`;
 }
 
 /** Formats a day and time, such as `Sun 02:00`. */
@@ -96,18 +97,18 @@ function parseSpan(text: string): WrittenSpan | WindowFault {
   const [time = '', zone, ...more] = at < 0 ? [] : words.slice(at);
   const found = /^(\d{1,2}):(\d{2})-(\d{1,2}):(\d{2})$/.exec(time);
   if (found === null || at > 1 || more.length > 0)
-    return { fault: `must be a time such as '${windowExample}', not '${text}'` };
+    return { fault: `must be a time range such as '${windowExample}', not '${text}'` };
   const from = minutesOf(found[1], found[2]);
   const to = minutesOf(found[3], found[4]);
   if (from === null || to === null || from === dayMinutes)
-    return { fault: `has a time that no day has: '${time}'` };
+    return { fault: `has an invalid time: '${time}'` };
   if (from === to)
-    return { fault: `begins and ends at ${formatTime(from)}; all day is '00:00-24:00'` };
+    return { fault: `starts and ends at ${formatTime(from)}; use '00:00-24:00' for the whole day` };
   const isDaily = at === 0 || words[0]?.toLowerCase() === 'daily';
   const days = isDaily ? dayNames.map((_, day) => day) : daysOf(words[0] ?? '');
-  if (days === null) return { fault: `has days that no week has: '${words[0]}'` };
+  if (days === null) return { fault: `has invalid days: '${words[0]}'` };
   if (zone !== undefined && !zonePattern.test(zone))
-    return { fault: `has a zone that is none: '${zone}'` };
+    return { fault: `has an invalid time zone: '${zone}'` };
   return { days, from, to: to > from ? to : to + dayMinutes, zone };
 }
 
