@@ -1,4 +1,7 @@
-/** For counting by who asks: an IPv4 address, and of IPv6 the /64, since whoever has one address there has all of them. */
+/**
+ * Returns the key under which a client is rate limited: its IPv4 address, or its IPv6 /64, because a client with one
+ * address in a /64 can use all of them.
+ */
 import { isIP } from 'node:net';
 
 export function addressGroup(address: string): string {

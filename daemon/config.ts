@@ -1,26 +1,32 @@
 /**
- * Every number that protocol and reconcile parts share, with its unit, frozen, and with the relations that must hold
- * between them asserted once. Tests and the simulator pass changed copies through `makeConfig`.
+ * Tuning parameters shared by the protocols and the reconciler. Each name includes its unit. `makeConfig` checks the
+ * constraints between them and freezes the result, and tests and the simulator use it to override values.
  */
 import { invariant } from './errors.ts';
 
 export interface Config {
-  /** Format version of everything written or sent by this release. */
+  /** The format version of all data that this release stores or sends. */
   readonly formatVersion: number;
-  /** Largest frame between members; anything larger is dropped and counted. */
+  /** Maximum size of a frame between members. Larger frames are dropped and counted. */
   readonly frameBytesMax: number;
-  /** Largest single edit (its Automerge change). */
+  /** Maximum size of a single edit, measured as its Automerge change. */
   readonly editBytesMax: number;
-  /** Largest fact body. */
+  /** Maximum size of a status fact's body. */
   readonly factBytesMax: number;
-  /** Envelopes waiting for a grant, owner or dependency; the oldest are dropped beyond it and refetched. */
+  /**
+   * Maximum number of envelopes (signed edits) waiting for a grant, owner or dependency. Beyond it, the oldest are
+   * dropped and fetched again later.
+   */
   readonly parkedMax: number;
 
-  /** Anti-entropy with one random connected peer. */
+  /** Interval between anti-entropy rounds, each with one random connected peer. */
   readonly syncIntervalMs: number;
-  /** New records are pushed to this many peers when there are more than `floodPeersMax`. */
+  /** Number of peers that a new record is pushed to when there are more than `floodPeersMax` peers. */
   readonly rumourFanout: number;
-  /** Up to so many peers whoever makes a record tells all of them, and those who heard it tell `relayFanout` more. */
+  /**
+   * With up to this many peers, a record's author sends it to all of them, and each receiver relays it to `relayFanout`
+   * others.
+   */
   readonly floodPeersMax: number;
   readonly relayFanout: number;
 
@@ -29,16 +35,19 @@ export interface Config {
   readonly indirectProbes: number;
   readonly suspicionTimeoutMsMin: number;
   readonly suspicionTimeoutMsMax: number;
-  /** Facts of a dead owner are ignored by everyone at once and forgotten after this. */
+  /** How long a dead host's status facts are retained. They are ignored as soon as the host is declared dead. */
   readonly deadFactRetentionMs: number;
 
-  /** Failover of work that may run twice: after death is known, plus rank times `failoverRankStepMs`. */
+  /**
+   * Delay between detecting a dead host and failing over its non-exclusive services. Each candidate also waits its rank
+   * times `failoverRankStepMs`.
+   */
   readonly failoverHoldDownMs: number;
   readonly failoverRankStepMs: number;
-  /** More than max(1, n/3) hosts vanishing within this window brakes. */
+  /** Failover slows down if more than max(1, n/3) hosts disappear within this window. */
   readonly brakeWindowMs: number;
   readonly brakeFactor: number;
-  /** The successor stops once the owner's instance has been healthy for this long. */
+  /** A failover replacement stops once the instance on the original host has been healthy for this long. */
   readonly handBackHealthyMs: number;
   readonly movesPerSlotPerHourMax: number;
 
@@ -50,7 +59,7 @@ export interface Config {
   readonly sessionMaxMs: number;
   readonly planBlobBytesMax: number;
   readonly eventsKeptMax: number;
-  /** Blobs are refused when less than this would be left on the disk. */
+  /** Minimum free disk space. A blob is rejected if storing it would leave less than this. */
   readonly diskFloorBytes: number;
 }
 

@@ -1,16 +1,19 @@
 /**
- * Ed25519 and SHA-256 by node:crypto, synchronous: 21 µs a signature against 71 µs of WebCrypto, and the same bytes.
- * A daemon's libp2p identity is made from the same 32-byte seed (`net/peer-ids.ts`).
+ * Synchronous Ed25519 and SHA-256 using node:crypto, which produces the same signatures as WebCrypto in 21 µs instead
+ * of 71 µs. A daemon's libp2p identity is derived from the same 32-byte seed (`net/peer-ids.ts`).
  */
 import { createHash, createPrivateKey, createPublicKey, hash, sign, verify } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
 import type { Crypto, KeyPair } from './ports.ts';
 
-/** DER in front of a raw Ed25519 seed (RFC 8410, PKCS #8) and of a raw public key (SPKI). */
+/** DER prefixes that wrap a raw Ed25519 seed as PKCS #8 (RFC 8410) and a raw public key as SPKI. */
 const pkcs8Prefix = Buffer.from('302e020100300506032b657004220420', 'hex');
 const spkiPrefix = Buffer.from('302a300506032b6570032100', 'hex');
 
-/** Parsed public keys, least recently made first: parsing costs half a verification. */
+/**
+ * Size of the cache of parsed public keys, which evicts the oldest first. Parsing a key costs half as much as a
+ * verification.
+ */
 const keysMax = 1_000;
 const keys = new Map<string, KeyObject>();
 
@@ -22,13 +25,13 @@ export const systemCrypto: Crypto = {
     try {
       return verify(null, bytes, publicKeyObject(publicKey), signature);
     } catch {
-      // A malformed key from a peer is an expected input: it verifies nothing.
+      // Peers can send malformed keys, so treat one as a failed verification.
       return false;
     }
   },
 };
 
-/** `seed` is 32 secret bytes; the same seed gives the same key everywhere. */
+/** Derives an Ed25519 key pair deterministically from a secret 32-byte seed. */
 export function keyPairFromSeed(seed: Uint8Array): KeyPair {
   const privateKey = createPrivateKey({
     key: Buffer.concat([pkcs8Prefix, seed]),
@@ -42,7 +45,7 @@ export function keyPairFromSeed(seed: Uint8Array): KeyPair {
   };
 }
 
-/** Incremental SHA-256 for what does not fit into memory. `digest` may be called once. */
+/** Starts an incremental SHA-256 hash, for data that does not fit in memory. Call `digest` only once. */
 export function startSha256(): { update(bytes: Uint8Array): void; digest(): Uint8Array } {
   const hasher = createHash('sha256');
   return {

@@ -1,6 +1,6 @@
 /**
- * The process: holds the state directory, serves the unix socket from its first moment, and begins and ends this host's
- * life as a member (`Lifecycle`). What exists only during that life is in `member/life.ts`.
+ * The daemon process. It locks the state directory, serves the unix socket from startup, and implements `init`, `join`
+ * and `leave` (`Lifecycle`). Everything that exists only while the host is a member is in `member/life.ts`.
  */
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
@@ -46,7 +46,10 @@ import type { Login } from './trust/login-files.ts';
 import { recoveryFileText } from './trust/recovery.ts';
 import { writeSecretFile } from './trust/secret-file.ts';
 
-/** `init` and `join` answer when the host is ready, or after this: an engine may hang. */
+/**
+ * How long `init` and `join` wait for the host to become ready before returning anyway, since the container engine may
+ * hang.
+ */
 const readyWithinMs = 10_000;
 
 export class Daemon implements Lifecycle {
@@ -58,11 +61,11 @@ export class Daemon implements Lifecycle {
   readonly #api: Api;
   readonly #joining: JoinFiles;
   readonly #page: PageSource;
-  /** Null: this host belongs to no cluster, or its state is still being read. */
+  /** The membership runtime, or null if this host is not in a cluster or its state is still loading. */
   #life: MemberLife | null = null;
   #isReady = false;
 
-  /** Takes the state directory. Throws STATE_LOCKED, STATE_NEWER, DISK_FULL. */
+  /** Locks the state directory. Throws STATE_LOCKED, STATE_NEWER or DISK_FULL. */
   constructor(settings: DaemonSettings) {
     const { paths, clock, log, random, version } = settings;
     this.#settings = settings;
@@ -92,7 +95,7 @@ export class Daemon implements Lifecycle {
     this.#isReady = true;
   }
 
-  /** Saves and closes; containers, rules and names stay as they are. */
+  /** Saves the state and shuts down. Containers, firewall rules and service names are left in place. */
   async stop(): Promise<void> {
     await this.#api.close();
     await this.#life?.stop();
@@ -192,9 +195,12 @@ export class Daemon implements Lifecycle {
     return { clusterId, name: clusterName, toldPeers };
   }
 
-  // ---- Beginning and end --------------------------------------------------------------------------------------
+  // ---- Starting and ending membership ----
 
-  /** While the state is read back, nobody may take this host for one that belongs to no cluster. */
+  /**
+   * Returns the membership runtime. Throws DAEMON_STARTING while the state is loading, so that callers do not conclude
+   * that the host is not in a cluster.
+   */
   #lifeNow(): MemberLife | null {
     if (this.#life === null && !this.#isReady) throw new ClusterError('DAEMON_STARTING');
     return this.#life;
@@ -212,10 +218,13 @@ export class Daemon implements Lifecycle {
     await assertPortFree(api.address, api.port);
   }
 
-  /** A host is a member once its membership file is there; before that nothing counts. */
+  /**
+   * Writes the membership file and starts the member. That file is the commit point: until it exists, the host is not a
+   * member.
+   */
   async #becomeMember(membership: Membership, login: Login | null): Promise<MemberLife> {
     writeMembership(this.#state.store.stateDir, membership);
-    // The node reads its logs when it is made.
+    // Reopen the state directory, because the node reads its logs when it is constructed.
     await this.#state.reopen();
     const life = await this.#beginLife(membership, []);
     const { logins, node, ownFact } = life.member;
@@ -274,7 +283,7 @@ export class Daemon implements Lifecycle {
     return life;
   }
 
-  /** Back to a host that belongs to nobody. */
+  /** Deletes the cluster state, returning this host to its unjoined state. */
   async #wipe(options: { readonly keepsIdentity: boolean }): Promise<void> {
     await this.#life?.closeHttps();
     this.#tokens.clear();
@@ -284,7 +293,7 @@ export class Daemon implements Lifecycle {
     await this.#state.wipe(options);
   }
 
-  // ---- Parts --------------------------------------------------------------------------------------------------
+  // ---- Components ----
 
   #makeBus(): Bus {
     const { clock, log, paths } = this.#settings;
@@ -356,7 +365,7 @@ export class Daemon implements Lifecycle {
   }
 }
 
-/** Containers that this host ran as another member, which nobody wants any more. */
+/** Removes containers left over from this host's previous cluster membership and returns their names. */
 async function endFormerLife(life: MemberLife): Promise<Pick<JoinOutcome, 'ended'>> {
   const ended = await life.workload.endFormerLife();
   return ended.length === 0 ? {} : { ended };

@@ -1,6 +1,6 @@
 /**
- * Answers of lines. There is no answer before the first line: what fails until then is refused with its own status and the body that
- * every error has, so that a program needs no second way to find out.
+ * Streams an operation's response as JSON lines. Headers are not sent until the first line, so an earlier failure gets
+ * a normal HTTP error status and body, and clients need only one way to detect it.
  */
 import type { ServerResponse } from 'node:http';
 import type { FastifyReply } from 'fastify';
@@ -12,23 +12,28 @@ import type { Clock } from '../ports.ts';
 import { every } from './every.ts';
 import { LineWriter, noInput } from './lines.ts';
 
-/** A call that takes input, see `calls.ts`. */
+/** The input side of a bidirectional call. See `calls.ts`. */
 export interface LinesInput {
   readonly input: AsyncIterable<unknown>;
-  /** Called once, right after the head of the answer. */
+  /** Called once, right after the response headers are written. */
   onBegin(response: ServerResponse): void;
 }
 
 interface LinesOptions {
-  /** Sends an empty line now and then; null: programs of before would not know what that is. */
+  /**
+   * Clock for sending periodic empty lines as heartbeats. Null disables them, for older clients that cannot parse empty
+   * lines.
+   */
   readonly beats: Clock | null;
   readonly taking?: LinesInput;
 }
 
-/** So that no proxy takes a quiet stream for a dead connection, and a reader that is gone is found out. */
+/**
+ * Heartbeat interval. Heartbeats stop proxies from closing an idle stream and reveal clients that have disconnected.
+ */
 const beatMs = 15_000;
 
-/** Rejects when the call failed before its first line. */
+/** Runs a call and streams its response as JSON lines. Rejects if the call fails before the first line is sent. */
 export async function answerLines(
   reply: FastifyReply,
   run: (control: CallControl) => Promise<unknown>,
@@ -40,7 +45,7 @@ export async function answerLines(
     const headers = {
       ...reply.getHeaders(),
       'content-type': 'application/x-ndjson',
-      // Some proxies keep an answer to themselves until it is whole, and a stream never is.
+      // Disable proxy buffering, which would hold back a stream until it ends.
       'x-accel-buffering': 'no',
     };
     raw.writeHead(200, headers as Record<string, string>);
@@ -71,7 +76,7 @@ export async function answerLines(
   return reply;
 }
 
-/** Aborts when the client is gone before we have answered. */
+/** Returns a signal that aborts if the client disconnects before the response is complete. */
 export function goneSignal(response: ServerResponse): AbortSignal {
   const gone = new AbortController();
   response.once('close', () => {

@@ -1,16 +1,17 @@
 /**
- * Input of one call that comes by requests of its own. Each has a number, from 0 on: requests may overtake each other, and one whose
- * answer was lost is sent again. What is typed is taken in order, and once.
+ * Buffers the input of a bidirectional call, which arrives in separate HTTP requests. Requests are numbered from 0
+ * because they can arrive out of order or be retried after a lost response. Input is delivered in order and exactly
+ * once.
  */
 import { ClusterError } from '../errors.ts';
 import type { ClientLine } from '../operations/wire.ts';
 import type { Clock } from '../ports.ts';
 
-/** Input that the call has not read yet; beyond it a request is answered when there is room again. */
+/** Limit on input that the call has not read yet. Above it, responses are delayed until the buffer drains. */
 const heldCharsMax = 64 << 10;
-/** Requests that wait for room or for one before them. */
+/** Maximum number of requests that can wait for buffer space or for an earlier request. */
 const waitingMax = 8;
-/** A request waits so long for the one before it. */
+/** How long an out-of-order request waits for the one before it. */
 const orderMsMax = 5_000;
 
 export class CallInput implements AsyncIterable<ClientLine> {
@@ -18,7 +19,7 @@ export class CallInput implements AsyncIterable<ClientLine> {
   readonly #lines: { readonly line: ClientLine; readonly chars: number }[] = [];
   readonly #wakes = new Set<() => void>();
   #chars = 0;
-  /** Number of the request that is due. */
+  /** The sequence number of the next expected request. */
   #next = 0;
   #waiting = 0;
   #isOver = false;
@@ -27,14 +28,17 @@ export class CallInput implements AsyncIterable<ClientLine> {
     this.#clock = clock;
   }
 
-  /** Resolves when it is taken: then the next may come. Fails with BUSY, CONFLICT when the one before it does not come. */
+  /**
+   * Adds input and resolves once the client may send more. Throws BUSY if too many requests are waiting, or CONFLICT if
+   * the preceding request does not arrive.
+   */
   async take(seq: number, lines: readonly ClientLine[]): Promise<void> {
     if (this.#waiting >= waitingMax)
       throw new ClusterError('BUSY', { max: waitingMax, what: 'inputs of this call' });
     this.#waiting++;
     try {
       await this.#turnOf(seq);
-      // A lower number was taken before, and only the answer to it was lost.
+      // A lower sequence number is a retry of input that was already accepted, so ignore it.
       if (seq === this.#next) this.#add(lines);
       while (this.#chars > heldCharsMax && !this.#isOver) await this.#change();
     } finally {
@@ -42,7 +46,7 @@ export class CallInput implements AsyncIterable<ClientLine> {
     }
   }
 
-  /** The call has ended: nobody waits any more. */
+  /** Marks the call as finished and releases all waiting requests. */
   end(): void {
     this.#isOver = true;
     this.#wake();

@@ -1,9 +1,10 @@
 /**
- * Two-way calls for browsers, which cannot upgrade a connection to a protocol of ours. `POST /api/v1/calls` starts an operation and is
- * answered with its lines for as long as it lasts; the first one gives the call a number. What the caller types goes by requests of
- * its own to `/api/v1/calls/NUMBER/input`, which are answered at once, since a browser has few connections.
+ * Bidirectional calls for browsers, which cannot upgrade a connection to a custom protocol. `POST /api/v1/calls` starts
+ * an operation and streams its output, with the call's ID in the first line. The client sends input in separate
+ * requests to `/api/v1/calls/NUMBER/input`. These return immediately, because browsers allow only a few connections.
  *
- * A call belongs to the login that started it. It ends with its answer, with that login, and after `callMsMax`.
+ * A call belongs to the login that started it. It ends when the operation finishes, when that login ends, or after
+ * `callMsMax`.
  */
 import type { ServerResponse } from 'node:http';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
@@ -19,14 +20,17 @@ import { CallInput } from './call-input.ts';
 import type { ApiContext } from './context.ts';
 import { every } from './every.ts';
 
-/** Calls at once on one listener. */
+/** Maximum number of concurrent calls per listener. */
 const callsMax = 128;
-/** Calls at once of one login, so that it cannot keep others out. */
+/** Maximum number of concurrent calls per login, so that one login cannot use up the listener's limit. */
 const callsOfLoginMax = 32;
-/** As long as a login. */
+/** Maximum duration of a call, which equals the maximum lifetime of a login. */
 const callMsMax = 12 * 3_600_000;
 const numberBytes = 24;
-/** A shell must not outlive its login, whatever else hears of the end of that, and when. */
+/**
+ * How often a call checks that its login is still valid. A shell must not outlive its login, even if the revocation
+ * notice is late or lost.
+ */
 const loginLookMs = 1_000;
 const inputBodyBytesMax = 128 << 10;
 const linesMax = 1_000;
@@ -85,7 +89,7 @@ export function addCalls(app: FastifyInstance, { context, callerOf }: CallsOptio
     { bodyLimit: inputBodyBytesMax },
     async (request) => {
       const found = open.get(request.params.number);
-      // A call of somebody else gets the same answer as one that does not exist: guessing numbers teaches nothing.
+      // Another login's call gets the same error as a nonexistent one, so guessing call IDs reveals nothing.
       if (found === undefined || found.owner !== ownerOf(callerOf(request)))
         throw new ClusterError('CONFLICT', {
           reason: 'this call has ended, or was started by another login',
@@ -106,7 +110,7 @@ async function answer(
     readonly caller: Caller;
     readonly number: string;
     readonly input: CallInput;
-    /** The operation is over. Its last lines may wait for a reader that takes no more. */
+    /** Called when the operation finishes, even if its last lines are still waiting for a slow client. */
     readonly onEnd: () => void;
   },
 ): Promise<FastifyReply> {
@@ -135,7 +139,7 @@ async function answer(
   }
 }
 
-/** A call over the socket needs no login, so it cannot end with one. */
+/** Aborts a call if its login has ended. Calls over the unix socket need no login and are never aborted. */
 function endWithLogin(
   context: CallsOptions['context'],
   { via, session }: Caller,
@@ -146,7 +150,10 @@ function endWithLogin(
   limit.abort(new ClusterError('LOGIN_REQUIRED', { action }));
 }
 
-/** Identifies the login behind a request. On the socket, where calls need none, every client may write to every such call. */
+/**
+ * Returns a key for the login behind a request. Socket calls need no login, so any socket client can send input to a
+ * call that was started without one.
+ */
 function ownerOf({ via, session }: Caller): string {
   return `${via} ${session?.id ?? ''}`;
 }

@@ -1,4 +1,7 @@
-/** The daemon as the API sees it. The API asks anew at every request, because the host may have joined or left since. */
+/**
+ * The API's interface to the daemon. The API calls it on every request, because the host may have joined or left a
+ * cluster in the meantime.
+ */
 import type { SessionId } from '../../crdt/ids.ts';
 import type { EditSession, NodeApi } from '../node-api.ts';
 import type { Bus } from '../operations/bus.ts';
@@ -14,21 +17,30 @@ export interface ApiContext {
   readonly clock: Clock;
   readonly log: Log;
   node(): NodeApi | null;
-  /** The session that calls over the unix socket act under: this operator's, or the one that began last. */
+  /**
+   * Returns the session for a request over the unix socket: that of the given operator, or otherwise the most recent
+   * one.
+   */
   socketSession(operator?: string): EditSession | null;
-  /** Null when the session has ended. */
+  /** Looks up a session. Returns null if it has expired or was revoked. */
   session(id: SessionId): EditSession | null;
-  /** Null while this host is no member. */
+  /** Returns the handler for join requests, or null if this host is not in a cluster. */
   admission(): Admission | null;
-  /** The installer (`bootstrap/join-script.ts`); null while this host is no member. */
+  /** Returns the join script (see `bootstrap/join-script.ts`), or null if this host is not in a cluster. */
   joinScript(): string | null;
-  /** The installer without the values that each invitation line sets itself; the same on every member of this release. */
+  /**
+   * Returns the join script without the values that each invitation supplies. It is identical on all members that run
+   * this release.
+   */
   pinnedScript(): string;
-  /** File behind /bundle/<path>; null when there is none. The path has no '..', no empty part and no leading '/'. */
+  /**
+   * Returns the file to serve for /bundle/<path>, or null if there is none. The path has no '..', empty segment or
+   * leading '/'.
+   */
   bundleFile(path: string): Promise<string | null>;
-  /** Of the web page, by plain name; null when there is none. */
+  /** Returns a file of the web UI by its base name, or null if there is none. */
   pageFile(name: string): Promise<Uint8Array | null>;
   metrics(): readonly Metric[];
-  /** False while the daemon is still starting. */
+  /** Whether the daemon has finished starting. */
   isReady(): boolean;
 }

@@ -1,8 +1,9 @@
 /**
- * The HTTP API on its two listeners: the unix socket, from the start of the daemon on, and HTTPS, while the host is a member.
+ * Serves the HTTP API on two listeners: the unix socket, which is open from startup, and HTTPS, which is open while the
+ * host is in a cluster.
  *
- * Limits for strangers: connections in all and per address, time for a handshake, for headers and for a whole request, size of
- * bodies. A new certificate is taken up without closing a connection.
+ * To protect against unauthenticated clients, it limits connections (in total and per address), body size, and the time
+ * for the handshake, the headers and the whole request. Certificates are replaced without closing connections.
  */
 import { createServer } from 'node:http';
 import type { RequestListener, Server } from 'node:http';
@@ -26,11 +27,11 @@ import { serveUpgrades } from './upgrade.ts';
 export interface ApiLimits {
   readonly socketConnectionsMax: number;
   readonly httpsConnectionsMax: number;
-  /** Browsers and proxies open several; a flood from one machine opens all it can. */
+  /** High enough for browsers and proxies, which open several connections, while stopping a flood from one machine. */
   readonly connectionsPerAddressMax: number;
   readonly handshakeMsMax: number;
   readonly headersMsMax: number;
-  /** To receive a request; answers may take as long as their operation. */
+  /** Time limit for receiving a request. The response can take as long as the operation does. */
   readonly requestMsMax: number;
   readonly keepAliveMs: number;
   readonly headerBytesMax: number;
@@ -48,27 +49,30 @@ const defaultLimits: ApiLimits = {
 };
 
 export interface Api {
-  /** Fails with SOCKET_IN_USE. */
+  /** Starts listening on the unix socket. Rejects with SOCKET_IN_USE on failure. */
   openSocket(path: string): Promise<void>;
-  /** Returns the port (for port 0). Fails with PORT_TAKEN. Loopback and wildcard addresses are fine. */
+  /**
+   * Starts the HTTPS listener and returns its port, which is useful with port 0. Accepts loopback and wildcard
+   * addresses. Rejects with PORT_TAKEN on failure.
+   */
   openHttps(options: { address: string; port: number; certificate: Certificate }): Promise<number>;
-  /** Takes effect for new connections. */
+  /** Replaces the TLS certificate for new connections. */
   setCertificate(certificate: Certificate): void;
-  /** After `leave`. */
+  /** Closes the HTTPS listener, after the host has left the cluster. */
   closeHttps(): Promise<void>;
-  /** Ends everything, streams included. */
+  /** Closes both listeners and all connections, including streams. */
   close(): Promise<void>;
-  /** For metrics. */
+  /** Returns connection and request counters for the metrics endpoint. */
   counters(): ApiCounters;
 }
 
 export interface ApiCounters {
   readonly socketConnections: number;
   readonly httpsConnections: number;
-  /** Refused because there were too many, in all or from one address. */
+  /** Connections rejected by the total or per-address limit. */
   readonly connectionsRefused: number;
   readonly handshakesFailed: number;
-  /** Over HTTPS: no or wrong credentials, or too many. */
+  /** HTTPS requests rejected for missing or invalid credentials, or by a rate limit. */
   readonly requestsRefused: number;
   readonly eventFollowers: number;
 }
@@ -80,7 +84,7 @@ interface Listener {
   close(): Promise<void>;
 }
 
-/** `changes`: other limits, for tests. */
+/** Creates the API server. Tests can override its limits with `changes`. */
 export function createApi(context: ApiContext, changes: Partial<ApiLimits> = {}): Api {
   const limits = { ...defaultLimits, ...changes };
   const serverLimits = serverOptions(limits);
@@ -168,7 +172,7 @@ async function makeListener(
   const app = fastify({
     logger: false,
     serverFactory: makeServer,
-    // Route parameters: group and command names, bundle paths.
+    // Length limit for route parameters, which are group names, command names and bundle paths.
     routerOptions: { maxParamLength: 300 },
     return503OnClosing: false,
   });
@@ -195,7 +199,7 @@ async function makeListener(
   };
 }
 
-/** Before TLS: a connection over the limit costs us an accept and no more. */
+/** Enforces the connection limits before the TLS handshake, so that a rejected connection costs only an accept. */
 function boundConnections(
   server: Server,
   limits: ApiLimits,

@@ -1,4 +1,7 @@
-/** GET /api/v1/events: what happened, as server-sent events, from what is kept on and then live, until the login is over. */
+/**
+ * Implements GET /api/v1/events, which sends the retained events and then live ones as server-sent events, until the
+ * login ends.
+ */
 import type { ServerResponse } from 'node:http';
 import { ClusterError } from '../errors.ts';
 import { hostNames } from '../host-names.ts';
@@ -8,11 +11,11 @@ import type { Watched } from '../operations/bus.ts';
 import { isoOf } from '../operations/time-words.ts';
 import type { Clock } from '../ports.ts';
 
-/** Followers at once; more are refused. */
+/** Maximum number of concurrent event streams. */
 const followersMax = 64;
-/** A follower that does not read is cut off; it reconnects and gets what is kept. */
+/** A client with more unread bytes than this is disconnected. It gets the retained events when it reconnects. */
 const bufferedBytesMax = 1 << 20;
-/** Keeps proxies from closing a quiet connection. */
+/** Interval for keep-alive comments, which stop proxies from closing an idle connection. */
 const keepAliveMs = 15_000;
 const lateMsMax = 60_000;
 
@@ -28,7 +31,10 @@ export class EventFollowers {
     return this.#open.size;
   }
 
-  /** Takes the response over. Fails with BUSY before a byte is written. */
+  /**
+   * Takes over the response and streams events to it. Throws BUSY, before writing anything, if there are too many
+   * streams.
+   */
   follow(
     node: NodeApi,
     response: ServerResponse,
@@ -84,13 +90,16 @@ export class EventFollowers {
     look();
   }
 
-  /** When the daemon stops or leaves. */
+  /** Closes all event streams when the daemon stops or leaves the cluster. */
   closeAll(): void {
     for (const close of this.#open) close();
   }
 }
 
-/** Until a reader lost the connection. Events of other hosts may have come late: those of the last minute before are sent again. */
+/**
+ * Returns the IDs of events that a reconnecting client has already received. Events from the minute before its last one
+ * are sent again, because events from other hosts can arrive late.
+ */
 function heardBefore(node: NodeApi, lastId: string | undefined): readonly string[] {
   const events = node.events();
   const last = events.find((event) => idOf(event) === lastId);
@@ -99,7 +108,7 @@ function heardBefore(node: NodeApi, lastId: string | undefined): readonly string
   return [...old, last].map(idOf);
 }
 
-/** A restarted host may count from the beginning again: the time tells them apart. */
+/** Builds a unique event ID. It includes the time because a host may reuse sequence numbers after a restart. */
 function idOf(event: EventEntry): string {
   return `${event.host}/${event.seq}/${event.atWallMs}`;
 }

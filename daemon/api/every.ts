@@ -1,6 +1,6 @@
 import type { Clock } from '../ports.ts';
 
-/** Returns what ends it. */
+/** Calls `act` every `ms` milliseconds, and returns a function that stops it. */
 export function every(clock: Clock, ms: number, act: () => void): () => void {
   let timer = clock.setTimer(ms, fire);
   function fire(): void {

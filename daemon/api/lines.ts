@@ -1,4 +1,7 @@
-/** Newline-delimited JSON in both directions, bounded and with back-pressure (shapes: operations/wire.ts). */
+/**
+ * Reads and writes newline-delimited JSON with size limits and backpressure. The message types are in
+ * operations/wire.ts.
+ */
 import type { Writable } from 'node:stream';
 import { ClusterError } from '../errors.ts';
 import type { StreamIo } from '../operations/operation.ts';
@@ -6,12 +9,12 @@ import type { PlanRows, ServerLine } from '../operations/wire.ts';
 import { wireLineBytesMax } from '../operations/wire.ts';
 import { splitLines } from '../operations/wire-lines.ts';
 
-/** Progress lines that a slow reader has not taken are dropped beyond this many bytes; data waits instead. */
+/** Progress lines are dropped once a slow client has this many unread bytes. Data lines wait instead. */
 const progressBufferedBytesMax = 1 << 20;
 
 export class LineWriter {
   readonly #out: Writable;
-  /** Called once, before the first byte. */
+  /** Called once, before the first byte is written. */
   readonly #begin: () => void;
   #isBegun = false;
   #isRefused = false;
@@ -25,7 +28,10 @@ export class LineWriter {
     return this.#isBegun;
   }
 
-  /** The call was refused in another way. An operation that goes on for a moment all the same has nobody to tell. */
+  /**
+   * Discards all further output, because the error was sent as a normal HTTP response. The operation may still run
+   * briefly.
+   */
   refuse(): void {
     this.#isRefused = true;
   }
@@ -36,7 +42,7 @@ export class LineWriter {
     this.#begin();
   }
 
-  /** Resolves when there is room for more; at once when the reader is gone. */
+  /** Writes a line and resolves when the stream can accept more, or immediately if the client has disconnected. */
   async write(line: ServerLine): Promise<void> {
     if (this.#isRefused || this.#out.destroyed || this.#out.writableEnded) return;
     this.begin();
@@ -55,7 +61,7 @@ export class LineWriter {
       void this.write({ type: 'progress', text, ...(plan === undefined ? {} : { plan }) });
   }
 
-  /** An empty line, where nothing waits to be read. */
+  /** Sends an empty line as a heartbeat, unless earlier output is still waiting to be read. */
   beat(): void {
     this.begin();
     if (this.#isRefused || this.#out.destroyed || this.#out.writableEnded) return;
@@ -72,7 +78,8 @@ export class LineWriter {
     return {
       send: (data) => this.write({ type: 'data', data }),
       get input() {
-        // The client sends nothing before it was told that it may: an operation that reads first would wait for ever.
+        // Start the response now. The client sends no input until then, so an operation that reads first would wait
+        // forever.
         begin();
         return input;
       },
@@ -80,7 +87,7 @@ export class LineWriter {
   }
 }
 
-/** Splits into JSON values. Fails with INVALID for a line that is no JSON or over the limit. */
+/** Parses a stream of JSON lines. Throws INVALID for a line that is not valid JSON or is too long. */
 export async function* readJsonLines(source: AsyncIterable<unknown>): AsyncGenerator<unknown> {
   const reason = `a line is over ${wireLineBytesMax} bytes`;
   const tooLong = (): Error => new ClusterError('INVALID', { reason });
@@ -88,7 +95,7 @@ export async function* readJsonLines(source: AsyncIterable<unknown>): AsyncGener
     yield parseLine(line);
 }
 
-/** No input: of calls that are one request and one stream of answers. */
+/** An empty input stream, for calls that only stream their response. */
 export const noInput: AsyncIterable<unknown> = {
   [Symbol.asyncIterator]: () => ({ next: () => Promise.resolve({ done: true, value: undefined }) }),
 };

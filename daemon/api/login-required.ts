@@ -1,9 +1,15 @@
-/** Refusals over HTTPS for want of a login. The code is the same as on the socket; the words say what helps there. */
+/**
+ * Builds LOGIN_REQUIRED errors for HTTPS requests. The code is the same as on the unix socket, but the message explains
+ * how to log in through the API.
+ */
 import { ClusterError } from '../errors.ts';
 
 const login = 'POST /api/v1/operator/login';
 
-/** `header`: what came as `authorization`. `details.token` tells a program whether to ask a person once more. */
+/**
+ * Builds the error for a missing or invalid token. `header` is the request's `authorization` header. `details.token`
+ * tells a client whether to ask the user to log in again.
+ */
 export function loginRequired(action: string, header: unknown): ClusterError {
   const token = /^Bearer /i.test(String(header)) ? 'ended' : 'missing';
   const error = new ClusterError('LOGIN_REQUIRED', { action, token });
@@ -14,14 +20,14 @@ export function loginRequired(action: string, header: unknown): ClusterError {
   return error;
 }
 
-/** A display on a wall shows the cluster, and its address opens nothing else. */
+/** Builds the error for a wall display's token, which grants access only to the live status stream. */
 export function onlyShown(display: string, action: string): ClusterError {
   const error = new ClusterError('LOGIN_REQUIRED', { action, token: 'display' });
   error.message = `${action} needs an operator, and this token is of the display ${display}; log in with ${login}`;
   return error;
 }
 
-/** True when the refused request had a token, which has ended or never was one. */
+/** Whether the request was rejected because its token is expired, revoked or unknown, rather than missing. */
 export function isEnded({ code, details }: ClusterError): boolean {
   return code === 'LOGIN_REQUIRED' && details['token'] === 'ended';
 }

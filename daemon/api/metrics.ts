@@ -1,6 +1,9 @@
-/** Prometheus text format 0.0.4 from plain values. */
+/** A metric to render in the Prometheus text format, version 0.0.4. */
 export interface Metric {
-  /** For example 'trellis_members'; `_total` ends counters, units come last ('_seconds', '_bytes'). */
+  /**
+   * The metric name, such as 'trellis_members'. Counters end in `_total`, and units are suffixes ('_seconds',
+   * '_bytes').
+   */
   readonly name: string;
   readonly help: string;
   readonly type: 'counter' | 'gauge';
@@ -14,7 +17,9 @@ export interface MetricSample {
 
 export const metricsContentType = 'text/plain; version=0.0.4; charset=utf-8';
 
-/** Metrics and labels with names that Prometheus does not allow are a bug and left out. */
+/**
+ * Renders metrics in the Prometheus text format. Metrics and labels with invalid names indicate a bug and are skipped.
+ */
 export function renderMetrics(metrics: readonly Metric[]): string {
   const lines: string[] = [];
   for (const metric of metrics) {

@@ -1,7 +1,9 @@
 /**
- * The web page, for strangers too: it holds nothing but itself, and asks for what it shows with the token of whoever logged in.
+ * Serves the web UI. Its files need no authentication because they contain no cluster data, which the UI fetches with
+ * the logged-in user's token.
  *
- * Its policy allows scripts and connections of this very address alone, and no text of a user can become a script or a style.
+ * The Content Security Policy allows scripts and connections only from the same origin, so user-supplied text cannot
+ * run as a script or style.
  */
 import { promisify } from 'node:util';
 import { brotliCompress, constants, gzip } from 'node:zlib';
@@ -18,26 +20,27 @@ const types: Readonly<Record<string, string>> = {
   js: 'text/javascript; charset=utf-8',
   svg: 'image/svg+xml',
 };
-/** Files of two releases with room to spare; beyond it none is kept compressed. */
+/** Maximum number of compressed files to cache, which is ample for the files of two releases. */
 const packedMax = 200;
 const nonceBytes = 16;
-/** Stand in the page where its nonce belongs, and the way from the address of a view to the files. */
+/** Placeholders in index.html for the CSP nonce and for the relative path from the current URL to the UI's files. */
 const noncePlace = 'NONCE';
 const herePlace = 'HERE';
 
 export function addPage(app: FastifyInstance, context: ApiContext): void {
   const packed = new Map<string, Promise<Buffer>>();
-  // Relative, as all addresses in the page: a proxy may show it below a path that this host never hears of.
+  // Redirect with a relative URL, like all URLs in the UI, because a proxy may serve it under a path prefix that this
+  // host does not know.
   for (const path of ['/', '/ui']) app.get(path, async (_, reply) => reply.redirect('ui/', 302));
   app.get<{ Params: { '*': string } }>(`${pagePath}*`, async (request, reply) => {
     const name = request.params['*'];
-    // Every view has an address, and all of them are the same page.
+    // The UI is a single-page app, so every path that is not a file name gets index.html.
     if (!/^[\w-]+\.\w+$/.test(name)) return sendIndex(context, request, reply);
     const body = await context.pageFile(name);
     const type = types[name.split('.').at(-1) ?? ''];
     if (body === null || type === undefined || name === 'index.html')
       throw new ClusterError('NOT_FOUND', { kind: 'file of the page', name, list: 'GET /ui/' });
-    // Names of files change with their content, so browsers may keep them for ever.
+    // File names change with their content, so browsers can cache them indefinitely.
     reply.header('cache-control', 'public, max-age=31536000, immutable');
     return send(reply, { request, type, body, packed: { key: name, all: packed } });
   });
@@ -77,7 +80,7 @@ interface Sent {
   readonly request: FastifyRequest;
   readonly type: string;
   readonly body: Uint8Array;
-  /** Null: the content differs with each request, so no compressed copy is kept. */
+  /** The cache for compressed copies, or null if the content differs per request and must not be cached. */
   readonly packed: { readonly key: string; readonly all: Map<string, Promise<Buffer>> } | null;
 }
 

@@ -1,4 +1,7 @@
-/** People type addresses without 'https://'. Their browser asks in plain HTTP then, and shows nothing at all unless it is answered so. */
+/**
+ * Sends a readable error to plain HTTP requests on the HTTPS port. Users often omit 'https://', and their browser would
+ * otherwise show nothing.
+ */
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { isCode } from '../trust/secret-file.ts';
@@ -13,7 +16,10 @@ const answer = [
   text,
 ].join('\r\n');
 
-/** `failed`: the socket whose handshake failed; it belongs to one of `connections`. */
+/**
+ * Responds in plain HTTP if that is why a TLS handshake failed. `failed` is the TLS socket, whose raw connection is in
+ * `connections`.
+ */
 export function answerPlainHttp(
   error: Error,
   failed: TLSSocket,

@@ -1,7 +1,7 @@
 /**
- * Every route of the API, the same on both listeners. On the unix socket the file mode has decided already; over HTTPS
- * nothing but what a stranger needs to join or log in is served without a token, and the token is checked before the
- * body is read.
+ * Defines all API routes, which are the same on both listeners. On the unix socket, file permissions control access.
+ * Over HTTPS, only the routes needed to join or log in work without a token, and the token is checked before the body
+ * is read.
  */
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
@@ -26,11 +26,14 @@ import { metricsContentType, renderMetrics } from './metrics.ts';
 import { addPage, pagePath } from './page.ts';
 import { ServedMethods } from './served-methods.ts';
 
-/** Bodies of members and operators: an apply with large files is cut into blobs long before. */
+/**
+ * Maximum request body size for authenticated callers. Large files in an apply are uploaded as blobs well below this
+ * limit.
+ */
 export const bodyBytesMax = 8 << 20;
-/** Bundles being sent at once. */
+/** Maximum number of concurrent release bundle downloads. */
 const bundlesMax = 32;
-/** Hosts behind one address join at once, too. */
+/** Maximum concurrent downloads per address. Several hosts behind one NAT address may join at the same time. */
 const bundlesPerAddressMax = 8;
 const bundleSilenceMsMax = 60_000;
 
@@ -46,7 +49,7 @@ export interface RouteOptions {
   readonly context: ApiContext;
   readonly via: 'socket' | 'https';
   readonly followers: EventFollowers;
-  /** No or wrong credentials, or too many requests. */
+  /** Called when a request is rejected for missing or invalid credentials, or by a rate limit. */
   onRefused?(): void;
 }
 
@@ -66,13 +69,15 @@ const strangersMay = new Set([
   `POST ${introducePath}`,
 ]);
 
-/** `accept: application/x-ndjson; beat=yes`: the program skips empty lines. */
+/**
+ * Matches `accept: application/x-ndjson; beat=yes`, with which a client declares that it ignores empty heartbeat lines.
+ */
 const isBeating = /;\s*beat=yes\b/;
 
-/** All that a display on a wall asks for. */
+/** The only route that a wall display's token can access. */
 const displaysMay = 'POST /api/v1/cluster/live';
 
-/** Operations of group `operator` with which strangers prove who they are. */
+/** The `operator` operations that unauthenticated clients use to authenticate. */
 const logins = ['login', 'enter', 'redeem'];
 
 export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
@@ -82,12 +87,12 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
   app.addHook('onRequest', async (request, reply) => {
     reply.headers(securityHeaders);
     const path = pathOf(request.url);
-    // Strangers learn of a wrong method on those paths that they may use.
+    // Report a wrong method to unauthenticated clients only for paths that they may access.
     if (request.is404 && ['GET', 'POST'].some((method) => isForStrangers(method, path))) {
       const wrong = served.refusal(request.method, path);
       if (wrong !== null) throw wrong;
     }
-    // Throws LOGIN_REQUIRED, before the body is read.
+    // Authenticate before the body is read. This throws LOGIN_REQUIRED.
     callerOf(options, request.raw, request.method, path, request.ip);
   });
   addPublicRoutes(app, options);
@@ -101,7 +106,7 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
     const node = context.node();
     if (node === null) throw new ClusterError('NOT_INITIALISED');
     const { session } = callerOf(options, request.raw, 'GET', '/api/v1/events', request.ip);
-    // The socket's permissions say who may follow there: such a follower outlives any session.
+    // On the unix socket, file permissions control access, so the stream does not end with a session.
     const watched = via === 'socket' || session === null ? null : context.bus.watch(session);
     const lastId = request.headers['last-event-id'];
     options.followers.follow(node, reply.raw, securityHeaders, {
@@ -122,7 +127,7 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
   const limits = new StrangerLimits(() => options.context.clock.monotonicMs());
   const login = {
     bodyLimit: joinBodyBytesMax,
-    // Before anything of it is read: each costs a quarter of a second and 64 MiB when it gets as far as the passphrase.
+    // Apply the rate limit before reading the body, because checking a passphrase costs 250 ms and 64 MiB.
     onRequest: async (request: FastifyRequest) => {
       if (options.via === 'https') limits.enter(addressOf(request));
     },
@@ -134,8 +139,8 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
 }
 
 /**
- * The caller behind a request. Fails with LOGIN_REQUIRED over HTTPS for a bad token, and for none unless strangers may call.
- * On the socket `trellis-operator` chooses between several that are logged in.
+ * Identifies the caller of a request. Over HTTPS, throws LOGIN_REQUIRED if the token is missing or invalid, unless the
+ * route is public. On the unix socket, the `trellis-operator` header selects one of the logged-in operators.
  */
 export function callerOf(
   { context, via }: RouteOptions,
@@ -184,7 +189,10 @@ function isForStrangers(method: string, path: string): boolean {
   );
 }
 
-/** Without the query; exactly as the router will see it, or it matches no exception. */
+/**
+ * Returns a URL's path without the query string. It must match what the router sees, or public routes would not be
+ * recognized.
+ */
 export function pathOf(url: string | undefined): string {
   return (url ?? '').split('?', 1)[0] ?? '';
 }
@@ -194,7 +202,8 @@ function addParser(app: FastifyInstance): void {
   app.addContentTypeParser('application/json', { parseAs: 'buffer' }, (_request, body, done) => {
     try {
       const bytes = body as Buffer;
-      // Letters of another encoding would be lost here, and the document stored without them.
+      // Reject other encodings, because decoding them as UTF-8 would silently corrupt characters in the stored
+      // document.
       if (!isUtf8(bytes)) throw new Error('not UTF-8');
       done(null, bytes.length === 0 ? {} : (JSON.parse(bytes.toString('utf8')) as unknown));
     } catch (error) {
@@ -230,7 +239,10 @@ function addErrors(app: FastifyInstance, options: RouteOptions, served: ServedMe
   });
 }
 
-/** Errors of fastify that carry a status of 4xx are the client's; every other one is a fault of ours. */
+/**
+ * Converts an error to a ClusterError. Fastify errors with a 4xx status are client errors, and all others are internal
+ * errors.
+ */
 function httpFault(error: unknown, request: FastifyRequest): ClusterError {
   if (error instanceof ClusterError) return error;
   const { bodyLimit: max } = request.routeOptions;
@@ -284,12 +296,12 @@ function addPublicRoutes(app: FastifyInstance, { context }: RouteOptions): void 
 }
 
 function addressOf(request: FastifyRequest): string {
-  // Undefined on the unix socket, whatever its type says.
+  // `request.ip` is undefined on the unix socket, despite its type.
   return (request.ip as string | undefined) ?? 'socket';
 }
 
 function addBundle(app: FastifyInstance, { context }: RouteOptions): void {
-  /** Downloads under way, by address group. */
+  /** Number of downloads in progress for each address group. */
   const sending = new Map<string, number>();
   const countOf = (from: string): number => sending.get(from) ?? 0;
   app.get<{ Params: { '*': string } }>('/bundle/*', async (request, reply) => {
@@ -311,13 +323,13 @@ function addBundle(app: FastifyInstance, { context }: RouteOptions): void {
       if (countOf(from) > 1) sending.set(from, countOf(from) - 1);
       else sending.delete(from);
     });
-    // A host that stops reading would hold its place for ever, and keep others from joining.
+    // Time out stalled downloads, which would otherwise occupy a slot forever and block other hosts from joining.
     reply.raw.setTimeout(bundleSilenceMsMax, () => reply.raw.destroy());
     return sendFile(await open(file), request.headers.range, reply);
   });
 }
 
-/** Resumable: `Range: bytes=N-` is honoured. The handle is closed by the stream. */
+/** Sends a file, honoring `Range: bytes=N-` so that downloads can resume. The stream closes the file handle. */
 async function sendFile(
   handle: FileHandle,
   range: string | undefined,

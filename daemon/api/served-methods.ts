@@ -1,4 +1,4 @@
-/** Which methods a path takes, so that a wrong method is told from a path that is not there. */
+/** Tracks which HTTP methods each path supports, to distinguish a wrong method (405) from an unknown path (404). */
 import type { FastifyInstance } from 'fastify';
 import { ClusterError } from '../errors.ts';
 import type { Bus } from '../operations/bus.ts';
@@ -12,7 +12,7 @@ export class ServedMethods {
   readonly #bus: Pick<Bus, 'find'>;
   readonly #served: Served[] = [];
 
-  /** Before the first route of `app`. */
+  /** Must be constructed before any route is added to `app`. */
   constructor(app: FastifyInstance, bus: Pick<Bus, 'find'>) {
     this.#bus = bus;
     app.addHook('onRoute', ({ url, method }) => {
@@ -20,7 +20,7 @@ export class ServedMethods {
     });
   }
 
-  /** Null when no method leads there. */
+  /** Returns a WRONG_METHOD error that lists the allowed methods, or null if the path does not exist. */
   refusal(method: string, path: string): ClusterError | null {
     const fitting = this.#served.filter((one) => this.#isThere(one.path.exec(path)));
     const allow = [...new Set(fitting.flatMap(({ methods }) => methods))].toSorted();
@@ -29,14 +29,17 @@ export class ServedMethods {
       : new ClusterError('WRONG_METHOD', { method, path: path.slice(0, 200), allow });
   }
 
-  /** One route stands for all operations. */
+  /** All operations share one route, so also check that the matched operation exists. */
   #isThere(match: RegExpExecArray | null): boolean {
     const { group, command = '' } = match?.groups ?? {};
     return match !== null && (group === undefined || this.#bus.find(group, command) !== null);
   }
 }
 
-/** '/api/v1/:group/:command' and '/bundle/*' are all that routes are made of. */
+/**
+ * Converts a route to a regular expression. Only named parameters ('/api/v1/:group/:command') and wildcards
+ * ('/bundle/*') are supported.
+ */
 function patternOf(url: string): RegExp {
   const plain = url.replaceAll(/[.+?^${}()|[\]\\]/g, '\\$&');
   return new RegExp(`^${plain.replaceAll(/:(\w+)/g, '(?<$1>[^/]+)').replaceAll('*', '.*')}$`);

@@ -1,4 +1,4 @@
-/** Bearer tokens of the HTTPS API: random, kept only as hashes, each bound to a session and ending with it. */
+/** Bearer tokens for the HTTPS API. Tokens are random, are stored only as hashes, and expire with their session. */
 import { hex } from '../../crdt/ids.ts';
 import { systemCrypto } from '../crypto.ts';
 import type { EditSession } from '../node-api.ts';
@@ -6,14 +6,17 @@ import type { TokenIssuer } from '../operations/operators/operator-deps.ts';
 import { systemRandom } from '../random.ts';
 import type { Displays } from '../trust/displays.ts';
 
-/** Beyond it the oldest ends: a script that logs in for every call locks nobody out. */
+/**
+ * Maximum number of tokens. The oldest is evicted beyond this, so a script that logs in for every call cannot block new
+ * logins.
+ */
 const tokensMax = 1_000;
 const prefix = 'trellis_';
 
 export class TokenTable implements TokenIssuer {
-  /** By hex of the token's sha-256. */
+  /** Sessions by the hex SHA-256 of their token. */
   readonly #sessions = new Map<string, EditSession>();
-  /** Screens on a wall, whose tokens outlive every session. */
+  /** Wall displays, whose tokens are not tied to a session. */
   readonly displays: Displays;
   readonly #wallMs: () => number;
 
@@ -37,13 +40,16 @@ export class TokenTable implements TokenIssuer {
       if (held.id === session.id) this.#sessions.delete(hash);
   }
 
-  /** After `leave`. */
+  /** Revokes all tokens, after the host has left the cluster. */
   clear(): void {
     this.#sessions.clear();
     this.displays.clear();
   }
 
-  /** Null when there is no such token or its session has expired. Looked up by hash: timing tells nothing. */
+  /**
+   * Returns a token's session, or null if the token is unknown or the session has expired. The lookup is by hash, so
+   * its timing reveals nothing.
+   */
   find(token: string): EditSession | null {
     const session = this.#sessions.get(hashOf(token));
     return session !== undefined && session.expiresAtWallMs > this.#wallMs() ? session : null;

@@ -1,6 +1,7 @@
 /**
- * The unix socket. Node has no peer credentials: who may open the file is the authorisation. Mode 660, group `trellis` when
- * there is one; the mode is there from the first moment, because the file is made under a narrow umask.
+ * Opens the API's unix socket. Node cannot read peer credentials, so file permissions are the only authorization: mode
+ * 660, with group `trellis` if it exists. The socket is created under a restrictive umask so that it never has wider
+ * permissions.
  */
 import { chmodSync, chownSync, lstatSync, mkdirSync, readFileSync, unlinkSync } from 'node:fs';
 import type { Server } from 'node:http';
@@ -13,18 +14,21 @@ import { isCode } from '../trust/secret-file.ts';
 const probeTimeoutMs = 1_000;
 const group = 'trellis';
 
-/** Fails with SOCKET_IN_USE when another daemon answers there, or the path is not ours to use. */
+/**
+ * Listens on the socket path. Rejects with SOCKET_IN_USE if another daemon is listening there or the path cannot be
+ * used.
+ */
 export async function listenOnSocket(server: Server, path: string): Promise<void> {
   mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
-  // The service manager or the guard may have made this directory closed to the group, which is to reach the socket. All else in it
-  // is readable for root alone.
+  // The service manager or the guard may have created this directory without access for the group, which must be able
+  // to reach the socket. Everything else in it is readable only by root.
   if (path === rootSocket && process.getuid?.() === 0) chmodSync(dirname(path), 0o711);
   await removeStale(path);
   await new Promise<void>((resolve, reject) => {
     const fail = (error: unknown): void =>
       reject(new ClusterError('SOCKET_IN_USE', { socket: path, reason: reasonOf(error) }, error));
     server.once('error', fail);
-    // The file is made inside this call, synchronously: nothing else in the process is touched by the umask.
+    // `listen` creates the socket file synchronously, so the temporary umask affects nothing else in the process.
     const umask = process.umask(0o117);
     try {
       server.listen(path, () => {
@@ -55,7 +59,10 @@ async function removeStale(path: string): Promise<void> {
   unlinkSync(path);
 }
 
-/** A daemon that does not take a connection within a second is alive but stuck: also in use. */
+/**
+ * Whether a daemon is listening on the socket. One that does not accept a connection within a second is stuck, and
+ * counts as listening.
+ */
 function answers(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const probe = createConnection(path);

@@ -1,7 +1,7 @@
 /**
- * Two-way operations (exec) over an upgraded connection: lines of JSON in both directions (operations/wire.ts). A refusal
- * before anything was said is an ordinary HTTP answer, so the switch happens at the operation's first word or look at its
- * input.
+ * Runs bidirectional operations such as exec over an upgraded HTTP connection, with JSON lines in both directions (see
+ * operations/wire.ts). The upgrade happens only when the operation first writes or reads, so an earlier error is a
+ * normal HTTP response.
  */
 import type { IncomingMessage, Server } from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -14,10 +14,10 @@ import { callerOf, pathOf, securityHeaders } from './routes.ts';
 import type { RouteOptions } from './routes.ts';
 
 const protocol = 'trellis-stream';
-/** Upgraded connections at once, per listener. */
+/** Maximum number of concurrent upgraded connections per listener. */
 const upgradesMax = 128;
 
-/** Returns a function that ends all upgraded connections. */
+/** Handles upgrade requests on a server. Returns a function that closes all upgraded connections. */
 export function serveUpgrades(server: Server, options: RouteOptions): () => void {
   const open = new Set<Duplex>();
   server.on('upgrade', (request: IncomingMessage, connection: Duplex, head: Buffer) => {
@@ -38,7 +38,7 @@ export function serveUpgrades(server: Server, options: RouteOptions): () => void
   };
 }
 
-/** Never rejects. */
+/** Serves one upgraded connection. Errors are sent to the client, so the promise never rejects. */
 async function serve(
   request: IncomingMessage,
   connection: Duplex,
@@ -59,7 +59,7 @@ async function serve(
     const { call, caller } = parseRequest(request, options);
     const data = await options.context.bus.run(call, caller, {
       signal: gone.signal,
-      // An operation that has read enough must still be able to answer.
+      // Keep the connection open when the operation stops reading, so that it can still send its result.
       io: lines.io(readJsonLines(connection.iterator({ destroyOnReturn: false }))),
       progress: (text) => lines.progress(text),
     });
