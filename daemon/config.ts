@@ -98,12 +98,15 @@ export function makeConfig(changes: Partial<Config>): Config {
     diskFloorBytes: 256 << 20,
     ...changes,
   };
-  invariant(config.probeTimeoutMs < config.probeIntervalMs, 'a probe ends before the next begins');
+  invariant(
+    config.probeTimeoutMs < config.probeIntervalMs,
+    'the probe timeout must be shorter than the probe interval',
+  );
   invariant(
     config.suspicionTimeoutMsMin <= config.suspicionTimeoutMsMax,
-    'suspicion bounds are ordered',
+    'the minimum suspicion timeout must not exceed the maximum',
   );
-  invariant(config.editBytesMax < config.frameBytesMax, 'an edit fits a frame');
-  invariant(config.factBytesMax < config.frameBytesMax, 'a fact fits a frame');
+  invariant(config.editBytesMax < config.frameBytesMax, 'an edit must fit in a frame');
+  invariant(config.factBytesMax < config.frameBytesMax, 'a fact must fit in a frame');
   return Object.freeze(config);
 }

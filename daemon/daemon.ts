@@ -120,9 +120,11 @@ export class Daemon implements Lifecycle {
   async init(request: InitRequest, control: Control): Promise<InitOutcome> {
     await this.#assertMayBegin();
     if (request.recoveryFile !== null && existsSync(request.recoveryFile)) {
-      throw new ClusterError('INVALID', { reason: `recovery file ${request.recoveryFile} exists` });
+      throw new ClusterError('INVALID', {
+        reason: `recovery file ${request.recoveryFile} already exists`,
+      });
     }
-    control.progress('making keys and certificates');
+    control.progress('generating keys and certificates');
     const { identity, stateDir } = this.#state.store;
     const hostName = request.hostName ?? dnsLabelOf(hostname());
     const founding = await foundCluster({
@@ -167,7 +169,7 @@ export class Daemon implements Lifecycle {
       signal: control.signal,
       progress: (text) => control.progress(text),
     });
-    control.progress('admitted; fetching the configuration');
+    control.progress('joined the cluster; fetching its configuration');
     const { clusterId, clusterName, member, hostId, peer } = joined;
     const life = await this.#undoOnFailure(async () => {
       writeIssuingKey(stateDir, joined.issuingKeyPem);
@@ -278,7 +280,7 @@ export class Daemon implements Lifecycle {
       name: 'roster',
       kind: 'missing',
       setAside: null,
-      detail: `its ${records.length} records were fetched again from other members`,
+      detail: `recovered its ${records.length} records from other members`,
     });
     return life;
   }

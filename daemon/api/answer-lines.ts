@@ -83,9 +83,9 @@ export function goneSignal(response: ServerResponse): AbortSignal {
     if (!response.writableFinished)
       gone.abort(
         new ClusterError('TIMED_OUT', {
-          what: 'the call',
+          what: 'the request',
           seconds: 0,
-          todo: 'the caller went away',
+          todo: 'the client disconnected',
         }),
       );
   });

@@ -34,7 +34,7 @@ export class CallInput implements AsyncIterable<ClientLine> {
    */
   async take(seq: number, lines: readonly ClientLine[]): Promise<void> {
     if (this.#waiting >= waitingMax)
-      throw new ClusterError('BUSY', { max: waitingMax, what: 'inputs of this call' });
+      throw new ClusterError('BUSY', { max: waitingMax, what: 'input requests for this call' });
     this.#waiting++;
     try {
       await this.#turnOf(seq);
@@ -85,7 +85,7 @@ export class CallInput implements AsyncIterable<ClientLine> {
     timer.cancel();
     if (seq <= this.#next || this.#isOver) return;
     throw new ClusterError('CONFLICT', {
-      reason: `input ${seq} has come, and input ${this.#next} has not`,
+      reason: `received input ${seq} but input ${this.#next} is missing`,
       todo: `send input ${this.#next} first`,
       next: this.#next,
     });

@@ -71,7 +71,7 @@ export function addCalls(app: FastifyInstance, { context, callerOf }: CallsOptio
     const operation = context.bus.find(call.group, call.command);
     if (operation !== null && operation.isStream !== true)
       throw new ClusterError('INVALID', {
-        reason: `${call.group} ${call.command} is no two-way call`,
+        reason: `${call.group} ${call.command} is not a streaming operation`,
       });
     const owner = ownerOf(caller);
     assertRoom(open, owner);
@@ -92,8 +92,8 @@ export function addCalls(app: FastifyInstance, { context, callerOf }: CallsOptio
       // Another login's call gets the same error as a nonexistent one, so guessing call IDs reveals nothing.
       if (found === undefined || found.owner !== ownerOf(callerOf(request)))
         throw new ClusterError('CONFLICT', {
-          reason: 'this call has ended, or was started by another login',
-          todo: 'start another one with POST /api/v1/calls',
+          reason: 'this call has ended or was started by another login',
+          todo: 'start a new one with POST /api/v1/calls',
         });
       const { seq, lines } = parsed(inputSchema, request.body);
       await found.input.take(seq, lines);
@@ -119,7 +119,7 @@ async function answer(
   const limit = new AbortController();
   const timer = clock.setTimer(callMsMax, () => {
     const seconds = callMsMax / 1_000;
-    const todo = 'start another call';
+    const todo = 'start a new call';
     limit.abort(new ClusterError('TIMED_OUT', { what: 'the call', seconds, todo }));
   });
   const stops = [every(clock, loginLookMs, () => endWithLogin(context, caller, limit))];
@@ -146,7 +146,7 @@ function endWithLogin(
   limit: AbortController,
 ): void {
   if (via === 'socket' || session === null || context.session(session.id) !== null) return;
-  const action = 'going on after the end of the login';
+  const action = 'continuing this call';
   limit.abort(new ClusterError('LOGIN_REQUIRED', { action }));
 }
 
@@ -160,10 +160,10 @@ function ownerOf({ via, session }: Caller): string {
 
 function assertRoom(open: ReadonlyMap<string, OpenCall>, owner: string): void {
   const own = [...open.values()].filter((one) => one.owner === owner).length;
-  const what = 'two-way calls';
+  const what = 'streaming calls';
   if (open.size >= callsMax) throw new ClusterError('BUSY', { max: callsMax, what });
   if (own >= callsOfLoginMax)
-    throw new ClusterError('BUSY', { max: callsOfLoginMax, what: `${what} of this login` });
+    throw new ClusterError('BUSY', { max: callsOfLoginMax, what: `${what} for this login` });
 }
 
 function parsed<T>(schema: z.ZodType<T>, body: unknown): T {

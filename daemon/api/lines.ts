@@ -89,7 +89,7 @@ export class LineWriter {
 
 /** Parses a stream of JSON lines. Throws INVALID for a line that is not valid JSON or is too long. */
 export async function* readJsonLines(source: AsyncIterable<unknown>): AsyncGenerator<unknown> {
-  const reason = `a line is over ${wireLineBytesMax} bytes`;
+  const reason = `an input line exceeds the limit of ${wireLineBytesMax} bytes`;
   const tooLong = (): Error => new ClusterError('INVALID', { reason });
   for await (const line of splitLines(source, { bytesMax: wireLineBytesMax, tooLong }))
     yield parseLine(line);
@@ -104,6 +104,6 @@ function parseLine(line: string): unknown {
   try {
     return JSON.parse(line) as unknown;
   } catch (error) {
-    throw new ClusterError('INVALID', { reason: 'a line is no JSON' }, error);
+    throw new ClusterError('INVALID', { reason: 'an input line is not valid JSON' }, error);
   }
 }

@@ -15,15 +15,15 @@ export function loginRequired(action: string, header: unknown): ClusterError {
   const error = new ClusterError('LOGIN_REQUIRED', { action, token });
   error.message =
     token === 'missing'
-      ? `${action} needs an operator; log in with ${login}, and send its token in the header \`authorization: Bearer TOKEN\``
-      : `this token is good no more, or another host gave it; log in again with ${login}`;
+      ? `${action} requires an operator login; log in with ${login}, and send the token in the header \`authorization: Bearer TOKEN\``
+      : `this token is no longer valid or was issued by another host; log in again with ${login}`;
   return error;
 }
 
 /** Builds the error for a wall display's token, which grants access only to the live status stream. */
 export function onlyShown(display: string, action: string): ClusterError {
   const error = new ClusterError('LOGIN_REQUIRED', { action, token: 'display' });
-  error.message = `${action} needs an operator, and this token is of the display ${display}; log in with ${login}`;
+  error.message = `${action} requires an operator login, but this token is for the wall display ${display}; log in with ${login}`;
   return error;
 }
 

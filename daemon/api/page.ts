@@ -39,7 +39,7 @@ export function addPage(app: FastifyInstance, context: ApiContext): void {
     const body = await context.pageFile(name);
     const type = types[name.split('.').at(-1) ?? ''];
     if (body === null || type === undefined || name === 'index.html')
-      throw new ClusterError('NOT_FOUND', { kind: 'file of the page', name, list: 'GET /ui/' });
+      throw new ClusterError('NOT_FOUND', { kind: 'web UI file', name, list: 'GET /ui/' });
     // File names change with their content, so browsers can cache them indefinitely.
     reply.header('cache-control', 'public, max-age=31536000, immutable');
     return send(reply, { request, type, body, packed: { key: name, all: packed } });

@@ -6,7 +6,7 @@ import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { isCode } from '../trust/secret-file.ts';
 
-const text = 'This address is served over HTTPS only: put https:// in front of it.\n';
+const text = 'This server requires HTTPS: add https:// to the start of the address.\n';
 const answer = [
   'HTTP/1.1 400 Bad Request',
   'Content-Type: text/plain; charset=utf-8',

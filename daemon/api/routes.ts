@@ -208,7 +208,7 @@ function addParser(app: FastifyInstance): void {
       done(null, bytes.length === 0 ? {} : (JSON.parse(bytes.toString('utf8')) as unknown));
     } catch (error) {
       done(
-        new ClusterError('INVALID', { reason: 'the body is no JSON in UTF-8' }, error),
+        new ClusterError('INVALID', { reason: 'the request body is not valid UTF-8 JSON' }, error),
         undefined,
       );
     }

@@ -47,7 +47,7 @@ async function removeStale(path: string): Promise<void> {
     if (!lstatSync(path).isSocket()) {
       throw new ClusterError('SOCKET_IN_USE', {
         socket: path,
-        reason: 'a file that is no socket is there',
+        reason: 'the path exists and is not a socket',
       });
     }
   } catch (error) {
@@ -55,7 +55,10 @@ async function removeStale(path: string): Promise<void> {
     throw error;
   }
   if (await answers(path))
-    throw new ClusterError('SOCKET_IN_USE', { socket: path, reason: 'a daemon answers there' });
+    throw new ClusterError('SOCKET_IN_USE', {
+      socket: path,
+      reason: 'another daemon is listening on it',
+    });
   unlinkSync(path);
 }
 

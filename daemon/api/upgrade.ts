@@ -25,7 +25,7 @@ export function serveUpgrades(server: Server, options: RouteOptions): () => void
       options.context.log.debug('api.upgrade-lost', { reason: error.message }),
     );
     if (open.size >= upgradesMax) {
-      refuse(connection, new ClusterError('BUSY', { max: upgradesMax, what: 'two-way calls' }));
+      refuse(connection, new ClusterError('BUSY', { max: upgradesMax, what: 'streaming calls' }));
       return;
     }
     open.add(connection);
@@ -52,7 +52,11 @@ async function serve(
   const gone = new AbortController();
   connection.once('close', () =>
     gone.abort(
-      new ClusterError('TIMED_OUT', { what: 'the call', seconds: 0, todo: 'the caller went away' }),
+      new ClusterError('TIMED_OUT', {
+        what: 'the request',
+        seconds: 0,
+        todo: 'the client disconnected',
+      }),
     ),
   );
   try {
@@ -88,13 +92,15 @@ function parseRequest(
     request.headers.upgrade?.toLowerCase() !== protocol
   ) {
     throw new ClusterError('NOT_FOUND', {
-      kind: 'two-way call',
+      kind: 'streaming operation',
       name: path.slice(0, 100),
       list: 'GET /openapi.json',
     });
   }
   if (options.context.bus.find(group, command)?.isStream !== true) {
-    throw new ClusterError('INVALID', { reason: `${group} ${command} is no two-way call` });
+    throw new ClusterError('INVALID', {
+      reason: `${group} ${command} is not a streaming operation`,
+    });
   }
   return {
     call: { group, command, params: parseParams(request.headers['trellis-params']) },
@@ -107,7 +113,11 @@ function parseParams(header: string | string[] | undefined): unknown {
   try {
     return JSON.parse(Buffer.from(header, 'base64url').toString('utf8')) as unknown;
   } catch (error) {
-    throw new ClusterError('INVALID', { reason: 'trellis-params is no base64url of JSON' }, error);
+    throw new ClusterError(
+      'INVALID',
+      { reason: 'the trellis-params header is not base64url-encoded JSON' },
+      error,
+    );
   }
 }
 
