@@ -23,19 +23,19 @@ import { readinessNotifier } from './systemd-notify.ts';
 import { freeKeysFile } from './trust/recovery.ts';
 import { version } from './version.ts';
 
-const usage = `trellis daemon: runs the daemon of this host in the foreground
+const usage = `trellis daemon: Run this host's daemon in the foreground
 
-  --state DIR          keeps everything here (default /var/lib/trellis, or TRELLIS_STATE)
-  --listen MULTIADDR   where peers connect (default /ip4/0.0.0.0/tcp/7440; may be repeated)
-  --advertise IP       address given to peers (default: the first usable one)
-  --api ADDR:PORT      HTTPS API (default 0.0.0.0:8443)
-  --lease-listen A:P   where guards of leases connect (default 0.0.0.0:7441; port 0: any)
-  --no-guard           starts no guard of leases: somebody else does, or nothing exclusive runs here
-  --no-hosts-file      leaves /etc/hosts alone (names then work in containers only)
-  --auto-init          makes a cluster of one when this host belongs to none
-  --stop-containers    stops containers and exits; systemd runs this during a shutdown
-  --log-level LEVEL    debug, info, warn or error (default info)
-  --version            prints the version and exits
+  --state DIR          State directory (default: TRELLIS_STATE or /var/lib/trellis)
+  --listen MULTIADDR   Address for connections from other hosts (repeatable; default: /ip4/0.0.0.0/tcp/7440)
+  --advertise IP       IP address that other hosts use to reach this host (default: the first usable one)
+  --api ADDR:PORT      Address for the HTTPS API (default: 0.0.0.0:8443)
+  --lease-listen A:P   Address for lease traffic between guard processes (default: 0.0.0.0:7441; port 0 picks any)
+  --no-guard           Do not start the guard process, if it runs separately or there are no exclusive services
+  --no-hosts-file      Do not modify /etc/hosts (service names then resolve only in containers)
+  --auto-init          Create a single-host cluster if this host is not in a cluster yet
+  --stop-containers    Stop the containers and exit; systemd runs this during shutdown
+  --log-level LEVEL    Log level: debug, info, warn or error (default: info)
+  --version            Print the version and exit
 
 Environment: TRELLIS_STATE, TRELLIS_RUN, TRELLIS_SOCKET, TRELLIS_NO_GUARD, DOCKER_HOST.`;
 

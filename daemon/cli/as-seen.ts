@@ -28,7 +28,7 @@ export async function doAsSeen<T>(
       'STALE',
       {
         what: 'the cluster',
-        since: 'this was shown, and nothing was done',
+        since: 'the plan was shown, so nothing was applied',
         look: '--dry-run',
         override: 'the same command again',
       },

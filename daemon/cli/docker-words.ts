@@ -12,7 +12,7 @@ const takeAway =
   '`trellis down` to remove a project, or delete the service from its file and run `trellis apply --prune`';
 
 const instead: Readonly<Record<string, string>> = {
-  undo: '`trellis history`, and then `trellis history undo EDIT`',
+  undo: '`trellis history`, and then `trellis history undo CHANGE`',
   attach: `\`trellis logs --follow ${service}`,
   bash: '`trellis exec SERVICE -- sh`',
   build: '`docker build -t IMAGE .`, and then `trellis apply`',
@@ -39,7 +39,7 @@ const instead: Readonly<Record<string, string>> = {
   remove: takeAway,
   rm: takeAway,
   rmi: '`trellis image rm IMAGE`',
-  rollback: '`trellis history`, and then `trellis history undo EDIT`',
+  rollback: '`trellis history`, and then `trellis history undo CHANGE`',
   run: '`trellis exec SERVICE -- COMMAND` to run a command in an existing container',
   scale: '`trellis service scale SERVICE COUNT`',
   stack: '`trellis apply -f FILE`',

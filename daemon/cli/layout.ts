@@ -164,15 +164,29 @@ const colours: Readonly<Record<string, 'good' | 'warn' | 'bad' | 'dim'>> = {
   info: 'dim',
 };
 
+/** Display names for API status values that are not self-explanatory. */
+const stateLabels: ReadonlyMap<string, string> = new Map([
+  ['there', 'updated'],
+  ['refused', 'failed'],
+  ['coming', 'starting'],
+  ['partly', 'degraded'],
+  ['unheard', 'unreachable'],
+]);
+
+export function stateLabel(word: string): string {
+  return stateLabels.get(word) ?? word;
+}
+
 /** Formats a status word in its color. */
 export function state(word: string, style: Style): string {
   const colour = colours[word];
-  return colour === undefined ? word : style[colour](word);
+  const label = stateLabel(word);
+  return colour === undefined ? label : style[colour](label);
 }
 
 /** Formats the value of a configuration field for display. */
 export function value(leaf: unknown): string {
-  if (leaf === null || leaf === undefined) return '(absent)';
+  if (leaf === null || leaf === undefined) return '(unset)';
   return typeof leaf === 'string' ? leaf : JSON.stringify(leaf);
 }
 

@@ -352,7 +352,7 @@ export const desiredCommands: readonly Command[] = [
       {
         name: 'before',
         kind: 'string',
-        value: 'EDIT|TIME',
+        value: 'CHANGE|TIME',
         summary: 'Show only changes before this change ID or time (such as 2026-12-20T14:00Z)',
         complete: 'edit',
       },
@@ -380,7 +380,7 @@ export const desiredCommands: readonly Command[] = [
     about:
       'Each field that still has the value set by that change is restored to its previous value. Objects that the change created are removed, unless they are in use ' +
       'or have been modified since. An undo is itself a change and can be undone.',
-    positionals: [{ name: 'EDIT', param: 'hash', complete: 'edit' }],
+    positionals: [{ name: 'CHANGE', param: 'hash', complete: 'edit' }],
     flags: [
       {
         name: 'dry-run',

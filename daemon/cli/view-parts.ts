@@ -136,7 +136,7 @@ export function instanceTable(rows: readonly InstanceRow[], style: Style): strin
       ...(hasEpochs ? ['EPOCH'] : []),
       'IMAGE',
       'PORTS',
-      'FOR',
+      'AGE',
       '',
     ],
     rows.map((row) => [

@@ -69,7 +69,7 @@ export const clusterViews: Views = {
   },
   inviteLs: (rows: readonly InviteRow[], { style }) =>
     table(
-      ['ID', 'ENV', 'ROLES', 'USED', 'EXPIRES', 'STATE', 'CREATED BY', 'ON', ''],
+      ['ID', 'ENV', 'ROLES', 'USED', 'EXPIRES', 'STATE', 'CREATED BY', 'CREATED ON', ''],
       rows.map((row) => [
         row.id,
         row.env,

@@ -22,7 +22,7 @@ export const filesViews: Views = {
       inOneLine(row.description, Number.POSITIVE_INFINITY),
     ]);
     return (
-      table(['NAME', 'VALUE', 'FROM', 'USED BY', ''], lines, style) ||
+      table(['NAME', 'VALUE', 'ORIGIN', 'USED BY', ''], lines, style) ||
       'no configuration values are declared; see `trellis help file config`'
     );
   },
@@ -38,7 +38,7 @@ export const filesViews: Views = {
   fileLs: (rows: readonly FileRow[], { style }) => {
     const lines = rows.map((row) => [row.name, kindWords(row), row.onChange, placeWords(row)]);
     return (
-      table(['NAME', 'KIND', 'ON CHANGE', 'WHERE'], lines, style) ||
+      table(['NAME', 'KIND', 'ON CHANGE', 'USED AT'], lines, style) ||
       'no configuration files; see `trellis help file files`'
     );
   },

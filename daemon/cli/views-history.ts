@@ -12,7 +12,7 @@ export const historyViews: Views = {
     if (rows.length === 0) return 'no changes';
     if (params['values'] === true) return rows.map((row) => valuesText(row, style)).join('\n');
     return table(
-      ['WHEN', 'OPERATOR', 'EDIT', 'DOCUMENT', 'WHAT'],
+      ['TIME', 'OPERATOR', 'CHANGE', 'DOCUMENT', 'DESCRIPTION'],
       rows.map((row) => [when(row.at), row.operator, shortHash(row), row.doc, row.message]),
       style,
     );

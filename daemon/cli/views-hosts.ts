@@ -24,14 +24,14 @@ interface Inventory {
 export const hostViews: Views = {
   hostLs: (rows: readonly HostRow[], { style }) =>
     table(
-      ['NAME', 'STATE', 'ROLES', 'ADDRESS', 'VERSION', 'SEEN', 'META'],
+      ['NAME', 'STATE', 'ROLES', 'ADDRESS', 'VERSION', 'LAST SEEN', 'META'],
       rows.map((row) => [
         row.isSelf ? style.bold(row.name) : row.name,
         hostState(row, style),
         row.roles.join(','),
         row.addresses[0] ?? '',
         row.version ?? '',
-        row.isSelf ? 'here' : ago(row.lastSeenMs),
+        row.isSelf ? 'this host' : ago(row.lastSeenMs),
         metaText(row.meta),
       ]),
       style,
@@ -54,7 +54,7 @@ export const hostViews: Views = {
         ['engine', host.engine ?? ''],
         ['last seen', host.isSelf ? 'this host' : ago(host.lastSeenMs)],
         ['system', systemText(inventory)],
-        ['processors', [inventory.cpu?.count, inventory.cpu?.model].filter(Boolean).join(' x ')],
+        ['cpu', [inventory.cpu?.count, inventory.cpu?.model].filter(Boolean).join(' x ')],
         ['memory', sizeOrNothing(inventory.memory?.totalBytes)],
       ],
       style,

@@ -9,7 +9,7 @@ import type { Views } from './view.ts';
 export const jobViews: Views = {
   jobLs: (rows: readonly JobRow[], { style }) =>
     table(
-      ['JOB', 'ROLE', 'RUN', 'NEXT', 'LAST', 'RESULT'],
+      ['JOB', 'ROLE', 'SCHEDULE', 'NEXT RUN', 'LAST RUN', 'RESULT'],
       rows.map((row) => [
         row.name,
         row.role,
@@ -25,7 +25,7 @@ export const jobViews: Views = {
     const text = pairs(jobPairs(job, style), style);
     if (job.runs.length === 0) return `${text}\nthe job has not run yet`;
     return `${text}\n${table(
-      ['STARTED', 'HOST', 'TOOK', 'RESULT', 'FOR'],
+      ['STARTED', 'HOST', 'DURATION', 'RESULT', 'SCHEDULED FOR'],
       job.runs.map((run) => [
         when(run.started),
         run.host,
@@ -41,7 +41,7 @@ export const jobViews: Views = {
 /** Returns a job's schedule and run times as key-value rows. `trellis service show` uses them too. */
 export function jobPairs(job: JobRow, style: Style): readonly (readonly [string, string])[] {
   return [
-    ['run', scheduleText(job)],
+    ['schedule', scheduleText(job)],
     ['next run', nextText(job)],
     [
       'last run',

@@ -19,14 +19,14 @@ export const leaseViews: Views = {
   leaseLs: (rows: readonly LeaseRow[], { style }) => {
     const lines = rows.map((row) => [
       row.title,
-      row.holder ?? style.bad('nobody'),
+      row.holder ?? style.bad('none'),
       row.epoch === 0 ? '' : String(row.epoch),
       state(row.state, style),
       leftText(row.expiresInMs),
       row.candidates.join(','),
       [...row.trouble, ...(row.frozen ? ['frozen by an operator'] : [])].join('; '),
     ]);
-    const head = ['LEASE', 'HOLDER', 'EPOCH', 'STATE', 'LEFT', 'CANDIDATES', ''];
+    const head = ['LEASE', 'HOLDER', 'EPOCH', 'STATE', 'TIME LEFT', 'CANDIDATES', ''];
     return table(head, lines, style) || 'no leases';
   },
   leaseShow: (data: LeaseDetails, { style }) =>
@@ -80,14 +80,14 @@ export const leaseViews: Views = {
       ...Object.entries(data.settings ?? {}),
       ['planning', data.autoApply === 'off' ? 'manual' : 'automatic for safe changes'],
       [
-        'level',
+        'feature level',
         data.level < data.levelMax
           ? `${data.level}; all hosts support level ${data.levelMax}: run \`trellis env set level ${data.levelMax}\` to enable it`
           : String(data.level),
       ],
       [
         'planner',
-        data.planner === null ? 'nobody' : `${data.planner.host}, epoch ${data.planner.epoch}`,
+        data.planner === null ? 'none' : `${data.planner.host}, epoch ${data.planner.epoch}`,
       ],
       ['frozen', data.frozen === true ? 'yes' : ''],
     ];
@@ -132,18 +132,18 @@ function headRows(data: LeaseDetails, style: Style): [string, string][] {
     ['on loss', data.onLoss ?? ''],
     ['frozen', data.frozen ? 'yes (automatic failover is disabled)' : ''],
     ['gate', data.gate === null ? '' : gateText(data.gate, style)],
-    ['survives', losses],
-    ['trouble', data.trouble.map((line) => style.bad(line)).join('; ')],
+    ['tolerates', losses],
+    ['problems', data.trouble.map((line) => style.bad(line)).join('; ')],
     ['reported by', data.seenFrom],
   ];
 }
 
 function lossText(n: number, noun: string): string {
-  return `${n} ${noun}${n === 1 ? '' : 'es'}`;
+  return `${n} ${noun}${n === 1 ? '' : 's'}`;
 }
 
 function holderText(data: LeaseDetails, style: Style): string {
-  if (data.holder === null) return style.bad('nobody');
+  if (data.holder === null) return style.bad('none');
   const since = data.since === null ? '' : ` since ${when(data.since)}`;
   return `${data.holder}, ${state(data.state, style)}, epoch ${data.epoch}${since}`;
 }
@@ -170,7 +170,7 @@ function candidateTable(rows: readonly CandidateRow[], style: Style): string {
     row.isHolder ? style.good('holder') : row.mayTake ? 'eligible' : style.warn('ineligible'),
     row.reasons.map(({ text }) => text).join('; '),
   ]);
-  return table(['', 'CANDIDATE', '', 'WHY'], lines, style).trimEnd() || 'no candidates';
+  return table(['', 'CANDIDATE', 'STATUS', 'REASON'], lines, style).trimEnd() || 'no candidates';
 }
 
 function historyTable(data: LeaseDetails, style: Style): string {
@@ -181,16 +181,16 @@ function historyTable(data: LeaseDetails, style: Style): string {
     entry.what,
     entry.why,
   ]);
-  return table(['WHEN', 'EPOCH', 'HOST', 'WHAT', 'WHY'], rows, style).trimEnd();
+  return table(['TIME', 'EPOCH', 'HOST', 'EVENT', 'REASON'], rows, style).trimEnd();
 }
 
 export function quorumText(quorum: QuorumAnswer, style: Style): string {
   const rows = quorum.voters.map((voter) => [
     voter.host,
     voter.isSilent
-      ? style.warn('silent')
+      ? style.warn('not voting')
       : voter.isReachable
-        ? style.good('answers')
+        ? style.good('reachable')
         : style.bad('unreachable'),
     voter.lastHeardMs === null ? '' : ago(voter.lastHeardMs),
   ]);
@@ -201,7 +201,7 @@ export function quorumText(quorum: QuorumAnswer, style: Style): string {
       ? style.bad('no quorum: leases cannot move to another host')
       : `quorum tolerates ${lossText(quorum.survives, 'more host failure')}`;
   return [
-    ...(rows.length === 0 ? [] : [table(['VOTER', '', 'HEARD'], rows, style).trimEnd()]),
+    ...(rows.length === 0 ? [] : [table(['VOTER', 'STATUS', 'LAST SEEN'], rows, style).trimEnd()]),
     `${chain}${more}`,
     quorum.ifOneMoreGoes,
     ...(quorum.note === '' ? [] : [style.warn(quorum.note)]),

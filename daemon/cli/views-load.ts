@@ -25,7 +25,7 @@ export const loadViews: Views = {
     return table(
       [data.host, 'LAST HOUR', 'NOW', ''],
       [
-        row('processors', data.cores, total.cores, String),
+        row('cpu', data.cores, total.cores, String),
         row('memory', data.memoryBytes, total.memoryBytes, size),
         row('disk', data.diskBytes, total.diskBytes, size),
       ],
@@ -34,13 +34,7 @@ export const loadViews: Views = {
   },
   serviceLoad: ({ service, instances, unheard }: ServiceLoadAnswer, { style }) => {
     const rows = instances.flatMap(({ instance, host, cores, memoryBytes, stepMs }) => [
-      [
-        instance,
-        host,
-        'processors',
-        bars(cores, stepMs),
-        nowAndMost(cores, (value) => value.toFixed(2)),
-      ],
+      [instance, host, 'cpu', bars(cores, stepMs), nowAndMost(cores, (value) => value.toFixed(2))],
       ['', '', 'memory', bars(memoryBytes, stepMs), nowAndMost(memoryBytes, size)],
     ]);
     const head = ['INSTANCE', 'HOST', '', 'LAST HOUR', 'NOW, PEAK'];

@@ -44,7 +44,7 @@ export const lookViews: Views = {
     const [first] = ids;
     const hint = `to acknowledge a finding, run \`trellis alert ack ${shellWord(first ?? '')}\`, or use \`--all\``;
     return [
-      table(['SUBJECT', 'FOUND', 'SINCE', ''], lines, style).trimEnd(),
+      table(['SUBJECT', 'PROBLEM', 'SINCE', ''], lines, style).trimEnd(),
       ...(first === undefined ? [] : ['', style.dim(hint)]),
     ].join('\n');
   },
@@ -57,7 +57,7 @@ export const lookViews: Views = {
     const rows = data.checks.map((check) => [state(check.result, style), check.name, check.detail]);
     const todo = data.checks.filter((check) => check.todo !== '');
     const hints = todo.map((check) => `${check.name}: ${check.todo}`);
-    return [table(['', `CHECK (${data.host})`, 'FOUND'], rows, style).trimEnd(), ...hints].join(
+    return [table(['', `CHECK (${data.host})`, 'DETAILS'], rows, style).trimEnd(), ...hints].join(
       '\n',
     );
   },
@@ -106,7 +106,7 @@ function findingCells(row: Finding, style: Style): readonly string[] {
 function auditTable(rows: readonly AuditRow[], style: Style): string {
   const lines = rows.map((row) => [
     when(row.at),
-    row.operator ?? (row.via === 'socket' ? 'root' : '(nobody)'),
+    row.operator ?? (row.via === 'socket' ? 'root' : '(anonymous)'),
     row.via,
     [row.group, row.command, row.params['name']]
       .filter((word) => typeof word === 'string')
@@ -114,7 +114,8 @@ function auditTable(rows: readonly AuditRow[], style: Style): string {
     row.result,
   ]);
   return (
-    table(['WHEN', 'WHO', 'VIA', 'COMMAND', 'RESULT'], lines, style) || 'no commands were recorded'
+    table(['TIME', 'OPERATOR', 'VIA', 'COMMAND', 'RESULT'], lines, style) ||
+    'no commands were recorded'
   );
 }
 
@@ -127,7 +128,7 @@ function strangerTable(rows: readonly StrangerRow[], style: Style): string {
     String(row.count),
   ]);
   return (
-    table(['UNTIL', 'FROM', 'ASKED', 'RESULT', 'TIMES'], lines, style) ||
+    table(['LAST SEEN', 'ADDRESS', 'REQUEST', 'RESULT', 'COUNT'], lines, style) ||
     'no requests were rejected'
   );
 }
@@ -137,7 +138,7 @@ function redundancyTable(data: StatusAnswer, style: Style): string {
   const rows = (data.exclusive as StatusAnswer['exclusive'] | undefined) ?? [];
   const lines = rows.map((row) => [
     row.service,
-    row.holder ?? style.bad('nobody'),
+    row.holder ?? style.bad('none'),
     row.survives < 0
       ? style.bad('down')
       : row.survives === 0
@@ -145,7 +146,7 @@ function redundancyTable(data: StatusAnswer, style: Style): string {
         : `${row.survives} more ${row.survives === 1 ? 'failure' : 'failures'}`,
     row.limit,
   ]);
-  const head = ['EXCLUSIVE', 'HOLDER', 'SURVIVES', 'LIMITED BY'];
+  const head = ['SERVICE', 'HOLDER', 'TOLERATES', 'LIMITED BY'];
   return table(head, lines, style).trimEnd() || 'no exclusive services';
 }
 

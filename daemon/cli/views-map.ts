@@ -43,7 +43,7 @@ function workTable(map: MapAnswer, style: Style): string {
     linked(map, box, 'next'),
     box.kind === 'services' ? box.facts.flat().join('') : linked(map, box, 'uses'),
   ]);
-  return table(['LANE', 'SERVICE', 'STATE', 'ON', 'NEXT', 'USES'], oncePerLane(rows), style);
+  return table(['LANE', 'SERVICE', 'STATE', 'HOSTS', 'FAILOVER', 'USES'], oncePerLane(rows), style);
 }
 
 /**

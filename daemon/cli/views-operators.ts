@@ -20,7 +20,7 @@ interface Entered {
 export const operatorViews: Views = {
   operatorLs: (rows: readonly OperatorRow[], { style }) =>
     table(
-      ['NAME', 'RIGHTS', 'STATE'],
+      ['NAME', 'PERMISSIONS', 'STATE'],
       rows.map((row) => [
         row.name,
         rightsText(row.rights),
@@ -35,7 +35,7 @@ export const operatorViews: Views = {
       row.host,
       row.isHeard ? when(row.until) : `${when(row.until)}, unless revoked since`,
     ]);
-    const lines = table(['ID', 'OPERATOR', 'HOST', 'UNTIL'], rows, style).trimEnd();
+    const lines = table(['ID', 'OPERATOR', 'HOST', 'EXPIRES'], rows, style).trimEnd();
     if (unheard.length === 0) return lines || 'no operators are logged in';
     const isHereOnly = unheard.every(({ reason }) => reason === 'was not asked');
     const missing = isHereOnly
@@ -99,7 +99,7 @@ export const operatorViews: Views = {
       row.host,
       row.login,
     ]);
-    const head = ['FIELD', 'HIS', 'BEFORE', 'WHEN', 'HOST', 'LOGIN'];
+    const head = ['FIELD', 'CURRENT', 'PREVIOUS', 'TIME', 'HOST', 'LOGIN'];
     const text = `${table(head, rows, style).trimEnd()}${stays}`;
     return params['dryRun'] === true ? text : `${text}\n\nreverted`;
   },

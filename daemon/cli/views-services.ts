@@ -40,7 +40,7 @@ export const serviceViews: Views = {
         ['address', data.address],
         ['source', data.source],
         ['state', state(data.condition, style)],
-        ['why', data.cause ?? ''],
+        ['reason', data.cause ?? ''],
         ...(data.job === undefined ? [] : jobPairs(data.job, style)),
         ['instances', counts(data, style)],
         ['ports', data.ports.map(portText).join(', ')],
@@ -89,7 +89,7 @@ export const serviceViews: Views = {
     ) || 'no images are stored in the cluster',
   volumeLs: (rows: readonly VolumeRow[], { style }) =>
     table(
-      ['VOLUME', 'HOST', 'INSTANCE', 'INSIDE', 'USED'],
+      ['VOLUME', 'HOST', 'INSTANCE', 'MOUNT PATH', 'IN USE'],
       rows.map((row) => [
         row.name,
         row.isHostAlive ? row.host : `${row.host} ${style.bad('(dead)')}`,

@@ -12,7 +12,7 @@ import type {
   SiteOnHost,
   SiteRow,
 } from '../operations/sites/site-answers.ts';
-import { count, pairs, table } from './layout.ts';
+import { count, pairs, table, stateLabel } from './layout.ts';
 import { sitePlanLines } from './site-plan.ts';
 import type { Style } from './terminal.ts';
 import { shellWord } from './view-parts.ts';
@@ -27,7 +27,7 @@ export const siteViews: Views = {
   siteAdded: (answer: SiteAddAnswer, { style }) => addedText(answer, style),
   siteLs: (rows: readonly SiteRow[], { style }) =>
     table(
-      ['SITE', 'SERVICE', 'BALANCERS', 'STATE', 'CERTIFICATE', ''],
+      ['SITE', 'SERVICE', 'LOAD BALANCERS', 'STATE', 'CERTIFICATE', ''],
       rows.map((row) => [
         row.name,
         targetOf(row),
@@ -47,7 +47,7 @@ export const siteViews: Views = {
   lbConfig: ({ text }: { readonly text: string }) => text,
   certLs: (rows: readonly CertificateRow[], { style }) =>
     table(
-      ['CERTIFICATE', 'KIND', 'STATE', 'UNTIL', 'NEXT RENEWAL', 'HOSTS', ''],
+      ['CERTIFICATE', 'KIND', 'STATE', 'EXPIRES', 'NEXT RENEWAL', 'HOSTS', ''],
       rows.map((row) => [
         row.name,
         row.kind,
@@ -107,9 +107,11 @@ function detailsText(site: SiteDetails, style: Style): string {
     ['state', `${stateOf(site.state, style)}${site.reason === null ? '' : `: ${site.reason}`}`],
     ['next step', site.todo ?? ''],
     ['service', targetOf(site)],
-    ...site.failing.map(({ host, answer }) => ['check', `failing on ${host}: ${answer}`] as const),
+    ...site.failing.map(
+      ({ host, answer }) => ['health check', `failing on ${host}: ${answer}`] as const,
+    ),
     ['aliases', site.aliases.join(', ')],
-    ['allowed clients', site.allow?.join(', ') ?? 'everybody'],
+    ['allowed clients', site.allow?.join(', ') ?? 'any'],
     ['users', site.users?.join(', ') ?? ''],
     ['protocol', site.protocol === 'http' ? '' : (site.protocol ?? '')],
     ['prefix', site.stripPrefix === true ? 'removed from requests' : ''],
@@ -119,13 +121,13 @@ function detailsText(site: SiteDetails, style: Style): string {
       (row) => ['certificate', named(row) + certificateWords(row, Date.now())] as const,
     ),
     ...site.names.map((name) => ['dns', dnsWords(name)] as const),
-    ['from', site.source === 'command' ? '' : site.source],
+    ['source', site.source === 'command' ? '' : site.source],
   ];
   const figure = ({ count: counted }: SiteOnHost, field: 'requests' | 'errors' | 'open'): string =>
     counted === null ? '?' : counted[field].toLocaleString('en');
   const hosts = table(
     [
-      'BALANCER',
+      'LOAD BALANCER',
       'STATE',
       site.name.startsWith(':') ? 'CONNECTIONS' : 'REQUESTS',
       '5XX',
@@ -154,7 +156,7 @@ function detailsText(site: SiteDetails, style: Style): string {
 
 function balancersText(rows: readonly BalancerRow[], style: Style): string {
   const head = table(
-    ['HOST', 'ADDRESS', 'STATE', 'HAPROXY', 'PORTS', 'CARRIES'],
+    ['HOST', 'ADDRESS', 'STATE', 'HAPROXY', 'PORTS', 'SITES'],
     rows.map((row) => [
       row.host,
       row.address ?? '',
@@ -191,7 +193,7 @@ function stateOf(word: string, style: Style): string {
   if (['serving', 'running', 'valid'].includes(word)) return style.good(word);
   return ['down', 'failed', 'failing', 'expired', 'missing'].includes(word)
     ? style.bad(word)
-    : style.warn(word);
+    : style.warn(stateLabel(word));
 }
 
 function minute(iso: string | null): string {

@@ -21,11 +21,18 @@ export const storageViews: Views = {
         .flatMap((copy) => [
           ...(row.id === '' ? [] : [copyLine(row, copy, style)]),
           ...(copy.isLeft === true
-            ? [[copy.host, style.warn('left'), '', '', '', 'the data is kept but no longer used']]
+            ? [[copy.host, style.warn('unused'), '', '', '', 'the data is kept but no longer used']]
             : []),
           ...(copy.asides ?? []).map(({ name, at, bytes }) => {
             const many = bytes === null ? '' : sizeOf(bytes);
-            return [copy.host, style.warn('aside'), '', '', many, `${name}, since ${when(at)}`];
+            return [
+              copy.host,
+              style.warn('quarantined'),
+              '',
+              '',
+              many,
+              `${name}, since ${when(at)}`,
+            ];
           }),
         ])
         .map((line, index) => [
@@ -33,7 +40,7 @@ export const storageViews: Views = {
           ...line,
         ]),
     );
-    const head = ['STORAGE', 'METHOD', 'HOST', 'STATE', 'EPOCH', 'BEHIND', 'SIZE', ''];
+    const head = ['STORAGE', 'METHOD', 'HOST', 'STATE', 'EPOCH', 'LAG', 'SIZE', ''];
     const left = rows.find(({ hosts }) => hosts.some(({ isLeft }) => isLeft === true));
     const hint = `unused data is reused if you apply its project's file again; to delete it permanently, run \`rm -r ${shellWord(left?.path ?? '')}\` on its host`;
     const text =

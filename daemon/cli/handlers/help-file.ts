@@ -58,12 +58,12 @@ function composeText(
   return [
     'Service keys of a Compose file, for `trellis apply -f compose.yaml`',
     '',
-    style.bold('Taken'),
+    style.bold('Supported'),
     ...wrapped(taken.toSorted(), style.columns ?? plainColumns),
     '',
     '`trellis plan -f compose.yaml` lists the keys in your file that have no effect in a cluster.',
     '',
-    style.bold('Refused'),
+    style.bold('Not supported'),
     ...columns(Object.entries(refused)),
     '',
   ].join('\n');
@@ -140,7 +140,7 @@ function explain(same: readonly FieldReference[], style: Style): string {
     ['default', field.isRequired ? 'none (required)' : field.default],
     ['when changed', field.change === null ? null : changes[field.change]],
     [
-      'level',
+      'feature level',
       field.level > 1
         ? `${field.level}; \`trellis env show\` shows the active feature level`
         : null,
