@@ -1,11 +1,12 @@
 /**
- * The replicated planes of this node on disk, and how it comes back from there.
+ * Persists this node's replicated state and reads it back after a restart.
  *
- * Logs hold accepted records, in order of acceptance: `roster` those of the roster, `envelopes` those of all documents (each
- * with the fields that indexing needs, so that nothing is decoded at start). Files: `document-<name>` a saved document (a
- * faster way to the same state), `plan-<env>` the committed plan whole, `addresses` the host facts of all members, so that a
- * host that reboots alone still knows where everybody was. A record that cannot be used any more is left out and comes back
- * from a peer; every such loss is reported as damage. Both logs are kept twice (`log-copy.ts`).
+ * Two logs contain accepted records in acceptance order: `roster` for roster records, and `envelopes` for the edits of
+ * all documents (each stored with its index fields, so that no change needs decoding at startup). Both logs are stored
+ * twice (`log-copy.ts`). There are also three kinds of files: `document-<name>` is a document snapshot that speeds up
+ * loading, `plan-<env>` is the complete committed plan, and `addresses` has the host facts of all members, so that a
+ * host that reboots alone still knows their addresses. An unusable record is skipped, reported as damage and fetched
+ * again from a peer.
  */
 import { decode, encode } from '../../crdt/codec.ts';
 import type { Hash, SessionId } from '../../crdt/ids.ts';
@@ -23,7 +24,7 @@ import { withoutTakenBack } from './twins.ts';
 const rosterLog = 'roster';
 const envelopeLog = 'envelopes';
 const addressesFile = 'addresses';
-/** Edits that are named in the report of a damage. */
+/** The maximum number of edits listed in a damage report. */
 const namedEditsMax = 5;
 
 export interface SavedDocument {
@@ -38,17 +39,23 @@ export interface SavedPlan {
   readonly inputBytes: Uint8Array;
 }
 
-/** Records of others kept for another try; beyond it the oldest are left to be fetched again. */
+/**
+ * The maximum number of unwritten records from other hosts kept for a retry. Above this, the oldest are dropped and
+ * fetched again.
+ */
 const unsavedMax = 10_000;
 const retryEveryMs = 1_000;
 
-/** One log as far as this process has written it. Answers come in the order of calls. */
+/** Tracks this process's writes to one log. Writes complete in the order in which they were issued. */
 interface LogProgress {
   issued: number;
   answered: number;
-  /** Records that could not be written (full disk), in order. Memory has them, and own edits may build on them. */
+  /**
+   * Records that could not be written, for example on a full disk, in order. They are already applied in memory, and
+   * local edits may depend on them.
+   */
   unsaved: Uint8Array[];
-  /** Number of unsaved records that are being tried again now. */
+  /** The number of unsaved records that are currently being retried. */
   retrying: number;
 }
 
@@ -56,7 +63,7 @@ export class Journal {
   readonly #storage: Storage;
   readonly #damages: Damage[] = [];
   readonly #progress = new Map<string, LogProgress>();
-  /** Own edits and plans on disk that wait until everything they may build on is there, too. */
+  /** Local edits and plans that are on disk but are not acknowledged until everything they may depend on is too. */
   #waiting: { readonly needs: ReadonlyMap<string, number>; readonly synced: () => void }[] = [];
   #retriedMs = Number.NEGATIVE_INFINITY;
 
@@ -64,7 +71,7 @@ export class Journal {
     this.#storage = storage;
   }
 
-  /** Losses found when logs and files were read back, since the start. */
+  /** Returns the damage found while reading logs and files since startup. */
   damages(): readonly Damage[] {
     return this.#damages;
   }
@@ -74,9 +81,9 @@ export class Journal {
   }
 
   /**
-   * Envelopes by document, causes before the edits that build on them, only with complete chains and causes. Edits after a gap
-   * are given apart: they are as good as ever once a peer has filled the gap, and may exist nowhere else. So are edits whose
-   * session is not here, because nobody could verify them.
+   * Reads the stored envelopes, grouped by document in dependency order. Edits that follow a gap in their chain or
+   * dependencies are returned separately, because they become usable once a peer fills the gap and may exist nowhere
+   * else. Edits from unknown sessions are also returned separately, since they cannot be verified.
    */
   envelopes(
     hashOf: (payload: Uint8Array) => Hash,
@@ -92,7 +99,7 @@ export class Journal {
     const readable = read.filter((entry) => entry !== null);
     const entries = withoutTakenBack(readable);
     let left = entries;
-    // Usually one pass; more when records had to be written late.
+    // One pass is usually enough. More are needed if records were written out of order after a retry.
     for (let before = left.length + 1; left.length < before;) {
       before = left.length;
       left = left.filter((entry) => {
@@ -127,25 +134,25 @@ export class Journal {
     return value !== null && value.signed instanceof Uint8Array ? value : null;
   }
 
-  /** Signed facts of topic 'host', of unknown age. */
+  /** Returns the stored, signed 'host' facts. Their age is unknown. */
   addresses(): readonly SignedBytes[] {
     const value = this.#readFile(addressesFile);
     return Array.isArray(value) ? value.filter((item) => item instanceof Uint8Array) : [];
   }
 
-  /** A record that cannot be written is kept for another try. */
+  /** Appends a roster record. If the write fails, the record is kept for a retry. */
   appendRoster(signed: SignedBytes, synced: (error?: Error) => void): void {
     this.#append(rosterLog, signed, { isKept: true }, synced);
   }
 
-  /** For envelopes of other hosts. One that cannot be written is kept for another try. */
+  /** Appends an envelope from another host. If the write fails, the envelope is kept for a retry. */
   appendEnvelope(entry: Entry, synced: (error?: Error) => void): void {
     this.#append(envelopeLog, encodeEntry(entry), { isKept: true }, synced);
   }
 
   /**
-   * For envelopes of this host. Answers only when all records accepted before are durable, too: without its session or its
-   * causes an envelope could not be used after a restart. After an error nothing of it is kept.
+   * Appends a local envelope. The callback runs only once all previously accepted records are durable too, because the
+   * envelope is unusable after a restart without its session and dependencies. If the write fails, it is not retried.
    */
   appendOwnEnvelope(entry: Entry, synced: (error?: Error) => void): void {
     const needs = new Map(
@@ -161,7 +168,7 @@ export class Journal {
     });
   }
 
-  /** Tries to write unsaved records again; to be called now and then. */
+  /** Retries the records that could not be written. Call this periodically. */
   retry(nowMs: number): void {
     if (nowMs - this.#retriedMs < retryEveryMs) return;
     this.#retriedMs = nowMs;
@@ -180,7 +187,8 @@ export class Journal {
   }
 
   /**
-   * Answers when the session that signed the plan is durable as well: without it the plan could not be used after a restart.
+   * Saves a plan. The callback runs only once the session that signed it is durable too, because the plan is unusable
+   * after a restart without it.
    */
   writePlan(plan: StoredPlan, synced: (error?: Error) => void): void {
     const { signed, planBytes, inputBytes } = plan;
@@ -246,7 +254,10 @@ export class Journal {
     return progress;
   }
 
-  /** Writes the record to the copy of the log. Nobody waits for that: until it is done, the log alone has the record. */
+  /**
+   * Appends the record to the log's backup copy in the background. Until that finishes, only the main log has the
+   * record.
+   */
   #copy(log: string, record: Uint8Array): void {
     this.#append(copyNameOf(log), record, { isKept: true, hasCopy: false }, () => {});
   }
@@ -278,7 +289,7 @@ function shortened(log: string): Damage {
   return { name: log, kind: 'missing', setAside: null, detail: 'records are missing' };
 }
 
-/** For people: what the edits were about. */
+/** Lists the messages of the first few edits, for a damage report. */
 function namesOf(entries: readonly Entry[]): string {
   if (entries.length === 0) return '';
   const named = entries.slice(0, namedEditsMax).map((entry) => entry.message);
@@ -310,7 +321,7 @@ function decodeEntry(record: Uint8Array, hashOf: (payload: Uint8Array) => Hash):
   });
 }
 
-/** Names like 'env/prod' cannot be names of files. */
+/** Converts a document name such as 'env/prod' to a valid file name. */
 function fileName(doc: DocName): string {
   return doc.replaceAll('/', '-');
 }

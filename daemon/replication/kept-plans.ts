@@ -1,4 +1,7 @@
-/** Plans in force, on this host's disk: own ones before anybody hears of them, adopted ones as they come. */
+/**
+ * Saves active plans to this host's disk. Local plans are saved before they are sent to peers, and plans from peers
+ * when they are adopted.
+ */
 import { encode } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
 import type { Hash, SessionId } from '../../crdt/ids.ts';
@@ -24,20 +27,22 @@ export interface KeptPlansParts {
   readonly plans: Plans;
   readonly journal: Journal;
   readonly sync: Sync;
-  /** The record of a session that others may not know yet. Null: the roster has no room for it. */
+  /**
+   * Adds a session to the roster and returns the records that peers may not have yet, or null if the roster is full.
+   */
   publishSession(session: SessionId): readonly SignedBytes[] | null;
 }
 
 export class KeptPlans {
   readonly #parts: KeptPlansParts;
-  /** Newest plan on disk, by environment. */
+  /** The hash of the latest saved plan, by environment. */
   readonly #kept = new Map<string, Hash>();
 
   constructor(parts: KeptPlansParts) {
     this.#parts = parts;
   }
 
-  /** At start. */
+  /** Loads an environment's saved plan at startup. */
   readBack(env: string): void {
     const { journal, plans } = this.#parts;
     const plan = journal.plan(env);
@@ -49,14 +54,17 @@ export class KeptPlans {
     this.#kept.set(env, plans.current(env)?.hash ?? ('' as Hash));
   }
 
-  /** Commits a plan of an operator, or of this host when `session` is null. The plan is durable before it is spread. */
+  /**
+   * Commits a plan signed by an operator's session, or by this host if `session` is null. The plan is made durable
+   * before it is sent to peers.
+   */
   commit(
     session: EditSession | null,
     env: string,
     proposal: {
       readonly inputs: PlanInputs;
       readonly plan: Plan;
-      /** Epoch of the planner's lease; absent: the highest known epoch is kept. */
+      /** The epoch of the planner lease. Defaults to the highest known epoch. */
       readonly planEpoch?: number;
     },
     done: (result: { readonly pointerHash: Hash } | ClusterError) => void,
@@ -115,7 +123,7 @@ export class KeptPlans {
     });
   }
 
-  /** Writes down plans that were adopted since the last call, and tells listeners. */
+  /** Saves the plans that were adopted since the last call, and notifies listeners. */
   keepAdopted(): void {
     for (const env of this.#parts.plans.environments()) this.#keep(env);
   }
@@ -125,7 +133,7 @@ export class KeptPlans {
     const stored = plans.current(env);
     if (stored === null || this.#kept.get(env) === stored.hash) return;
     this.#kept.set(env, stored.hash);
-    // Peers may have followed this plan without ever hearing of the rivals that it was made beside.
+    // Peers may have adopted this plan without ever receiving the plans that were committed concurrently with it.
     sync.spread({ p: plans.rivals() }, options.ports.clock.monotonicMs(), null);
     journal.writePlan(stored, (error) => {
       if (error !== undefined)

@@ -1,6 +1,6 @@
 /**
- * All hosts as this one sees them: views of members, how alive each is, and who was a member before. Views are kept until
- * something that they are made of changes.
+ * This host's view of all hosts: current members, their liveness, and previous members. The views are cached until
+ * their inputs change.
  */
 import type { Container } from '../../crdt/document/document.ts';
 import type { HostId, NodeId } from '../../crdt/ids.ts';
@@ -16,7 +16,7 @@ export interface KnownHostsOptions {
   readonly self: NodeId;
   readonly liveness: {
     statusOf(node: NodeId): Liveness;
-    /** Null: never in this run. */
+    /** Returns when the node was last heard from, or null if not since this daemon started. */
     lastHeardMs(node: NodeId): number | null;
   };
   readonly connected: () => readonly NodeId[];
@@ -34,9 +34,9 @@ export class KnownHosts {
     this.#envViews = new EnvViews((doc) => options.replica.documents.document(doc));
   }
 
-  // ---- What has changed ---------------------------------------------------------------------------------------
+  // ---- Cache invalidation -------------------------------------------------------------------------------------
 
-  /** How alive a host is, or what it says. */
+  /** Call this when a host's liveness or status facts change. */
   changed(): void {
     this.#views = null;
   }
@@ -46,13 +46,13 @@ export class KnownHosts {
     this.changed();
   }
 
-  /** `touched` null: anything in it. */
+  /** Call this when a document changes. If `touched` is null, any part of it may have changed. */
   documentChanged(doc: DocName, touched: ReadonlySet<Container> | null): void {
     this.#envViews.invalidate(doc, touched);
     this.changed();
   }
 
-  // ---- Answers ------------------------------------------------------------------------------------------------
+  // ---- Queries ------------------------------------------------------------------------------------------------
 
   envView(env: string): EnvView {
     return this.#envViews.view(env);
@@ -105,8 +105,8 @@ export class KnownHosts {
   }
 
   /**
-   * Somebody alive was heard within `freshMs`. Status alone is not enough: a host that is cut off finds its peers dead one
-   * after the other, and must not think that it reaches the last ones.
+   * Whether a live peer was heard from within `freshMs`. Liveness alone is not enough, because an isolated host marks
+   * its peers dead one at a time and must not assume that it can still reach the remaining ones.
    */
   hasLivePeer(freshMs: number): boolean {
     return this.members().some(
@@ -115,7 +115,7 @@ export class KnownHosts {
     );
   }
 
-  /** Where the HTTPS API of a host answers; null while that is unknown. */
+  /** Returns the address and port of a host's HTTPS API, or null if they are not known yet. */
   reach(host: HostId): { readonly address: string; readonly apiPort: number } | null {
     const { replica, nowMs } = this.#options;
     const view = this.views().find((one) => one.id === host);

@@ -1,4 +1,7 @@
-/** Builds the `knew` of an end: the records that this host knows of the session, login or operator that it is about to end. */
+/**
+ * Builds the `knew` field of a revocation, which lists the records that this host has from the session, login or
+ * operator being revoked.
+ */
 import type { SessionId } from '../../crdt/ids.ts';
 import { hex } from '../../crdt/ids.ts';
 import type { RemovalRecord } from '../../crdt/records.ts';
@@ -14,7 +17,7 @@ export interface Planes {
   readonly plans: Pick<Plans, 'signedBy'>;
 }
 
-/** The session, login or operator that is to end: one of these is given. */
+/** The subject of a revocation. Exactly one of the fields is set. */
 export interface Ended {
   readonly session?: string;
   readonly login?: string;
@@ -35,7 +38,8 @@ export function knownOf(planes: Planes, ended: Ended): NonNullable<RemovalRecord
       invite !== undefined &&
       (invite === ended.invite || hex(admittedBy ?? new Uint8Array()) === ended.member),
   );
-  // Disputed ends are not named. So the new end makes those of its subject void, which decides the dispute.
+  // Omit disputed revocations. The new revocation then invalidates those that its subject signed, which resolves the
+  // dispute.
   const disputed = roster.standing().disputed();
   const records = signed.filter((hash) => !disputed.has(hash));
   const edits: NonNullable<RemovalRecord['knew']>['edits'] = {};
@@ -56,7 +60,10 @@ function isOf(signer: Signer, ended: Ended): boolean {
   return signer.session === session || signer.login === login || signer.operator === operator;
 }
 
-/** Are the edits of this session listed in the end of its login already? Then the end of its operator need not list them again. */
+/**
+ * Whether the revocation of this session's login already lists its edits, so that the revocation of its operator does
+ * not need to.
+ */
 function isSaidAlready(roster: Roster, session: string, ended: Ended): boolean {
   const signer = roster.signer(session as SessionId);
   return (

@@ -1,4 +1,7 @@
-/** Tells people of records that were signed after the end of a login: somebody has its keys. Such records count for nothing. */
+/**
+ * Raises alerts about records that were signed after their login was revoked, which means that someone still has its
+ * keys. Such records are ignored.
+ */
 import type { SessionId } from '../../crdt/ids.ts';
 import { open } from '../../crdt/records.ts';
 import type { AnyRecord, SignedBytes } from '../../crdt/records.ts';
@@ -13,9 +16,9 @@ interface LateSignature {
 export class LateSignatures {
   readonly #roster: Roster;
   readonly #tell: (late: LateSignature) => void;
-  /** Sessions that people were told of, each with the kind of record. */
+  /** The combinations of session and record kind that have already been reported. */
   readonly #told = new Set<string>();
-  /** Set while records are read back from disk: people were told when these came. */
+  /** Set while loading records from disk, because they were already reported when they first arrived. */
   isSilent = false;
 
   constructor(roster: Roster, tell: (late: LateSignature) => void) {
@@ -27,12 +30,15 @@ export class LateSignatures {
     this.#tellAll(lateEdits(this.#roster, edits));
   }
 
-  /** Looks at records of the roster that have just arrived. */
+  /** Checks roster records that have just arrived. */
   ofRecords(records: readonly SignedBytes[]): void {
     this.#tellAll(lateRecords(this.#roster, records));
   }
 
-  /** Tells of a command or a plan. These may come again and again, and are told once. */
+  /**
+   * Reports a command or plan that was signed after revocation. These can arrive repeatedly, so each kind is reported
+   * once per session.
+   */
   ofOther(session: SessionId, what: string): void {
     const id = `${session} ${what}`;
     if (this.#told.has(id)) return;
@@ -45,7 +51,7 @@ export class LateSignatures {
   }
 }
 
-/** Late edits are told together, session by session. */
+/** Builds one report per session for edits that were signed after revocation. */
 function lateEdits(roster: Roster, edits: readonly EditPlace[]): readonly LateSignature[] {
   return [...Map.groupBy(edits, (edit) => edit.session)].map(([session, { length: count }]) =>
     late(roster, session, count === 1 ? 'an edit' : `${count} edits`),

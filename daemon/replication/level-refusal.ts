@@ -1,6 +1,6 @@
 /**
- * Reasons why this host may not write to an environment's document: the environment needs a later release than this host has,
- * or the edit one that other hosts do not have.
+ * Checks feature levels before a write to an environment's document. A write is rejected if the environment requires a
+ * newer release than this host runs, or if the edit requires a higher level than the environment has.
  */
 import { firstLevel, levelOf, levelOfPuts, levelPointer } from '../../crdt/levels.ts';
 import type { LeafPut, LeafReader } from '../../crdt/document/leaves.ts';
@@ -9,15 +9,18 @@ import type { DocName } from '../node-api.ts';
 import type { Documents } from './documents.ts';
 
 export interface LevelQuestion {
-  /** Name of the environment, for people. */
+  /** The environment name, for error messages. */
   readonly env: string;
-  /** Level that the environment needs. */
+  /** The feature level that the environment requires. */
   readonly needs: number;
-  /** Level of this host. */
+  /** This host's feature level. */
   readonly knows: number;
 }
 
-/** A host that knows less than an environment needs would leave out, or take away, the parts that it does not see. */
+/**
+ * Rejects writes from a host below the environment's feature level, because it would omit or remove settings that it
+ * does not understand.
+ */
 export function refusalOfOldHost({ env, needs, knows }: LevelQuestion): ClusterError | null {
   return needs <= knows ? null : new ClusterError('RELEASE_TOO_OLD', { env, needs, knows });
 }
@@ -26,7 +29,10 @@ export function levelOfEnv(documents: Documents, env: string): number {
   return levelOf(documents.document(`env/${env}`).leaf('settings', levelPointer));
 }
 
-/** Null for documents that belong to no environment. */
+/**
+ * Returns the feature level error for an edit, or null if it is allowed. Documents that are not environments are always
+ * allowed.
+ */
 export function refusalOfEdit(
   documents: Documents,
   doc: DocName,
@@ -42,7 +48,7 @@ export function refusalOfEdit(
   });
 }
 
-/** `puts` may raise the level themselves. */
+/** Checks a list of writes against the feature level, which the writes themselves may raise. */
 export function refusalOfPuts(
   puts: readonly LeafPut[],
   reader: LeafReader,

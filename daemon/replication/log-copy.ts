@@ -1,17 +1,17 @@
 /**
- * Every log of the journal is kept twice, because a cluster of one has no peer that could give back a damaged record, and a
- * lost envelope takes all with it that were built on it. A record goes to the copy once it is durable in the log itself, so
- * that the copy never holds a record that was refused. Reading merges the two: records that one of them lost come back from the
- * other.
+ * Merges a journal log with its backup copy. Each log is stored twice because a single-host cluster has no peer to
+ * restore a damaged record from, and losing an envelope also loses everything that depends on it. A record is copied
+ * only once it is durable in the main log, so the copy never contains a record whose write failed. On reading, records
+ * missing from either file are restored from the other.
  */
 import { equalBytes } from '../../crdt/codec.ts';
 
 export interface MergedLogs {
-  /** All records in the order of the log; those that only the copy has stand where the copy has them. */
+  /** All records in the main log's order. Records found only in the copy are inserted at their position in the copy. */
   readonly all: readonly Uint8Array[];
-  /** Records that the log itself has lost. */
+  /** Records that are missing from the main log. */
   readonly missing: readonly Uint8Array[];
-  /** Records that did not reach the copy, or were lost there. */
+  /** Records that were never written to the copy or were lost from it. */
   readonly missingInCopy: readonly Uint8Array[];
 }
 
@@ -19,7 +19,10 @@ export function copyNameOf(log: string): string {
   return `${log}-copy`;
 }
 
-/** Usually equal, or the copy is a little behind: then only the ends are compared one by one. */
+/**
+ * Merges a log with its copy. They are usually identical or the copy is slightly behind, so only the records after the
+ * common prefix are matched individually.
+ */
 export function mergeLogs(own: readonly Uint8Array[], copy: readonly Uint8Array[]): MergedLogs {
   const length = Math.min(own.length, copy.length);
   let same = 0;
@@ -38,7 +41,10 @@ export function mergeLogs(own: readonly Uint8Array[], copy: readonly Uint8Array[
   };
 }
 
-/** Walks along the copy; records that only the log has come before the next one that both have. */
+/**
+ * Interleaves the two logs in the copy's order. Records found only in the main log are inserted before the next record
+ * that both have.
+ */
 function woven(
   own: readonly Uint8Array[],
   copy: readonly Uint8Array[],
@@ -64,7 +70,7 @@ function woven(
   return [...out, ...own.slice(next)];
 }
 
-/** Equal for equal bytes only. */
+/** Converts bytes to a string that is unique to them, for use as a set key. */
 function keyOf(bytes: Uint8Array): string {
   let text = '';
   for (let at = 0; at < bytes.length; at += 4_096)

@@ -1,4 +1,7 @@
-/** Privileges in the configuration that no admin has set. Earlier releases let operators grant many of them, and they stay in effect. */
+/**
+ * Finds privileges in the configuration that were not granted by an admin. Older releases let operators grant many of
+ * them, and those remain in effect.
+ */
 import type { Container } from '../../crdt/document/document.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import type { SessionId } from '../../crdt/ids.ts';
@@ -17,7 +20,10 @@ interface Parts {
   readonly documents: Documents;
 }
 
-/** Findings are computed at every change of anything; these depend only on the view and on rights. */
+/**
+ * Caches the result, which depends only on the environment view and permissions, because findings are recomputed on
+ * every change.
+ */
 const known = new WeakMap<EnvView, { rights: object; found: readonly OperatorPrivilege[] }>();
 
 export function operatorPrivileges(parts: Parts, view: EnvView): readonly OperatorPrivilege[] {
@@ -34,7 +40,10 @@ export function operatorPrivileges(parts: Parts, view: EnvView): readonly Operat
   return found;
 }
 
-/** Treats the fields that operators wrote as one edit on top of those that admins wrote. */
+/**
+ * Finds the privileges in one object by treating the fields that non-admins wrote as a single edit on top of those that
+ * admins wrote.
+ */
 function inObject(
   { roster, documents }: Parts,
   env: string,

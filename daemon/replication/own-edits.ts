@@ -1,8 +1,8 @@
 /**
- * Edits that operators make on this host.
+ * Applies the edits that operators make on this host.
  *
- * An edit is durable here before it is acknowledged or shown to anybody. If it cannot be made durable it is taken back and its
- * session is retired, because a peer may never see two envelopes under one number.
+ * An edit is made durable before it is acknowledged or sent to peers. If that fails, the edit is reverted and its
+ * session is retired, because a peer must never see two envelopes with the same sequence number.
  */
 import type { SessionId } from '../../crdt/ids.ts';
 import type { Edit } from '../../crdt/document/leaves.ts';
@@ -29,7 +29,9 @@ export interface OwnEditsParts {
   readonly journal: Journal;
   readonly snapshots: Snapshots;
   readonly sync: Sync;
-  /** The record of a session that others may not know yet. Null: the roster has no room for it. */
+  /**
+   * Adds a session to the roster and returns the records that peers may not have yet, or null if the roster is full.
+   */
   publishSession(session: SessionId): readonly SignedBytes[] | null;
 }
 
@@ -69,7 +71,7 @@ export class OwnEdits {
     options.onChange(changeOf(doc), touched, doc);
     journal.appendOwnEnvelope(entry, (error) => {
       if (error !== undefined) this.#takeBack(entry);
-      // An edit that is on disk without the one before it can never be used.
+      // An edit is unusable, even on disk, if the edit before it failed and both were reverted.
       const isLost = documents.entryByHash(entry.hash) === null;
       if (error !== undefined || isLost) {
         done(diskFull(error ?? new Error('the edit before it could not be written')));
@@ -81,7 +83,7 @@ export class OwnEdits {
     });
   }
 
-  /** Answers as `make` would, and writes nothing. */
+  /** Returns the result that `make` would give, without writing anything. */
   dryRun(session: EditSession, doc: DocName, edit: Edit): EditReceipt | ClusterError {
     const { options, documents } = this.#parts;
     const refused = refusalBefore(this.#parts, options, { session, doc, edit });
@@ -91,7 +93,7 @@ export class OwnEdits {
 
   #takeBack(entry: Entry): void {
     const { options, documents } = this.#parts;
-    // A later edit of the same chain may have taken it along already.
+    // The edit may already have been reverted together with another edit in the same chain.
     if (documents.entryByHash(entry.hash) === null) return;
     const gone = documents.rollBack(entry);
     for (const { session } of gone) options.signer.retire(session);

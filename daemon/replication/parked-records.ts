@@ -1,4 +1,4 @@
-/** Records of the roster whose issuer is not here yet, under the name of the record that they wait for. */
+/** Buffers roster records whose issuer has not arrived yet, indexed by the record that each is waiting for. */
 import type { Hash } from '../../crdt/ids.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
 
@@ -7,7 +7,10 @@ interface Parked {
   readonly wait: string;
 }
 
-/** Nobody has vouched for parked records: beyond it the oldest is left to be fetched again. */
+/**
+ * Limits the number of parked records, since they are unverified. Above the limit, the oldest is dropped and fetched
+ * again later.
+ */
 const parkedMax = 2_000;
 
 export class ParkedRecords {
@@ -18,7 +21,10 @@ export class ParkedRecords {
     return this.#parked.size;
   }
 
-  /** Two copies of one payload with different signatures park under one name: the newer stands, either may be genuine. */
+  /**
+   * Parks a record. A copy of the same payload with a different signature replaces the older one, since either may be
+   * the genuine one.
+   */
   add(hash: Hash, parked: Parked): void {
     this.drop(hash);
     if (this.#parked.size >= parkedMax) {
@@ -45,7 +51,7 @@ export class ParkedRecords {
     return hashes.flatMap((hash) => this.#parked.get(hash)?.signed ?? []);
   }
 
-  /** The record has arrived: what waited for it can be judged, and is parked no longer. */
+  /** Removes and returns the records that were waiting for the given record, which has now arrived. */
   take(key: string): readonly SignedBytes[] {
     const records = this.waitingFor(key);
     for (const hash of Array.from(this.#waiting.get(key) ?? [])) this.drop(hash);

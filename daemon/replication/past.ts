@@ -1,9 +1,9 @@
 /**
- * Edits as people look back at them: in the same order on every host, each with the values that its author found and left.
+ * The edit history shown to users, in the same order on every host, with the value before and after each change.
  *
- * A write names the writes that it took the place of, so the value before is read from the signed changes themselves: it is the
- * one that the author saw, whatever others wrote at the same time. Every question is about one edit and quickly answered;
- * callers with many questions let other work in between.
+ * Each write names the writes that it replaced, so the previous value comes from the signed changes and is the one that
+ * the author saw, regardless of concurrent edits. Each query covers one edit and is fast; callers with many queries
+ * should yield between them.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { opInForce } from '../../crdt/document/document.ts';
@@ -22,7 +22,7 @@ type Known = Pick<Replica, 'documents' | 'roster'>;
 
 interface Written {
   readonly ref: LeafRef;
-  /** Writes by other edits that this one took the place of. */
+  /** The IDs of the writes from other edits that this write replaced. */
   readonly over: string[];
   to: LeafValue;
 }
@@ -72,7 +72,7 @@ export class PastEdits implements Past {
     });
   }
 
-  /** Writes by leaf, in the order of the edit. Empty for an edit that was taken back meanwhile. */
+  /** Returns an edit's writes, one per field and in order. Empty if the edit has since been reverted. */
   #written({ doc, hash }: PastEdit): readonly Written[] {
     const { documents } = this.#replica;
     const entry = documents.entryByHash(hash);
@@ -92,14 +92,14 @@ export class PastEdits implements Past {
   }
 }
 
-/** No edit comes before one that it was built on, whatever clocks say. */
+/** Sorts edits newest first. An edit always counts as newer than its dependencies, even if the timestamps disagree. */
 function newestFirst(entries: readonly Entry[]): readonly Entry[] {
   const times = new Map<Hash, number>();
-  // Entries come in order of acceptance, so the times of causes are known already.
+  // Entries are in acceptance order, so the times of their dependencies are already computed.
   for (const { changeHash, deps, atWallMs } of entries)
     times.set(changeHash, Math.max(atWallMs, ...deps.map((dep) => times.get(dep) ?? 0)));
   const timed = entries.map((entry) => ({ entry, atMs: times.get(entry.changeHash) ?? 0 }));
-  // The entries are nearly in order already, which makes sorting quick.
+  // The entries are almost sorted already, so this is fast.
   timed.sort(
     (a, b) =>
       a.atMs - b.atMs ||
@@ -109,7 +109,10 @@ function newestFirst(entries: readonly Entry[]): readonly Entry[] {
   return timed.map(({ entry }) => entry).toReversed();
 }
 
-/** Values of ops; undefined for one that is not here. One edit often takes the place of what another wrote in one go. */
+/**
+ * Returns a lookup of operation values, which yields undefined for unknown operations. Decoded edits are cached,
+ * because one edit often replaces many writes from a single other edit.
+ */
 function valuesIn(documents: Documents, doc: DocName): (id: string) => LeafValue | undefined {
   const read = new Map<Entry, ReadonlyMap<string, Op>>();
   return (id) => {

@@ -1,4 +1,7 @@
-/** Settling a conflict is a write of its own, so that it counts even when the value stays. */
+/**
+ * Records each conflict resolution as a separate write, so that it takes effect even if the chosen value is the current
+ * one.
+ */
 import { pickPointer } from '../../crdt/document/conflicts.ts';
 import { hex } from '../../crdt/ids.ts';
 import type { Edit, LeafPut } from '../../crdt/document/leaves.ts';

@@ -1,12 +1,15 @@
-/** States of the documents from which a plan was made: its author names them, and other hosts compare them with their own. */
+/**
+ * Handles the document versions (heads) that a plan was computed from. The author records them in the plan, and other
+ * hosts compare them with their own.
+ */
 import type { Hash } from '../../crdt/ids.ts';
 import type { DocName } from '../node-api.ts';
 import type { Documents } from './documents.ts';
 
-/** Heads per document; more than a few are concurrent only for a moment. */
+/** The maximum number of heads recorded per document. A document has more than a few only briefly. */
 const headsMax = 64;
 
-/** Heads of the documents from which plans of the environment are made. */
+/** Returns the current heads of the documents that an environment's plans are computed from. */
 export function headsForPlan(documents: Documents, env: string): Record<string, Hash[]> {
   const docs = ['cluster', `env/${env}`] as const;
   return Object.fromEntries(
@@ -15,7 +18,8 @@ export function headsForPlan(documents: Documents, env: string): Record<string, 
 }
 
 /**
- * Are all edits here that these heads stand for? The heads come with somebody else's plan, so no document is created for them.
+ * Whether this host has all the edits that these heads refer to. The heads come from another host's plan, so unknown
+ * documents must not be created.
  */
 export function hasHeads(
   documents: Documents,

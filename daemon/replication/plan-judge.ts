@@ -1,7 +1,8 @@
 /**
- * May a plan be followed? One that an admin signed is followed as it is, and so is an operator's unless it grants privileges. One that a host signed is followed only when all
- * that operators decide (services, roles, numbers) is as in the plan before, or as in the document, when its hosts are as they
- * are known here, and when this host puts everything in the same places.
+ * Decides whether a plan may be adopted. A plan signed by an admin is always accepted, and one signed by an operator
+ * unless it grants privileges. A plan signed by a host is accepted only if the operator-controlled inputs (services,
+ * roles, port numbers) match the previous plan or the document, its host list matches the local one, and this host
+ * computes the same placements.
  */
 import { encode, equalBytes } from '../../crdt/codec.ts';
 import { isSameDecision, isSamePlaces, decidedOf } from '../../crdt/decided.ts';
@@ -22,17 +23,17 @@ export interface PlanJudgeOptions {
   readonly clusterId: ClusterId;
   readonly crypto: Crypto;
   sessionKey(session: SessionId): Uint8Array | null;
-  /** Does a plan of this session count? Null while the right of its author is not here yet. */
+  /** Whether a plan from this session is authorized, or null if its author's permissions have not been received yet. */
   counts(session: SessionId, env: string, hash: Hash): boolean | null;
   isAdmin(session: SessionId, env: string): boolean;
   levelOf(env: string): number;
-  /** Is the host a member, and of this environment? */
+  /** Whether the host is a member of this environment. */
   isMemberOf(node: NodeId, env: string): boolean;
-  /** The pure planner: what this host makes of these inputs. */
+  /** Runs the planner locally on the given inputs. */
   compute(inputs: PlanInputs): Plan;
-  /** The merged document of this host, as a plan takes it; null for an environment it does not hold. */
+  /** Returns this host's merged desired state as plan inputs, or null for an environment that it does not have. */
   desired(env: string): DecidedInputs | null;
-  /** Are these the hosts of the environment, with their roles, drains and metadata, as they are known here? */
+  /** Whether these hosts, with their roles, drains and metadata, match the environment as known locally. */
   areHosts(env: string, hosts: readonly PlanHost[]): boolean;
 }
 
@@ -47,7 +48,10 @@ export class PlanJudge {
     this.#options = options;
   }
 
-  /** Is it signed by somebody who may? Null while that cannot be told. `isFromDisk`: it was followed before a restart. */
+  /**
+   * Whether the plan has a valid signature from an authorized signer, or null if that cannot be determined yet.
+   * `isFromDisk` means that it was already active before a restart.
+   */
   isSigned(opened: Opened<'plan'>, isFromDisk = false): boolean | null {
     const options = this.#options;
     const { crypto } = options;
@@ -57,7 +61,7 @@ export class PlanJudge {
       if (key === null) return null;
       const hash = hex(crypto.sha256(opened.payload)) as Hash;
       const isCounted = options.counts(session as SessionId, env, hash);
-      // A plan that was followed already goes on, whatever has become of its author.
+      // A plan that was already active stays valid even if its author has since been revoked.
       if (isCounted === null || (!isCounted && !isFromDisk)) return isCounted;
       return crypto.verify(key, signedBytes(opened.payload), opened.signature);
     }
@@ -66,7 +70,10 @@ export class PlanJudge {
     return crypto.verify(host, signedBytes(opened.payload), opened.signature);
   }
 
-  /** Whether this session may decide these inputs. A host without a plan cannot tell which privileges earlier plans had. */
+  /**
+   * Whether the session may commit these inputs, given the privileges that they grant. A host without a plan accepts
+   * them, because it cannot know which privileges earlier plans had.
+   */
   mayDecide(session: SessionId, inputs: PlanInputs, before: PlanInputs | undefined): boolean {
     const options = this.#options;
     const { env } = inputs;
@@ -76,7 +83,7 @@ export class PlanJudge {
     return newPrivileges(withFormers(inputs), ...granted).length === 0;
   }
 
-  /** May a plan that a host signed be followed? `inForce`: the plan that is in force here. */
+  /** Whether a plan signed by a host may be adopted. `inForce` is the locally active plan. */
   isRightful(
     pointed: PointedPlan,
     { inputs, plan }: { readonly inputs: PlanInputs; readonly plan: Plan },
@@ -98,8 +105,9 @@ export class PlanJudge {
   }
 
   /**
-   * A host that has just joined, or was away, does not know the plan before: the author shows the operator's plan whose decisions it keeps.
-   * An old one proves nothing.
+   * Whether a host's plan includes the signed operator plan whose decisions it keeps. New or long-offline hosts need
+   * this proof because they lack the previous plan. An operator plan older than the active one is not accepted as
+   * proof.
    */
   #isProven(
     { signed, pointer }: PointedPlan,
@@ -123,7 +131,7 @@ export class PlanJudge {
   }
 }
 
-/** A host may say that a service was something else before only if it was. */
+/** Whether every previous service version listed in a host's plan is one that actually existed. */
 function areFormersKnown(
   { services, changes = [] }: DecidedInputs,
   before: PlanInputs | undefined,
@@ -140,7 +148,7 @@ function areFormersKnown(
   });
 }
 
-/** Previous versions of services run too, during a rollout or after a rollback. */
+/** Adds the previous versions of services, which also run during a rollout or after a rollback. */
 function withFormers(inputs: PlanInputs): PlanInputs {
   return {
     ...inputs,

@@ -1,4 +1,4 @@
-/** The place of a plan among all others: told by its signed pointer alone, so that every host orders them alike. */
+/** Orders plans using only their signed pointers, so that every host agrees on the order. */
 import { compareText, encode } from '../../crdt/codec.ts';
 import { lastingChanges } from '../../crdt/decided.ts';
 import type { DecidedInputs } from '../../crdt/decided.ts';
@@ -8,16 +8,19 @@ import type { PlanPointer } from '../../crdt/plan.ts';
 import type { Opened, SignedBytes } from '../../crdt/records.ts';
 import type { Crypto } from '../ports.ts';
 
-/** A plan by its record, whether or not its contents are here. */
+/** A plan identified by its signed record. Its contents may not have been downloaded yet. */
 export interface PointedPlan {
   readonly signed: SignedBytes;
   readonly hash: Hash;
   readonly pointer: PlanPointer;
 }
 
-/** Plans that a plan names as its past, to tell an old one from a rival. */
+/** The maximum number of predecessors that a plan lists. The list distinguishes old plans from concurrent ones. */
 export const pastMax = 32;
-/** A host may not run away with the numbers: beyond the largest safe one nobody could commit any more. */
+/**
+ * Limits how far a host may advance a plan's epoch or sequence number. No plan could be committed once they passed the
+ * largest safe integer.
+ */
 const jumpMax = 1_000_000;
 
 export function pointerOf(opened: Opened<'plan'>): PlanPointer {
@@ -54,20 +57,24 @@ export function isHigher(
   return compareText(a.hash, b.hash) > 0;
 }
 
-/** Was the lower plan unknown to the author of the higher one, and does it hold other work? */
+/**
+ * Whether two plans are concurrent: the higher plan's author did not know the lower one, and they contain different
+ * decisions.
+ */
 export function isBeside(
   lower: Pick<PointedPlan, 'pointer' | 'hash'>,
   higher: PlanPointer,
 ): boolean {
   if (higher.after === lower.hash || higher.past.includes(lower.hash)) return false;
   if (lower.pointer.decided !== null && lower.pointer.decided === higher.decided) return false;
-  // Too old to be among those that the higher one names.
+  // The lower plan may simply be too old to appear in the higher plan's list of predecessors.
   return !(higher.past.length >= pastMax && lower.pointer.seq + pastMax <= higher.seq);
 }
 
 /**
- * A host claims the epoch of its planner lease, which nobody else can check, and the next number. Neither may jump: then no host
- * could ever put them out of reach. An operator's plan may do both, because it is followed whatever is in it.
+ * Rejects host-signed plans whose epoch or sequence number jumps too far ahead. Other hosts cannot verify these values,
+ * and a huge one would outrank all future plans. Operator plans are exempt because they are trusted regardless of
+ * content.
  */
 export function isPlausible(
   pointer: PlanPointer,
@@ -82,10 +89,10 @@ export function isPlausible(
 
 const laterLists = ['sites', 'values', 'configFiles', 'lacking'] as const;
 
-/** Names what operators decided in a plan's inputs. */
+/** Hashes the operator-controlled part of a plan's inputs. */
 export function decidedHash(inputs: DecidedInputs, crypto: Crypto): Hash {
   const { services, roles, numbers, images, storage = [] } = inputs;
-  // Plans without storage, changes and later lists have the hash that they always had.
+  // Add newer lists only if they are not empty, so that plans without them keep their original hash.
   const more: unknown[] = storage.length === 0 ? [] : [storage];
   const changes = lastingChanges(inputs);
   if (changes.length > 0) more.push({ changes });

@@ -1,4 +1,4 @@
-/** The signed pointer of a new plan. */
+/** Builds and signs the pointer record for a new plan. */
 import type { ClusterId, Hash } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
 import type { PlanPointer } from '../../crdt/plan.ts';
@@ -13,9 +13,12 @@ export interface NewPlan extends Pick<PlanPointer, 'planEpoch' | 'seq' | 'after'
   readonly author: { readonly host: Uint8Array } | { readonly session: string };
   readonly decided: Hash;
   readonly heads: Record<string, Hash[]>;
-  /** The operator's plan whose decisions a host keeps; null: it is none, or nobody knows it. */
+  /**
+   * The operator's plan whose decisions this host-signed plan keeps. Null if an operator signs this plan or the
+   * original is unknown.
+   */
   readonly decidedBy: SignedBytes | null;
-  /** Level of the environment. */
+  /** The environment's feature level. */
   readonly needs: number;
   readonly wallMs: number;
   sign(bytes: Uint8Array): Uint8Array;

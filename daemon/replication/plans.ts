@@ -1,12 +1,13 @@
 /**
- * The committed plan of an environment: a signed pointer and two immutable blobs (the plan, its inputs).
+ * Tracks each environment's committed plan, which consists of a signed pointer and two immutable blobs: the plan and
+ * its inputs.
  *
- * Pointers are totally ordered by (planEpoch, seq, record hash); the highest that may be followed (`plan-judge.ts`) wins whole
- * and is never merged with another. Until the blobs of a higher pointer are here the former plan stays in force.
+ * Pointers are totally ordered by (planEpoch, seq, record hash). The highest valid one (`plan-judge.ts`) wins
+ * completely; plans are never merged. The previous plan stays active until the blobs of a higher pointer have arrived.
  *
- * Every plan names those that it takes account of. When two operators committed without knowing of each other, the loser is not
- * among them, and its work may be missing from the winner: `isMergePending` says so, a function of the plans known and not of the
- * order of arrival, and the automatic planner then plans the merged document.
+ * Each plan lists the plans that it supersedes. If two operators commit concurrently, the winner does not list the
+ * loser and may be missing its changes. `isMergePending` detects this from the set of known plans, regardless of
+ * arrival order, and the automatic planner then plans the merged document.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -39,7 +40,7 @@ export interface StoredPlan extends PointedPlan {
 
 interface Candidate extends PointedPlan {
   readonly blobs: Map<Hash, Uint8Array>;
-  /** The plan was followed before this process was started. */
+  /** Whether the plan was already active before this process started. */
   readonly isFromDisk: boolean;
 }
 
@@ -52,12 +53,12 @@ export type PlanOutcome =
   | 'beyond'
   | 'rejected';
 
-/** Plans waited for at once, over all environments. */
+/** The maximum number of plans whose blobs are awaited at once, across all environments. */
 const candidatesMax = 16;
 export class Plans {
   readonly #options: PlansOptions;
   readonly #current = new Map<string, StoredPlan>();
-  /** Verified pointers above the plan in force whose blobs are on their way; the highest are kept. */
+  /** Verified pointers that outrank the active plan and whose blobs are still being fetched. The highest are kept. */
   readonly #candidates = new Map<Hash, Candidate>();
   readonly #parts = new BlobParts();
   readonly #parked = new Map<Hash, SignedBytes>();
@@ -76,8 +77,9 @@ export class Plans {
   }
 
   /**
-   * True when two operators committed side by side and the plan in force holds only one's work, or when a higher plan was
-   * refused here that others may follow: without a newer plan of the merged document the two sides would stay apart for ever.
+   * Whether a new plan of the merged document is needed, because the active plan contains only one of two concurrent
+   * commits, or because this host rejected a higher plan that others may follow. Without one, the two sides would never
+   * converge.
    */
   isMergePending(env: string): boolean {
     return (
@@ -87,8 +89,8 @@ export class Plans {
   }
 
   /**
-   * Rivals whose work is in this host's documents. A plan may arrive before the edits it was made of: a new plan that named
-   * it as its past without them would settle it, and its work would be in no plan.
+   * Returns the concurrent plans whose edits this host has. A plan can arrive before its edits, and superseding it at
+   * that point would leave its changes out of every plan.
    */
   #mergeable(env: string): readonly Hash[] {
     return this.#rivals
@@ -98,27 +100,33 @@ export class Plans {
   }
 
   /**
-   * Plans that were made beside the one in force and that no other takes account of yet. A host that follows the one in force
-   * never hears of them by it, and may be the host that has to merge them.
+   * Returns the concurrent plans that no plan has superseded yet. They must be sent separately, because the active plan
+   * does not mention them and the receiver may be the host that has to merge them.
    */
   rivals(): readonly SignedBytes[] {
     return this.#rivals.signed();
   }
 
-  /** Does this host have the edits from which the plan in force was made? */
+  /** Whether this host has the edits that the active plan was computed from. */
   #hasCaughtUp(env: string): boolean {
     const best = this.#current.get(env);
     return best !== undefined && this.#options.hasHeads(best.pointer.heads);
   }
 
-  /** A higher plan than the one in force was refused here: somebody else may follow it. Not while its edits are on their way. */
+  /**
+   * Whether this host rejected a plan that outranks the active one and that other hosts may follow. False while that
+   * plan's edits may still arrive.
+   */
   isRefusing(env: string): boolean {
     return this.#above(env).some(
       (one) => !this.#refused.isBeyond(one) && !this.#refused.awaitsEdits(one),
     );
   }
 
-  /** A higher plan than the one in force is of a later release: this host needs that, too, and plans nothing by itself. */
+  /**
+   * Whether a plan that outranks the active one requires a newer release. This host must then be upgraded, and does not
+   * plan automatically.
+   */
   isBehind(env: string): boolean {
     return this.#above(env).some((one) => this.#refused.isBeyond(one));
   }
@@ -130,7 +138,9 @@ export class Plans {
       .filter(({ plan }) => best === undefined || isHigher(plan, best));
   }
 
-  /** Level that a host needs to commit a plan after those that are here. Only operators raise it. */
+  /**
+   * Returns the feature level that a host needs to commit a successor to the known plans. Only operators can raise it.
+   */
   needs(env: string): number {
     const best = this.#current.get(env);
     const above = this.#above(env).map(({ plan }) => plan);
@@ -143,7 +153,10 @@ export class Plans {
     );
   }
 
-  /** Plans that differ from what this host computes or from what operators decided: not followed, listed. */
+  /**
+   * Returns the plans that were rejected because they differ from this host's computation or from what operators
+   * decided.
+   */
   refused(): readonly PlanPointer[] {
     return this.#refused.pointers();
   }
@@ -153,9 +166,9 @@ export class Plans {
   }
 
   /**
-   * The place of a new plan among all others. `planEpoch`: of the planner's lease, when its holder plans; a higher one that is
-   * known is kept, or the new plan would lose to the one in force. A plan whose edits are not here is not named as past: a
-   * missing name makes a merge too many, a wrong one loses somebody's work.
+   * Returns the ordering fields for a new plan. `planEpoch` is the planner lease's epoch when its holder plans; a
+   * higher known epoch is kept so that the new plan outranks the active one. Plans whose edits are missing are not
+   * listed as predecessors: omitting one costs only an extra merge, while listing one wrongly loses its changes.
    */
   next(env: string, planEpoch = 0): Pick<PlanPointer, 'planEpoch' | 'seq' | 'after' | 'past'> {
     const best = this.#current.get(env);
@@ -172,7 +185,7 @@ export class Plans {
     };
   }
 
-  /** An operator's plan with these decisions, as far as the plan in force is one or shows it. */
+  /** Returns the signed operator plan with these decisions, if the active plan is that plan or includes it. */
   decisionOf(env: string, decided: Hash): SignedBytes | null {
     const best = this.#current.get(env);
     if (best === undefined || best.pointer.decided !== decided) return null;
@@ -181,8 +194,8 @@ export class Plans {
   }
 
   /**
-   * Plans in force that some sessions have signed, and those whose decisions a plan in force keeps: hosts that join later must
-   * follow them.
+   * Returns the hashes of the plans signed by the given sessions that are active or whose decisions an active plan
+   * keeps. Hosts that join later must still accept them.
    */
   signedBy(isBySession: (session: string) => boolean): readonly Hash[] {
     return [...this.#current.values()].flatMap(({ signed }) => {
@@ -202,7 +215,10 @@ export class Plans {
     );
   }
 
-  /** A pointer, with its blobs when they are at hand (own commits, restart). */
+  /**
+   * Accepts a plan pointer, along with its blobs if they are already available, as for local commits and after a
+   * restart.
+   */
   accept(
     signed: SignedBytes,
     blobs: ReadonlyMap<Hash, Uint8Array> = new Map(),
@@ -238,11 +254,11 @@ export class Plans {
     this.#boundCandidates(candidate);
     for (const [name, bytes] of blobs) candidate.blobs.set(name, bytes);
     const outcome = this.#tryAdopt(candidate);
-    // Not news again: a pointer that is passed on each time it is heard goes round for ever.
+    // Report a repeated pointer as known, or it would be gossiped around the cluster forever.
     return outcome === 'waiting-for-blobs' && !isNews ? 'known' : outcome;
   }
 
-  /** After the roster, rights or a document changed. */
+  /** Rechecks parked and rejected plans. Call this after the roster, permissions or a document change. */
   retry(): readonly PlanOutcome[] {
     for (const env of new Set(this.refused().map((pointer) => pointer.env))) this.#reconsider(env);
     const parked = [...this.#parked.values()];
@@ -250,7 +266,7 @@ export class Plans {
     return parked.map((signed) => this.accept(signed));
   }
 
-  /** Blobs still missing, with the offset to ask from. */
+  /** Returns the missing plan blobs, each with the offset to request next. */
   wanted(): readonly { readonly hash: Hash; readonly offset: number }[] {
     const out: { hash: Hash; offset: number }[] = [];
     for (const candidate of this.#candidates.values()) {
@@ -276,7 +292,7 @@ export class Plans {
     return null;
   }
 
-  /** In order only; a part that does not continue what is here is dropped and asked for again. */
+  /** Accepts a chunk of a plan blob. An out-of-order chunk is dropped and requested again. */
   takePart(hash: Hash, offset: number, total: number, bytes: Uint8Array): PlanOutcome {
     const wanted = this.wanted();
     this.#parts.keepOnly(new Set(wanted.map((want) => want.hash)));
@@ -297,8 +313,9 @@ export class Plans {
   }
 
   /**
-   * A pointer whose blobs died with their host must not keep others from being followed, nor pile up. A host has one, its newest, and
-   * an operator's is the last to go: naming contents that nobody has pushes nobody out.
+   * Limits pending pointers, so that those whose blobs were lost with their host neither pile up nor block other plans.
+   * Only each host's latest pointer is kept, and operator pointers are evicted last, so a host cannot displace them by
+   * announcing blobs that do not exist.
    */
   #boundCandidates({ hash, pointer }: Candidate): void {
     const isOfHost = ({ author }: PlanPointer): boolean => 'host' in author;
@@ -352,10 +369,7 @@ export class Plans {
     return 'adopted';
   }
 
-  /**
-   * Looks at refused plans again, because the plan that one was built on may have arrived only now. Outdated ones are
-   * forgotten.
-   */
+  /** Rechecks rejected plans, because a plan that they build on may have just arrived. Outdated ones are dropped. */
   #reconsider(env: string): void {
     for (const { plan: candidate } of this.#refused.ofEnv(env)) {
       this.#refused.forget(candidate.hash);

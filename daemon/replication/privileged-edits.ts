@@ -1,6 +1,6 @@
 /**
- * Holds back received edits in which an operator who is not an admin grants privileges on hosts. An unmodified daemon refuses to sign
- * those. An edit is judged by the document that its author saw, so that all hosts agree.
+ * Blocks received edits in which a non-admin operator grants privileges on hosts. An unmodified daemon would not sign
+ * such edits. Each edit is checked against the document version that its author saw, so all hosts agree.
  */
 import type { DecodedChange } from '../../crdt/document/document.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
@@ -11,13 +11,14 @@ import { withoutVoid } from './void-edits.ts';
 
 export interface PrivilegeRules {
   isAdmin(edit: Ready): boolean;
-  /** Called once for each edit. */
+  /** Called once for each blocked edit. */
   onForbidden(edit: Ready, privileges: readonly string[]): void;
 }
 
 /**
- * `ready` has causes before the edits built on them. An edit whose causes are not applied yet waits for the next round. An admin's edit
- * approves all that it is built on: it may come from a host that accepted an edit before the level was raised.
+ * Filters out forbidden edits and their dependents. `ready` must be in dependency order. An edit whose dependencies are
+ * not applied yet waits for the next round. An admin's edit approves everything that it depends on, because its host
+ * may have accepted such an edit before the feature level was raised.
  */
 export function withoutForbidden(
   state: DocState,

@@ -1,11 +1,11 @@
 /**
- * Sessions that have signed nothing yet. Most logins only look: their sessions are known to this host, but neither kept nor told to
- * others.
+ * Tracks sessions that have not signed anything yet. Most logins are read-only, so these sessions are kept in memory
+ * and neither persisted nor replicated.
  */
 import type { SessionId } from '../../crdt/ids.ts';
 import type { SessionEntry } from './session-entry.ts';
 
-/** Sessions of other hosts that call here; the oldest is forgotten beyond it, and comes again with its next call. */
+/** The maximum number of sessions from other hosts. The oldest is evicted, and is added again with its next request. */
 const guestsMax = 1_000;
 
 export class QuietSessions {

@@ -1,6 +1,6 @@
 /**
- * How a node comes back from what it has on disk. Only the roster is verified again, because its indexes need that: all other
- * records were judged when they were written.
+ * Restores a node's replicated state from disk. Only the roster is verified again, because building its indexes
+ * requires that; all other records were validated before they were written.
  */
 import { hex } from '../../crdt/ids.ts';
 import type { Hash } from '../../crdt/ids.ts';
@@ -36,7 +36,7 @@ export function readBack(
   }: {
     readonly crypto: Crypto;
     readonly nowMs: number;
-    /** Given to addresses, whose true age is unknown. */
+    /** The age to assign to stored addresses, whose real age is unknown. */
     readonly addressAgeMs: number;
   },
 ): void {
@@ -65,7 +65,7 @@ function readDocuments(planes: Planes, crypto: Crypto): void {
     restoreDocument(planes, { doc, entries, saved: covers ? saved : null });
     snapshots.set(doc, covers ? entries.length - countOf(saved.heads) : entries.length);
   }
-  // These edits wait, parked, until peers have filled the gap before them, or somebody has built on them.
+  // These edits stay parked until peers supply the missing edits before them, or a valid edit depends on them.
   documents.accept([...late, ...afterGap]);
 }
 

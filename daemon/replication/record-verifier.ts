@@ -1,6 +1,6 @@
 /**
- * Is a record of the roster genuine? It is judged by the records that are here: its issuer's key, and the invitation that it
- * names. What a genuine signature is worth is another question: `standing.ts`.
+ * Verifies that a roster record is authentic, using its issuer's key and the invitation that it names. Whether the
+ * signer was authorized is decided separately in `standing.ts`.
  */
 import { hex } from '../../crdt/ids.ts';
 import type { ClusterId, NodeId, SessionId } from '../../crdt/ids.ts';
@@ -9,10 +9,10 @@ import type { AuthorityRecord, InviteRecord, MemberRecord, Opened } from '../../
 import type { Crypto } from '../ports.ts';
 import type { SessionEntry } from './session-entry.ts';
 
-/** `wait`: name of the record that must arrive before this one can be judged. */
+/** The result of verifying a record. `wait` names the record that must arrive before this one can be verified. */
 export type Verdict = 'ok' | { readonly reason: string; readonly wait?: string };
 
-/** Issuers of records, as far as they are here. */
+/** Looks up the record issuers that this host already knows. */
 export interface KnownIssuers {
   authority(): AuthorityRecord | null;
   hasOperator(key: string): boolean;
@@ -107,7 +107,7 @@ export class RecordVerifier {
     return this.#signedBy(opened, record.admittedBy);
   }
 
-  /** Hosts of the first release consent to any invitation. */
+  /** Also accepts consent that names no invitation, which is what hosts on the first release sign. */
   #hasConsent({ hostId, hostKey, invite, consent }: MemberRecord): boolean {
     const { clusterId } = this.#cluster;
     return [invite, undefined].some((named) =>

@@ -1,4 +1,4 @@
-/** Reasons why this host does not take an edit or a plan, in words for its author. */
+/** Errors returned to the author when this host rejects an edit or a plan. */
 import type { Edit, LeafPut } from '../../crdt/document/leaves.ts';
 import type { Config } from '../config.ts';
 import { ClusterError } from '../errors.ts';
@@ -19,7 +19,7 @@ export function diskFull(error: Error): ClusterError {
   );
 }
 
-/** Refuses an edit that is larger than one record may be; null: it fits. */
+/** Returns an error if an edit is too large for one record, or null if it fits. */
 export function refusalOfSize(
   edit: Edit,
   { editBytesMax }: Pick<Config, 'editBytesMax'>,
@@ -29,7 +29,7 @@ export function refusalOfSize(
   return bytes > max ? new ClusterError('EDIT_TOO_LARGE', { bytes, max }) : null;
 }
 
-/** The size that an edit will have in the log, roughly. */
+/** Estimates the size of an edit in the log. */
 function bytesOf(edit: Edit): number {
   return edit.puts.reduce((sum, put) => sum + put.pointer.length + sizeOf(put), 0);
 }

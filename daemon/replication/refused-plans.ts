@@ -1,6 +1,7 @@
 /**
- * Plans that this host does not follow: wrong ones, and those *beyond* it, which come from a later release. A plan beyond is
- * neither followed nor overruled, because a host that knows less than others must not plan against them.
+ * Tracks the plans that this host does not follow: invalid ones, and those *beyond* it, which require a newer release.
+ * A plan from a newer release is neither followed nor overridden, because an outdated host must not plan against the
+ * others.
  */
 import type { Hash, NodeId } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
@@ -8,12 +9,12 @@ import type { PlanPointer } from '../../crdt/plan.ts';
 import type { PointedPlan } from './plan-pointer.ts';
 
 export interface RefusedPlansOptions {
-  /** Level of this host, see `crdt/levels.ts`, and the one that an environment needs by its document. */
+  /** This host's feature level (see `crdt/levels.ts`), and the level that an environment's document requires. */
   readonly level: number;
   levelOf(env: string): number;
-  /** Do this host's documents hold what these heads stand for? */
+  /** Whether this host has the edits that these heads refer to. */
   hasHeads(heads: PlanPointer['heads']): boolean;
-  /** Monotonic. */
+  /** Returns the monotonic time. */
   nowMs(): number;
 }
 
@@ -22,11 +23,11 @@ export interface Refused<Plan extends PointedPlan> {
   readonly isUnreadable: boolean;
 }
 
-/** The oldest are forgotten beyond it. */
+/** The maximum number of rejected plans to remember. The oldest are dropped. */
 const refusedMax = 16;
 /**
- * The edit that raises the level may come after a plan that rests on it. A host that names edits which nobody has is believed for so
- * long, and then not for an hour: it would keep all others from planning.
+ * How long to wait for the edits behind a plan, since the edit that raises the feature level may arrive after it. A
+ * host whose edits never arrive is then distrusted for an hour, so that it cannot block all planning.
  */
 const editsLateMsMax = 60_000;
 const doubtMs = 3_600_000;
@@ -34,9 +35,9 @@ const doubtMs = 3_600_000;
 export class RefusedPlans<Plan extends PointedPlan> {
   readonly #options: RefusedPlansOptions;
   readonly #refused = new Map<Hash, Refused<Plan>>();
-  /** Hosts whose plans rest on edits that are not here, and since when. */
+  /** The hosts whose plans depend on missing edits, and when that was first seen. */
   readonly #lateSinceMs = new Map<NodeId, number>();
-  /** When each plan was refused first: that outlasts `forget`, after which it is judged anew. */
+  /** When each plan was first rejected. This survives `forget`, which is followed by revalidation. */
   readonly #firstMs = new Map<Hash, number>();
 
   constructor(options: RefusedPlansOptions) {
@@ -70,14 +71,20 @@ export class RefusedPlans<Plan extends PointedPlan> {
     this.#refused.delete(hash);
   }
 
-  /** Edits that the plan rests on are not here, and may still come. A damaged disk may have lost them for good. */
+  /**
+   * Whether the plan depends on missing edits that may still arrive. The wait is limited because a damaged disk may
+   * have lost them permanently.
+   */
   awaitsEdits({ plan }: Refused<Plan>): boolean {
     if (this.#options.hasHeads(plan.pointer.heads)) return false;
     const nowMs = this.#options.nowMs();
     return nowMs - (this.#firstMs.get(plan.hash) ?? nowMs) < editsLateMsMax;
   }
 
-  /** A host may claim that its plan needs more than is known here; operators must have said so, too, or may have. */
+  /**
+   * Whether a rejected plan requires a newer release. A host's claim to that effect is trusted only if operators raised
+   * the feature level, or if the edit that does so may still arrive.
+   */
   isBeyond({ plan, isUnreadable }: Refused<Plan>): boolean {
     const { env, author, heads, needs = firstLevel } = plan.pointer;
     if ('session' in author) return isUnreadable;
