@@ -118,7 +118,7 @@ export class Journal {
     }
     const unusable = read.length - readable.length;
     if (left.length + unusable > 0) {
-      const detail = `${left.length} edits wait for lost ones before them${namesOf(left)}, ${unusable} make no sense; what is missing is fetched again from peers`;
+      const detail = `${left.length} edits depend on earlier edits that were lost${namesOf(left)}, and ${unusable} are unreadable; missing edits will be fetched from peers`;
       this.#damages.push({ name: envelopeLog, kind: 'corrupt', setAside: null, detail });
     }
     return { byDoc, afterGap: left.map((entry) => entry.signed) };
@@ -271,7 +271,7 @@ export class Journal {
     for (const record of missingInCopy) this.#copy(log, record);
     const found = damage ?? (missing.length === 0 ? null : shortened(log));
     if (found !== null) {
-      const detail = `${found.detail}; ${missing.length} records came back from its copy`;
+      const detail = `${found.detail}; ${missing.length} records were restored from the backup copy`;
       this.#damages.push({ ...found, detail });
     }
     if (copy.damage !== null) this.#damages.push(copy.damage);
@@ -293,7 +293,7 @@ function shortened(log: string): Damage {
 function namesOf(entries: readonly Entry[]): string {
   if (entries.length === 0) return '';
   const named = entries.slice(0, namedEditsMax).map((entry) => entry.message);
-  return ` (${named.join('; ')}${entries.length > named.length ? '; and others' : ''})`;
+  return ` (${named.join('; ')}${entries.length > named.length ? '; and more' : ''})`;
 }
 
 function encodeEntry(entry: Entry): Uint8Array {

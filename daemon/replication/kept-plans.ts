@@ -87,8 +87,8 @@ export class KeptPlans {
     const outcome = plans.accept(signed, new Map(blobs));
     const stored = plans.current(env);
     if (outcome !== 'adopted' || stored === null) {
-      const reason = `the plan was not adopted here (${outcome})`;
-      const todo = 'look with `trellis plan` and try again';
+      const reason = `this host did not adopt the plan (${outcome})`;
+      const todo = 'review it with `trellis plan` and try again';
       return done(new ClusterError('CONFLICT', { reason, todo }));
     }
     this.#kept.set(env, stored.hash);

@@ -54,7 +54,11 @@ export class LateSignatures {
 /** Builds one report per session for edits that were signed after revocation. */
 function lateEdits(roster: Roster, edits: readonly EditPlace[]): readonly LateSignature[] {
   return [...Map.groupBy(edits, (edit) => edit.session)].map(([session, { length: count }]) =>
-    late(roster, session, count === 1 ? 'an edit' : `${count} edits`),
+    late(
+      roster,
+      session,
+      count === 1 ? 'a configuration change' : `${count} configuration changes`,
+    ),
   );
 }
 
@@ -77,7 +81,7 @@ function signedBySession(
   if (record.kind === 'removal')
     return { session: record.by, what: `the removal of a ${record.subject}` };
   return record.kind === 'operator' && record.signedBy !== undefined
-    ? { session: record.signedBy, what: `rights for ${record.name}` }
+    ? { session: record.signedBy, what: `permissions for ${record.name}` }
     : null;
 }
 
@@ -87,7 +91,7 @@ function late(roster: Roster, session: SessionId, what: string): LateSignature {
   const host = roster.membersEver().find((one) => one.host === entry?.host);
   const from = host?.record.name ?? 'an unknown host';
   return {
-    text: `${what}, signed as ${operator} on ${from} after the end of that login, counts for nothing`,
+    text: `ignored ${what} signed as ${operator} on ${from} after that login was revoked`,
     details: { session, operator, from },
   };
 }

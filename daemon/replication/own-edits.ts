@@ -74,7 +74,7 @@ export class OwnEdits {
       // An edit is unusable, even on disk, if the edit before it failed and both were reverted.
       const isLost = documents.entryByHash(entry.hash) === null;
       if (error !== undefined || isLost) {
-        done(diskFull(error ?? new Error('the edit before it could not be written')));
+        done(diskFull(error ?? new Error('the preceding change could not be written')));
         return;
       }
       sync.spread({ r: vouching, e: [entry] }, clock.monotonicMs(), null);

@@ -53,20 +53,22 @@ export class RecordVerifier {
       case 'fact':
       case 'plan':
       case 'call':
-        return { reason: `${record.kind} is no roster record` };
+        return { reason: `${record.kind} is not a roster record` };
     }
   }
 
   #verifyAuthority(opened: Opened<'authority'>): Verdict {
     const id = hex(this.#cluster.crypto.sha256(opened.record.publicKey)).slice(0, 32);
-    if (id !== this.#cluster.clusterId) return { reason: 'authority of another cluster' };
+    if (id !== this.#cluster.clusterId)
+      return { reason: 'the authority belongs to another cluster' };
     return this.#signedBy(opened, opened.record.publicKey);
   }
 
   #verifyOperator(opened: Opened<'operator'>): Verdict {
     const { record } = opened;
     if (record.signedBy !== undefined) {
-      if (record.isFirst) return { reason: 'only the authority names the first operator' };
+      if (record.isFirst)
+        return { reason: 'only the cluster authority can appoint the first operator' };
       return this.#verifyBySession(opened, record.signedBy as SessionId);
     }
     return this.#signedByAuthority(opened);
@@ -75,9 +77,9 @@ export class RecordVerifier {
   #verifySession(opened: Opened<'session'>): Verdict {
     const login = openAs('login', opened.record.login);
     if (login === null || login.record.clusterId !== this.#cluster.clusterId)
-      return { reason: 'no login in the session' };
+      return { reason: 'the session has no valid login' };
     if (opened.record.startedAt > login.record.expiresAt)
-      return { reason: 'session after its login expired' };
+      return { reason: 'the session started after its login expired' };
     const { operator } = login.record;
     if (!this.#known.hasOperator(hex(operator)))
       return { reason: '', wait: `operator/${hex(operator)}` };
@@ -93,15 +95,18 @@ export class RecordVerifier {
 
   #verifyMember(opened: Opened<'member'>): Verdict {
     const { record } = opened;
-    if (!this.#hasConsent(record)) return { reason: 'no consent of the host' };
+    if (!this.#hasConsent(record)) return { reason: "the host's consent signature is invalid" };
     if (record.admittedBy === undefined) return this.#signedByAuthority(opened);
-    if (record.invite === undefined) return { reason: 'admitted without an invite' };
+    if (record.invite === undefined)
+      return { reason: 'the host was admitted without an invitation' };
     const invite = this.#known.invite(record.invite);
     if (invite === null) return { reason: '', wait: `invite/${record.invite}` };
-    if (!this.#hasProof(record, invite)) return { reason: 'no proof that it had the code' };
-    if (record.env !== invite.env) return { reason: 'environment differs from the invite' };
+    if (!this.#hasProof(record, invite))
+      return { reason: 'the host did not prove that it had the invitation code' };
+    if (record.env !== invite.env)
+      return { reason: 'the environment does not match the invitation' };
     if (record.roles.some((role) => !invite.roles.includes(role)))
-      return { reason: 'roles beyond the invite' };
+      return { reason: 'the invitation does not allow these roles' };
     if (this.#known.member(hex(record.admittedBy) as NodeId) === null)
       return { reason: '', wait: `member/${hex(record.admittedBy)}` };
     return this.#signedBy(opened, record.admittedBy);
@@ -149,6 +154,6 @@ export class RecordVerifier {
   #signedBy(opened: Opened, key: Uint8Array): Verdict {
     return this.#cluster.crypto.verify(key, signedBytes(opened.payload), opened.signature)
       ? 'ok'
-      : { reason: 'bad signature' };
+      : { reason: 'invalid signature' };
   }
 }

@@ -5,9 +5,8 @@ import { ClusterError } from '../errors.ts';
 
 export function rosterFull(): ClusterError {
   return new ClusterError('CONFLICT', {
-    reason:
-      'the cluster has as many signed records as it can keep, and none can be added for this login',
-    todo: 'hosts can still be removed; for the rest found a new cluster',
+    reason: 'cannot record this login: the cluster has reached its limit of signed records',
+    todo: 'hosts can still be removed; for anything else, create a new cluster',
   });
 }
 
