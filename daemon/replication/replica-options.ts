@@ -1,4 +1,4 @@
-/** The rest of the daemon, as the replicated planes of a node see it. */
+/** The interface through which a node's replicated state uses the rest of the daemon. */
 import type { Container } from '../../crdt/document/document.ts';
 import type { DecidedInputs } from '../../crdt/decided.ts';
 import type { ClusterId, NodeId, SessionId } from '../../crdt/ids.ts';
@@ -7,7 +7,7 @@ import type { Config } from '../config.ts';
 import type { DocName } from '../node-api.ts';
 import type { Clock, Crypto, KeyPair, Log, Network, Random, Storage } from '../ports.ts';
 
-/** Names a plane, not what is new in it: listeners look for themselves. */
+/** Identifies which kind of replicated state changed. Listeners query the details themselves. */
 export type Change = 'roster' | 'cluster' | 'env' | 'facts' | 'plan';
 
 export interface Ports {
@@ -19,10 +19,10 @@ export interface Ports {
   readonly log: Log;
 }
 
-/** Signs for the operators' sessions of this process; throws LOGIN_REQUIRED for one it does not hold. */
+/** Signs on behalf of the operator sessions in this process. Throws LOGIN_REQUIRED for an unknown session. */
 export interface SessionSigner {
   sign(session: SessionId, bytes: Uint8Array): Uint8Array;
-  /** The session must not sign again: an envelope of it was lost. */
+  /** Prevents a session from signing again after one of its envelopes was lost. */
   retire(session: SessionId): void;
 }
 
@@ -34,7 +34,7 @@ export interface ReplicaOptions {
   readonly ports: Ports;
   readonly config: Config;
   readonly signer: SessionSigner;
-  /** Level of this host, see `crdt/levels.ts`. */
+  /** This host's feature level; see `crdt/levels.ts`. */
   readonly level: number;
   computePlan(inputs: PlanInputs): Plan;
   desired(env: string): DecidedInputs | null;

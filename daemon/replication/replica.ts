@@ -1,9 +1,9 @@
 /**
- * All replicated planes of one node in one place: takes records in (own and from peers), makes them durable, spreads the
- * new ones. Decides nothing about liveness, placement or hosts.
+ * Combines all of a node's replicated state: accepts local and remote records, persists them and gossips the new ones.
+ * It makes no decisions about liveness, placement or hosts.
  *
- * Records of others are applied at once and written behind, because the peer that sent them has them on disk. Own edits and
- * plans wait for the disk: `own-edits.ts`, `kept-plans.ts`.
+ * Remote records are applied immediately and written in the background, because the sender already has them on disk.
+ * Local edits and plans wait for the disk; see `own-edits.ts` and `kept-plans.ts`.
  */
 import type { Container } from '../../crdt/document/document.ts';
 import type { Hash, NodeId, SessionId } from '../../crdt/ids.ts';
@@ -50,7 +50,7 @@ export class Replica {
   #fresh: Entry[] = [];
   readonly #twins: Twins;
   readonly #snapshots: Snapshots;
-  /** Members that were kept out and for which an alarm was raised. */
+  /** The quarantined hosts for which an alarm has already been raised. */
   #quarantined: ReadonlySet<NodeId> = new Set();
 
   constructor(options: ReplicaOptions) {
@@ -109,7 +109,7 @@ export class Replica {
     this.keptPlans = new KeptPlans({ ...own, plans: this.plans });
   }
 
-  /** At start. Nothing that is read back is news to anybody: no alarm is raised again. */
+  /** Loads the stored state at startup, without raising alarms for it again. */
   load(): void {
     const { ports, config } = this.#options;
     this.late.isSilent = true;
@@ -125,7 +125,7 @@ export class Replica {
       {
         crypto: ports.crypto,
         nowMs: this.#nowMs(),
-        // Old enough to lose against anything fresh, young enough to dial by.
+        // An age at which stored addresses lose to any fresh fact but can still be used to connect.
         addressAgeMs: config.deadFactRetentionMs / 2,
       },
     );
@@ -145,14 +145,16 @@ export class Replica {
     return mayWrite(this.roster, session, doc);
   }
 
-  /** Records that the end of a session, login or operator has to name. */
+  /** Returns the records that a revocation of this session, login or operator must list. */
   knownOf(ended: Ended): NonNullable<RemovalRecord['knew']> {
     return knownOf(this, ended);
   }
 
-  // ---- Own records --------------------------------------------------------------------------------------------
+  // ---- Local records ------------------------------------------------------------------------------------------
 
-  /** `synced` fires once the records are on disk here; at once when nothing was added. */
+  /**
+   * Adds a local roster record. `synced` is called once the records are on disk, or immediately if nothing was added.
+   */
   addRoster(signed: SignedBytes, synced: (error?: Error) => void = () => {}): RosterOutcome {
     const outcome = this.roster.accept(signed);
     if (outcome.kind !== 'added') {
@@ -176,7 +178,7 @@ export class Replica {
     });
     if (fact === null) return;
     if (fact === 'too-large') {
-      // The last good value stays. The plugin is wrong, or the host has more of something than this release allows for.
+      // Keep the last valid value. Either the plugin has a bug, or the host exceeds a limit of this release.
       this.#options.ports.log.error('fact.too-large', { topic });
       return;
     }
@@ -189,7 +191,7 @@ export class Replica {
     this.#snapshots.save(isFinal);
   }
 
-  // ---- Records of others --------------------------------------------------------------------------------------
+  // ---- Remote records -----------------------------------------------------------------------------------------
 
   #take(from: NodeId, push: PushMessage): Rumour {
     const nowMs = this.#nowMs();
@@ -212,7 +214,7 @@ export class Replica {
     const facts = (push.f ?? []).flatMap(([signed, ageMs]) =>
       this.#takeFact(signed, ageMs, nowMs, isMember),
     );
-    // Plans are judged by the hosts that are here, so listeners hear of hosts first.
+    // Notify listeners of host changes first, because plans are validated against the known hosts.
     if (added.length > 0) this.#onRoster();
     if (facts.length > 0) this.#options.onChange('facts');
     const isNews = added.length > 0 || this.#fresh.length > 0;
@@ -236,12 +238,14 @@ export class Replica {
     return [fact];
   }
 
-  /** To be called when the hosts or decisions by which plans are judged have changed. */
+  /** Rechecks rejected plans. Call this when the hosts or the desired state change. */
   reviewPlans(): void {
     if (this.plans.refused().length > 0) this.#takePlans([], true);
   }
 
-  /** Pointers that were new; adoption may also follow from blobs that arrived since. */
+  /**
+   * Accepts plan pointers and returns the new ones. Also saves any plans that were adopted because their blobs arrived.
+   */
   #takePlans(pointers: readonly SignedBytes[], isRetryDue: boolean): readonly SignedBytes[] {
     const isNews = (outcome: string): boolean =>
       outcome === 'adopted' || outcome === 'waiting-for-blobs';
@@ -285,7 +289,7 @@ export class Replica {
     this.#options.onEvent('member.quarantined', 'alarm', text, details);
   }
 
-  /** Takes back edits that were signed after an end of which this host hears only now: it had applied them in good faith. */
+  /** Reverts edits that were signed after a revocation that this host has only now received. */
   #reviewEdits(added: readonly SignedBytes[]): void {
     this.late.ofRecords(added);
     const isEnded = endedBy(this.roster, added);
@@ -318,7 +322,7 @@ export class Replica {
     return fresh;
   }
 
-  /** Writes records of the roster down. Logs sync in order, so the answer for the last record is good for all. */
+  /** Persists roster records. Logs sync in order, so the callback for the last record covers all of them. */
   #keepRoster(
     hashes: readonly Hash[],
     synced: (error?: Error) => void = () => {},
@@ -349,8 +353,8 @@ export class Replica {
   }
 
   /**
-   * Makes a quiet session known: its record has to be sent with the first thing that it signs. Null: the roster has no room for
-   * it.
+   * Adds a session that has not signed anything yet to the roster. Returns the records to send along with the first
+   * thing that it signs, or null if the roster is full.
    */
   #publishSession(session: SessionId): readonly SignedBytes[] | null {
     const quiet = this.roster.quietSession(session);

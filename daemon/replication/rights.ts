@@ -1,4 +1,4 @@
-/** Rights of sessions over documents and plans, asked of `standing.ts` in terms of these. */
+/** Checks the permissions of sessions for documents and plans, using `standing.ts`. */
 import { hex } from '../../crdt/ids.ts';
 import type { Hash, SessionId } from '../../crdt/ids.ts';
 import { openAs } from '../../crdt/records.ts';
@@ -7,19 +7,19 @@ import type { DocName } from '../node-api.ts';
 import type { Roster } from './roster.ts';
 import type { EditPlace, Need } from './standing.ts';
 
-/** May this session sign something new about this document? */
+/** Whether the session may sign a new change to this document. */
 export function mayWrite(roster: Roster, session: SessionId, doc: DocName): boolean {
   const signer = roster.signer(session);
   return signer !== null && roster.standing().mayAct(signer, needFor(doc));
 }
 
-/** Whether the session's operator has the admin right. The session may have ended. */
+/** Whether the session's operator has the admin permission, even if the session has been revoked. */
 export function isAdminSession(roster: Roster, session: SessionId, env: string): boolean {
   const signer = roster.signer(session);
   return signer !== null && roster.standing().hasRight(signer.operator, { right: 'admin', env });
 }
 
-/** Null while the right of its author may still turn up. */
+/** Whether an edit is authorized, or null if its author's permission may still arrive. */
 export function countsEdit(roster: Roster, edit: EditPlace): boolean | null {
   const signer = roster.signer(edit.session);
   const standing = roster.standing();
@@ -27,7 +27,7 @@ export function countsEdit(roster: Roster, edit: EditPlace): boolean | null {
   return standing.countsEdit(signer, edit);
 }
 
-/** Null while the right of its author may still turn up. */
+/** Whether a plan is authorized, or null if its author's permission may still arrive. */
 export function countsPlan(
   roster: Roster,
   session: SessionId,
@@ -42,8 +42,8 @@ export function countsPlan(
 }
 
 /**
- * Tells sessions whose edits may count no longer, because these records end them, their logins or their operators. Null: there
- * are none.
+ * Returns a test for the sessions that these records revoke, directly or through their login or operator. Returns null
+ * if the records contain no such revocation.
  */
 export function endedBy(
   roster: Roster,
@@ -63,7 +63,7 @@ export function endedBy(
   };
 }
 
-/** The right that an edit of this document needs. */
+/** Returns the permission required to edit a document. */
 function needFor(doc: DocName): Need {
   return doc.startsWith('env/')
     ? { right: 'operator', env: doc.slice('env/'.length) }

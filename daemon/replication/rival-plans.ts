@@ -1,6 +1,6 @@
 /**
- * Lower plans that were made beside the one in force, without knowledge of it: their work may be missing from it until a later
- * plan takes account of them.
+ * Tracks plans that were committed concurrently with the active plan and lost. Their changes may be missing until a
+ * later plan supersedes them.
  */
 import type { Hash } from '../../crdt/ids.ts';
 import type { PlanPointer } from '../../crdt/plan.ts';
@@ -8,13 +8,13 @@ import type { SignedBytes } from '../../crdt/records.ts';
 import { isBeside } from './plan-pointer.ts';
 import type { PointedPlan } from './plan-pointer.ts';
 
-/** Remembered per environment; the oldest are forgotten beyond it. */
+/** The maximum number of concurrent plans remembered per environment. The oldest are dropped. */
 const rivalsMax = 16;
 
 export class RivalPlans {
   readonly #byEnv = new Map<string, Map<Hash, PointedPlan>>();
 
-  /** Remembers `lower` when it was made beside `best`, the plan in force. */
+  /** Records a lower plan if it is concurrent with `best`, the active plan. */
   note({ signed, pointer, hash }: PointedPlan, best: PlanPointer): void {
     if (!isBeside({ pointer, hash }, best)) return;
     const { env } = pointer;
@@ -24,7 +24,7 @@ export class RivalPlans {
     if (rivals.size > rivalsMax && oldest !== undefined) rivals.delete(oldest);
   }
 
-  /** A new plan is in force: rivals that it takes account of are none any more. */
+  /** Drops the concurrent plans that the new active plan supersedes. */
   settle(best: PlanPointer): void {
     const rivals = this.#byEnv.get(best.env);
     for (const rival of this.ofEnv(best.env))

@@ -1,16 +1,16 @@
 /**
- * The members, operators, sessions and invitations of a cluster: a grow-only set of signed records that proves itself from the
- * authority's key.
+ * The roster of a cluster's members, operators, sessions and invitations: a grow-only set of signed records whose chain
+ * of trust starts at the cluster authority's key.
  *
- * Replicated before everything else and independent of arrival order: a record whose issuer is not here yet is parked
- * under what it waits for and looked at again when that arrives, so any two rosters with the same records agree on
- * everything. Nothing is ever taken out; a removal is one more record. Sizes are bounded by `rosterRecordsMax`,
- * `recordBytesMax` and `parkedMax`.
+ * The roster is replicated before all other state and does not depend on arrival order. A record whose issuer is
+ * missing is parked until the issuer arrives, so two rosters with the same records always agree. Records are never
+ * deleted; a removal is another record. `rosterRecordsMax`, `recordBytesMax` and `parkedMax` limit the size.
  *
- * Most logins only look. Their sessions are *quiet*: known here, but neither kept nor told to others, until the first record
- * arrives that one of them signed.
+ * Most logins are read-only. Their sessions are *quiet*: known locally but neither persisted nor replicated until they
+ * sign a record.
  *
- * What a signature is worth (rights, ends, surplus hosts) is decided apart, from the whole set: `standing.ts`, `admissions.ts`.
+ * Authorization (permissions, revocations and excess hosts) is evaluated separately over the whole set; see
+ * `standing.ts` and `admissions.ts`.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -42,11 +42,15 @@ export type RosterOutcome =
   | { readonly kind: 'parked'; readonly reason: string }
   | { readonly kind: 'rejected'; readonly reason: string };
 
-/** Bounds: a full roster refuses strangers' records rather than growing without end. */
+/** The maximum number of roster records. A full roster rejects new records instead of growing without limit. */
 export const rosterRecordsMax = 200_000;
-/** Room beyond it for removals, and for the sessions that signed them: a full roster must still put a host out. */
+/**
+ * Extra space for removals and the sessions that sign them, so that hosts can still be removed when the roster is full.
+ */
 const removalsReserve = 10_000;
-/** The largest real ones carry a certificate or a sealed key: a few kB. */
+/**
+ * The maximum size of one record. The largest real records contain a certificate or an encrypted key and are a few kB.
+ */
 const recordBytesMax = 64 << 10;
 export class Roster {
   readonly clusterId: ClusterId;
@@ -57,7 +61,9 @@ export class Roster {
   #authority: AuthorityRecord | null = null;
   readonly #operators: Named<OperatorRecord>[] = [];
   readonly #operatorKeys = new Set<string>();
-  /** Keys that the authority named first operator: a later record of theirs does not take that away. */
+  /**
+   * The keys that the cluster authority appointed as first operator. Later operator records do not remove that status.
+   */
   readonly #firstOperators = new Set<string>();
   readonly #sessions = new Map<SessionId, SessionEntry>();
   readonly #quiet = new QuietSessions();
@@ -86,11 +92,11 @@ export class Roster {
     );
   }
 
-  /** Adds the record and every parked one that it completes. */
+  /** Adds a record, along with any parked records that were waiting for it. */
   accept(signed: SignedBytes): RosterOutcome {
     const first = this.#acceptOne(signed);
     const signer = first.kind === 'parked' ? this.#quietBehind(first.reason) : null;
-    // The signer signed something that is kept: from now on everybody knows it, and what waits for it comes along.
+    // A quiet session signed this record. Add the session to the roster, which also unparks the record.
     if (signer !== null) return this.accept(signer.signed);
     if (first.kind !== 'added') return first;
     const hashes: Hash[] = [first.hash];
@@ -115,7 +121,7 @@ export class Roster {
     const hash = this.hashOf(opened.payload);
     if (this.#records.has(hash)) return { kind: 'known' };
     if (!this.#hasRoomFor(opened)) {
-      // A removal that it signed may follow.
+      // Remember the session anyway, because a removal that it signed may follow.
       if (opened.record.kind === 'session') this.meet(signed, { isGuest: true });
       return { kind: 'rejected', reason: 'roster full' };
     }
@@ -146,7 +152,10 @@ export class Roster {
 
   // ---- Quiet sessions -----------------------------------------------------------------------------------------
 
-  /** Knows a session without keeping it. `isGuest`: made on another host; it may be forgotten when there are many. */
+  /**
+   * Registers a session in memory without adding it to the roster. `isGuest` marks a session from another host, which
+   * may be evicted when there are many.
+   */
   meet(signed: SignedBytes, { isGuest }: { readonly isGuest: boolean }): RosterOutcome {
     const opened = openAs('session', signed);
     if (opened?.record.clusterId !== this.clusterId)
@@ -162,7 +171,7 @@ export class Roster {
     return { kind: 'added', hashes: [] };
   }
 
-  /** The session has ended. One that signed something stays known for good. */
+  /** Forgets a quiet session that has ended. Sessions that signed something remain in the roster permanently. */
   forget(id: SessionId): void {
     this.#quiet.drop(id);
   }
@@ -171,7 +180,7 @@ export class Roster {
     return this.#quiet.get(id);
   }
 
-  /** Also one that others do not know. */
+  /** Looks up a session, including quiet sessions that other hosts do not know. */
   anySession(id: SessionId): SessionEntry | null {
     return this.session(id) ?? this.quietSession(id);
   }
@@ -180,13 +189,13 @@ export class Roster {
     return wait.startsWith('session/') ? this.quietSession(wait.slice(8) as SessionId) : null;
   }
 
-  // ---- What others ask ----------------------------------------------------------------------------------------
+  // ---- Queries ------------------------------------------------------------------------------------------------
 
   authority(): AuthorityRecord | null {
     return this.#authority;
   }
 
-  /** Rights and ends: for what each signature counts. */
+  /** Returns the permissions and revocations that determine which signatures are authorized. */
   standing(): Standing {
     this.#standing ??= new Standing({
       ends: this.#ends,
@@ -201,7 +210,7 @@ export class Roster {
     return this.#standing;
   }
 
-  /** Also of a session that others do not know. */
+  /** Returns the login and operator behind a session, including a quiet session that other hosts do not know. */
   signer(session: SessionId): Signer | null {
     const entry = this.anySession(session);
     if (entry === null) return null;
@@ -224,7 +233,7 @@ export class Roster {
     return this.#sessions.get(id) ?? null;
   }
 
-  /** Invitations that count, also used-up and revoked ones. */
+  /** Returns the authorized invitations, including those that are used up or revoked. */
   invites(): readonly InviteRecord[] {
     return [...this.#invites.values()].flatMap(({ record, hash }) => {
       const signer = this.signer(record.session as SessionId);
@@ -234,12 +243,15 @@ export class Roster {
     });
   }
 
-  /** Admitted, not removed, not surplus. Sorted by node. */
+  /** Returns the hosts that were admitted and are neither removed nor quarantined, sorted by node ID. */
   members(): ReadonlyMap<NodeId, MemberEntry> {
     return this.#admissions().active;
   }
 
-  /** More hosts than their invite had uses, another host's id, or admitted by somebody who might not: kept out. */
+  /**
+   * Returns the hosts that are excluded because they exceed their invitation's use limit, duplicate a host ID, or were
+   * admitted without authorization.
+   */
   quarantined(): readonly MemberEntry[] {
     return this.#admissions().quarantined;
   }
@@ -253,12 +265,12 @@ export class Roster {
     return [...this.#members.keys()].flatMap((node) => this.memberEver(node) ?? []);
   }
 
-  /** Environments that have, or once had, a member. */
+  /** Returns the environments that have or once had a member. */
   environments(): readonly string[] {
     return [...new Set(this.membersEver().map(({ record }) => record.env))];
   }
 
-  /** The removal that counts; null while there is none. */
+  /** Returns the valid removal record for the subject, or null if there is none. */
   isRemoved(subject: RemovalRecord['subject'], id: string): RemovalRecord | null {
     return this.standing().removalOf(subject, id);
   }
@@ -273,7 +285,7 @@ export class Roster {
     return this.#admitted;
   }
 
-  /** Names of what some sessions have signed, and of some admissions. */
+  /** Returns the hashes of the records signed by the selected sessions, and of the selected admissions. */
   signed(
     isBySession: (session: string) => boolean,
     isAdmission: (member: MemberRecord) => boolean,
@@ -291,7 +303,7 @@ export class Roster {
     return this.#records;
   }
 
-  /** Only removals are still taken. */
+  /** Whether the roster has reached its size limit and accepts only removals. */
   isFull(): boolean {
     return this.#records.size >= this.#recordsMax;
   }
@@ -300,7 +312,7 @@ export class Roster {
     return this.#parked.size;
   }
 
-  /** Equal if and only if two rosters hold the same records. */
+  /** Returns a hash that is equal for two rosters exactly when they contain the same records. */
   digest(): Hash {
     if (this.#digest === null) {
       const sorted = [...this.#records.keys()].toSorted(compareText).join('');
@@ -309,14 +321,14 @@ export class Roster {
     return this.#digest;
   }
 
-  /** Named by the authority: admin of everything. */
+  /** Whether the cluster authority appointed this key as first operator, which makes it an admin everywhere. */
   isFirstOperator(key: string): boolean {
     return this.#firstOperators.has(key);
   }
 
   // ---- Index --------------------------------------------------------------------------------------------------
 
-  /** Returns the name under which others wait for it. */
+  /** Indexes a record and returns the key under which parked records wait for it. */
   #index(opened: Opened, hash: Hash): string {
     const { record } = opened;
     switch (record.kind) {
@@ -360,7 +372,7 @@ export class Roster {
     return id;
   }
 
-  /** Only a lying author makes two invitations under one id: the one with the lower hash stands, everywhere. */
+  /** Only a dishonest author creates two invitations with the same ID. The lower hash wins, so that all hosts agree. */
   #indexInvite(record: InviteRecord, hash: Hash): void {
     const known = this.#invites.get(record.id);
     if (known === undefined || known.hash > hash) this.#invites.set(record.id, { record, hash });

@@ -1,6 +1,6 @@
 /**
- * Moments of jobs, written with the edit that they come from. All hosts have to agree which run is meant, also where a partition or a
- * lost message keeps them from telling each other: so the run has a number, and the number is part of what was decided.
+ * Adds a run timestamp to edits that change a job. The timestamp numbers the run and is part of the configuration, so
+ * all hosts agree on which run is meant even if a partition or lost message keeps them from communicating.
  */
 import type { ObjectId } from '../../crdt/ids.ts';
 import type { Edit, LeafPut, LeafReader, LeafValue } from '../../crdt/document/leaves.ts';
@@ -14,13 +14,13 @@ const since = '/runSince';
 const scheduleLeaves: readonly string[] = ['/run', '/timeZone', '/isEnabled'];
 
 interface Document extends LeafSource {
-  /** The writes that would change something. */
+  /** Returns the writes that would change a value. */
   differing(puts: readonly LeafPut[]): readonly LeafPut[];
 }
 
 /**
- * The edit, with a moment for each job that it gives something new to do: any change of its containers for one that runs once, another
- * schedule or a start for the others.
+ * Adds a run timestamp for each job that the edit gives new work: any container change for a run-once job, or a new
+ * schedule or start for a scheduled job.
  */
 export function withRunMoments(edit: Edit, document: Document, wallMs: number): Edit {
   const after = new Map(edit.puts.map((put) => [`${put.object}${put.pointer}`, put.value]));
@@ -51,7 +51,7 @@ export function withRunMoments(edit: Edit, document: Document, wallMs: number): 
     if (!isNew && !(isOnce && isNewImage(object))) return [];
     const former = document.leaf(object, since);
     const next = typeof former === 'number' ? former + 1 : 0;
-    // Two changes within a second, or a clock that is behind, are two runs all the same.
+    // Always increase the value, so that two changes within a second or a slow clock still produce separate runs.
     return [{ object, pointer: since, value: Math.max(next, Math.floor(wallMs / 1_000)) }];
   });
   if (moments.length === 0) return edit;
@@ -64,7 +64,7 @@ function isIn(objects: ReadonlySet<LeafPut['object']>, object: LeafPut['object']
   return objects.has(object);
 }
 
-/** References of images that the edit gives a content. */
+/** Returns the references of the images whose content the edit sets. */
 function imagesIn({ puts }: Pick<Edit, 'puts'>): ReadonlySet<LeafValue> {
   return new Set(
     puts.flatMap(({ object, pointer }) => {

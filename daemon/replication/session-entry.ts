@@ -1,4 +1,4 @@
-/** A session of an operator, as the roster knows it. */
+/** An operator's session as recorded in the roster. */
 import { hex } from '../../crdt/ids.ts';
 import type { HostId, SessionId } from '../../crdt/ids.ts';
 import { openAs } from '../../crdt/records.ts';
@@ -12,9 +12,9 @@ export interface SessionEntry {
   readonly operatorKey: string;
   readonly loginKey: string;
   readonly sessionKey: Uint8Array;
-  /** Host on which it was made. */
+  /** The host on which the session was created. */
   readonly host: HostId;
-  /** End of its login. */
+  /** When the session's login expires. */
   readonly expiresAtWallMs: number;
 }
 
@@ -22,7 +22,7 @@ export function sessionIdOf(sessionKey: Uint8Array, crypto: Crypto): SessionId {
   return hex(crypto.sha256(sessionKey)).slice(0, 32) as SessionId;
 }
 
-/** The record must have been verified. */
+/** Builds a session entry from a record that has already been verified. */
 export function sessionEntryOf(id: SessionId, { record, signed }: Opened<'session'>): SessionEntry {
   const login = openAs('login', record.login);
   invariant(login !== null, 'a verified session carries its login');
@@ -32,7 +32,7 @@ export function sessionEntryOf(id: SessionId, { record, signed }: Opened<'sessio
     signed,
     operatorKey: hex(operator),
     loginKey: hex(loginKey),
-    // A copy: a part of the record would keep the whole record in memory.
+    // Copy the key, because a view into the record would keep the whole record in memory.
     sessionKey: Uint8Array.from(record.sessionKey),
     host: record.host as HostId,
     expiresAtWallMs: expiresAt,

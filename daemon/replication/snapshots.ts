@@ -1,18 +1,18 @@
-/** Saved documents: a faster way to the state that the log gives, written when the log has grown. */
+/** Saves document snapshots as the log grows. Loading a snapshot is faster than replaying the log. */
 import type { DocName } from '../node-api.ts';
 import type { Log } from '../ports.ts';
 import type { Entry } from './chain-entry.ts';
 import type { Documents } from './documents.ts';
 import type { Journal } from './journal.ts';
 
-/** A document is saved again after this many new envelopes. */
+/** A new snapshot is saved after this many new envelopes. */
 const envelopesPerSnapshot = 200;
 
 export class Snapshots {
   readonly #documents: Documents;
   readonly #journal: Journal;
   readonly #log: Log;
-  /** Envelopes that the saved document does not have. */
+  /** The number of envelopes added to each document since its last snapshot. */
   readonly #missing = new Map<DocName, number>();
 
   constructor(parts: {
@@ -34,7 +34,9 @@ export class Snapshots {
     this.save(false);
   }
 
-  /** Saves documents whose log has grown; at a clean stop with `isFinal` all that differ. */
+  /**
+   * Saves the documents whose log has grown enough. With `isFinal`, at a clean shutdown, saves all that have changed.
+   */
   save(isFinal: boolean): void {
     for (const [doc, count] of this.#missing) {
       if (count === 0 || (!isFinal && count < envelopesPerSnapshot)) continue;

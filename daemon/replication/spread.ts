@@ -1,9 +1,9 @@
-/** How far edits have spread, by what other members are known to have. */
+/** Reports how far an edit has been replicated, based on what other members are known to have. */
 import type { Hash, HostId, NodeId } from '../../crdt/ids.ts';
 import type { DocName, MemberInfo, Spread } from '../node-api.ts';
 import type { Replica } from './replica.ts';
 
-/** Asks the members that do not have it yet, so that the next answer is newer. */
+/** Returns which live hosts have an edit. Also polls those that do not, so that the next call has newer information. */
 export function spreadOf(
   replica: Pick<Replica, 'documents' | 'sync'>,
   members: readonly MemberInfo[],
@@ -14,7 +14,7 @@ export function spreadOf(
   const missing: HostId[] = [];
   const asked: NodeId[] = [];
   for (const member of members) {
-    // One that was not heard for a moment is waited for until it answers or is dead.
+    // Suspect members are waited for until they respond or are declared dead.
     if (member.isSelf || !['alive', 'suspect'].includes(member.liveness)) continue;
     const has = entry !== null && replica.sync.hasDocument(member.node, entry.doc, nowMs) === true;
     (has ? have : missing).push(member.host);
@@ -24,7 +24,9 @@ export function spreadOf(
   return { hash, have, missing };
 }
 
-/** This member is alive and has the same documents as this host: nothing that was signed there is missing here. */
+/**
+ * Whether the member is alive and has the same documents as this host, so that no edit signed there is missing here.
+ */
 export function isInStep(
   { documents, sync }: Pick<Replica, 'documents' | 'sync'>,
   member: MemberInfo,

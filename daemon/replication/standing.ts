@@ -1,15 +1,15 @@
 /**
- * Does this signer count for this record? The one answer, for every kind of record and every path on which it comes.
+ * Decides whether a signer is authorized for a record. All kinds of records use this check, however they arrive.
  *
- * The roster has checked the signature. Here is decided whether the signer had the right, and whether it was still in time. No
- * clock is asked: an *end* (of a login, an operator, a host, an invitation) names all records of the ended one that its author
- * knew, and records that it does not name are void. So the answer follows from the set of records alone, and members with the
- * same records agree, in whatever order they came.
+ * The roster has already verified the signature. This module checks that the signer had permission and had not been
+ * revoked. It uses no clocks: a revocation (of a login, operator, host or invitation) lists all of the subject's
+ * records that its author knew, and any unlisted record is invalid. The result therefore depends only on the set of
+ * records, and members with the same records agree regardless of arrival order.
  *
- * Ends are signed as well. An end that the signer's own end does not name was signed afterwards, and is void. Two operators who
- * removed each other without knowing are both out, and their dispute is for the owner of the recovery key. Nothing tells which
- * of them is a thief with an old key, who would claim to know nothing of the other's work. So until it is decided none of their
- * work is taken back, and no more is taken from either.
+ * Revocations are signed too, so one that is not listed in its signer's own revocation was signed later and is invalid.
+ * If two operators remove each other concurrently, both are removed, and the owner of the recovery key must resolve the
+ * dispute. Either could be an attacker with a stolen key who pretends not to know the other's work, so until then none
+ * of their changes are reverted and no new ones are accepted.
  */
 import { hex, unhex } from '../../crdt/ids.ts';
 import type { Hash, SessionId } from '../../crdt/ids.ts';
@@ -17,11 +17,11 @@ import type { OperatorRecord, RemovalRecord } from '../../crdt/records.ts';
 
 export type Right = 'viewer' | 'operator' | 'admin';
 
-/** Environment in which the right is needed; null: in all of them. */
+/** A required permission and the environment in which it is needed, where null means all environments. */
 export interface Need {
   readonly right: Right;
   readonly env: string | null;
-  /** The right has to come from an invitation for an operator, which is good for nothing else. */
+  /** Whether the permission must come from an operator invitation, which cannot be used for anything else. */
   readonly isInvited?: boolean;
 }
 
@@ -39,14 +39,14 @@ export interface Named<T> {
 export interface StandingRecords {
   readonly ends: readonly Named<RemovalRecord>[];
   readonly operators: readonly Named<OperatorRecord>[];
-  /** Named by the authority: admins of everything. */
+  /** The operators appointed by the cluster authority, who are admins everywhere. */
   readonly firstOperators: ReadonlySet<string>;
   signer(session: SessionId): Signer | null;
-  /** Environment of a member or an invitation; null while it is not known. */
+  /** Returns the environment of a member or an invitation, or null if it is not known yet. */
   envOf(subject: 'member' | 'invite', id: string): string | null;
 }
 
-/** One edit, by its place in the chain of its session. */
+/** Identifies an edit by its position in its session's chain. */
 export interface EditPlace {
   readonly doc: string;
   readonly session: SessionId;
@@ -55,7 +55,7 @@ export interface EditPlace {
 }
 
 const ranks: Readonly<Record<string, number>> = { viewer: 1, operator: 2, admin: 3 };
-/** Characters of a record's name that an end keeps of it. */
+/** The number of hash characters that a revocation stores for each record that it lists. */
 const nameChars = 16;
 
 type Node = Named<RemovalRecord> | Named<OperatorRecord>;
@@ -65,9 +65,9 @@ export class Standing {
   readonly #ends = new Map<string, Named<RemovalRecord>[]>();
   readonly #operators = new Map<string, Named<OperatorRecord>[]>();
   readonly #names = new Map<Hash, ReadonlySet<string>>();
-  /** Ends and records of operators: does each count? */
+  /** Whether each revocation and operator record is valid, by hash. */
   readonly #verdicts = new Map<Hash, boolean>();
-  /** Ends by operators who removed each other. */
+  /** The revocations by operators who removed each other. */
   readonly #disputed: ReadonlySet<Hash>;
 
   constructor(records: StandingRecords) {
@@ -83,9 +83,12 @@ export class Standing {
     );
   }
 
-  // ---- Who may --------------------------------------------------------------------------------------------------
+  // ---- Permissions --------------------------------------------------------------------------------------------
 
-  /** Was this operator ever given the right? Rights only grow: what was signed is judged alike, now and later. */
+  /**
+   * Whether the operator was ever granted this permission. Permissions only accumulate, so a signed record gets the
+   * same result now and later.
+   */
   hasRight(operator: string, need: Need): boolean {
     if (this.#records.firstOperators.has(operator)) return true;
     return (this.#operators.get(operator) ?? []).some(
@@ -93,39 +96,39 @@ export class Standing {
     );
   }
 
-  /** May the signer sign something new? */
+  /** Whether the signer has the permission and has not been revoked, and so may sign new records. */
   mayAct(signer: Signer, need: Need): boolean {
     return this.endOf(signer) === null && this.hasRight(signer.operator, need);
   }
 
-  /** The end of this session, its login or its operator; null while the session is good. */
+  /** Returns the revocation of this session, its login or its operator, or null if there is none. */
   endOf(signer: Signer): RemovalRecord | null {
     return this.#endsOver(signer)[0]?.record ?? null;
   }
 
-  /** Has an end said which edits of this login there are? */
+  /** Whether the login has been revoked, which fixes the list of its valid edits. */
   isLoginOver(login: string): boolean {
     return this.#endsThatCount(`login/${login}`).length > 0;
   }
 
-  /** The record in force of each operator who was not removed. */
+  /** Returns the current record of each operator who has not been removed. */
   operators(): readonly OperatorRecord[] {
     return this.#recordsInForce().filter((record) => record.isInvitation !== true);
   }
 
-  /** Codes for new operators that were neither ended nor closed after their use. */
+  /** Returns the operator invitations that have been neither revoked nor closed after use. */
   invitations(): readonly OperatorRecord[] {
     return this.#recordsInForce().filter((record) => record.isInvitation === true);
   }
 
-  /** Also those who were removed. */
+  /** Returns all operators, including those who were removed. */
   operatorsEver(): readonly OperatorRecord[] {
     return [...this.#operators.keys()]
       .flatMap((key) => this.operator(key) ?? [])
       .filter((record) => record.isInvitation !== true);
   }
 
-  /** Operators who removed each other without knowing. */
+  /** Returns the operators who removed each other concurrently. */
   disputedOperators(): readonly OperatorRecord[] {
     if (this.#disputed.size === 0) return [];
     return this.operatorsEver().filter(({ publicKey }) => this.isDisputed(hex(publicKey)));
@@ -138,7 +141,7 @@ export class Standing {
     });
   }
 
-  /** All that an operator was ever given, each once. */
+  /** Returns all permissions ever granted to an operator, omitting those implied by others. */
   rightsOf(key: string): readonly Need[] {
     if (this.#records.firstOperators.has(key)) return [{ right: 'admin', env: null }];
     const given = (this.#operators.get(key) ?? [])
@@ -163,42 +166,45 @@ export class Standing {
     return counting.reduce<Named<OperatorRecord> | null>(newer, null)?.record ?? null;
   }
 
-  // ---- What counts ----------------------------------------------------------------------------------------------
+  // ---- Record validity ----------------------------------------------------------------------------------------
 
-  /** The removal of a member, invitation, session or operator that counts; of several the same one everywhere. */
+  /**
+   * Returns the valid removal of a member, invitation, session or operator. If there are several, every host picks the
+   * same one.
+   */
   removalOf(subject: RemovalRecord['subject'], id: string): RemovalRecord | null {
     return this.#endsThatCount(`${subject}/${id}`)[0]?.record ?? null;
   }
 
-  /** Ends by operators who removed each other: the owner of the recovery key has to decide. */
+  /** Returns the revocations by operators who removed each other. The owner of the recovery key must resolve these. */
   disputed(): ReadonlySet<Hash> {
     return this.#disputed;
   }
 
-  /** Is this operator part of such a dispute? */
+  /** Whether the operator is involved in a mutual removal. */
   isDisputed(operator: string): boolean {
     return this.#endsThatCount(`operator/${operator}`).some(({ hash }) => this.#disputed.has(hash));
   }
 
-  /** Was the record signed after the end of its signer? */
+  /** Whether the record was signed after its signer was revoked. */
   isLate(signer: Signer, hash: Hash): boolean {
     return this.#verdict(signer, (end) => this.#knows(end, hash)) === false;
   }
 
-  /** A record that a session signed and that needs a right. Null: disputed. */
+  /** Whether a record that requires a permission is valid, or null if its signer's revocation is disputed. */
   countsRecord(signer: Signer, need: Need, hash: Hash): boolean | null {
     if (!this.hasRight(signer.operator, need)) return false;
     return this.#verdict(signer, (end) => this.#knows(end, hash));
   }
 
-  /** An admission: did the ends of the host that signed it, and of its invitation, know it? */
+  /** Whether an admission is listed in every revocation of the host that signed it and of its invitation. */
   countsAdmission(host: string, invite: string, hash: Hash): boolean {
     return [`member/${host}`, `invite/${invite}`].every((cover) =>
       this.#endsThatCount(cover).every((end) => this.#knows(end, hash)),
     );
   }
 
-  /** An edit, as far as ends go. Null: disputed. */
+  /** Whether an edit is unaffected by revocations of its signer, or null if the revocation is disputed. */
   countsEdit(signer: Signer, edit: EditPlace): boolean | null {
     return this.#verdict(signer, (end) => this.#knowsEdit(end, signer, edit));
   }
@@ -209,7 +215,7 @@ export class Standing {
     return against.every(({ hash }) => this.#disputed.has(hash)) ? null : false;
   }
 
-  // ---- Ends -----------------------------------------------------------------------------------------------------
+  // ---- Revocations --------------------------------------------------------------------------------------------
 
   #endsThatCount(cover: string): readonly Named<RemovalRecord>[] {
     return (this.#ends.get(cover) ?? []).filter((end) => this.#isInForce(end));
@@ -232,7 +238,7 @@ export class Standing {
     return verdict;
   }
 
-  /** Is the record void because of an end of its signer? */
+  /** Whether a revocation of the signer invalidates this record. */
   #isEnded(node: Node): boolean {
     const signer = this.#signerOf(node);
     return signer !== null && this.#endsOver(signer).some((end) => !this.#knows(end, node.hash));
@@ -245,7 +251,10 @@ export class Standing {
     return names.has(other.slice(0, nameChars));
   }
 
-  /** Does the end name the edit? An end that names the end of a login needs not repeat the edits of that login. */
+  /**
+   * Whether a revocation lists the edit. A revocation that lists a login's revocation also covers the edits listed
+   * there.
+   */
   #knowsEdit(end: Named<RemovalRecord>, signer: Signer, edit: EditPlace): boolean {
     const { knew } = end.record;
     if (knew === undefined) return true;
@@ -262,12 +271,13 @@ export class Standing {
     return inner.length > 0 && inner.every((one) => this.#knowsEdit(one, signer, edit));
   }
 
-  // ---- Which ends and operators' records count ------------------------------------------------------------------
+  // ---- Validity of revocations and operator records -----------------------------------------------------------
 
   /**
-   * Decides which ends and operators' records count, as the grounded semantics of argumentation does: a record counts when
-   * nothing that may count speaks against it, and is void when something that counts does, and so on. The remaining ones are in
-   * circles. Operators who owe their rights to each other alone have none; ends that speak against each other all count.
+   * Decides which revocations and operator records are valid, using the grounded semantics of argumentation theory: a
+   * record is valid if no possibly valid record contradicts it, and invalid if a valid one does, repeated until nothing
+   * changes. The remaining records form cycles. Operators whose permissions come only from each other get none, and
+   * revocations that contradict each other are all valid.
    */
   #settle(): void {
     let open = this.#settled([
@@ -283,7 +293,7 @@ export class Standing {
     for (const { hash } of open) this.#verdicts.set(hash, true);
   }
 
-  /** Judges what can be judged; returns the rest. */
+  /** Decides the validity of as many records as possible and returns the undecided ones. */
   #settled(nodes: readonly Node[]): readonly Node[] {
     let open = nodes;
     for (let count = Infinity; open.length < count;) {
@@ -334,7 +344,7 @@ export class Standing {
     return support === null || against.includes(undefined) ? null : true;
   }
 
-  /** Null: the answer depends on records that are not judged yet. */
+  /** Whether the signer had permission for the record, or null if that depends on undecided records. */
   #isEntitled(signer: Signer, { record }: Node): boolean | null {
     const verdicts = this.#needsOf(signer, record).map((need) => {
       if (this.#records.firstOperators.has(signer.operator)) return true;
@@ -348,10 +358,10 @@ export class Standing {
     return (this.#operators.get(operator) ?? []).filter(({ record }) => grants(record, need));
   }
 
-  /** Does this end make the other void, or all that gave its signer the right to sign it? */
+  /** Whether a revocation invalidates another record, or all the grants that authorized its signer. */
   #speaksAgainst(by: Node, other: Node, seen: ReadonlySet<Hash> = new Set()): boolean {
     if (by.record.kind !== 'removal') return false;
-    // Rights that lead back to the same record are no support for it.
+    // A chain of grants that leads back to the same record does not authorize it.
     if (seen.has(other.hash)) return true;
     const end = by as Named<RemovalRecord>;
     const signer = this.#signerOf(other);
@@ -370,7 +380,7 @@ export class Standing {
     const own = this.#operators.get(signer.operator) ?? [];
     const isInvitation = own.some((one) => one.record.isInvitation === true);
     if (!isInvitation) return needsOf(signer, record, this.#records);
-    // An operator's record without rights makes an admin.
+    // An operator record that lists no permissions creates an admin.
     const rights = record.kind === 'operator' ? (record.rights ?? []) : [];
     if (rights.length === 0) return [{ right: 'admin', env: null }];
     return rights.map(({ right, env }) => ({
@@ -380,7 +390,9 @@ export class Standing {
     }));
   }
 
-  /** Null: the authority signed it, or the host that left. */
+  /**
+   * Returns the record's signer, or null if it was signed by the cluster authority or by a host that removed itself.
+   */
   #signerOf({ record }: Node): Signer | null {
     const session = record.kind === 'removal' ? record.by : record.signedBy;
     return session === undefined || session === 'self' || session === 'authority'
@@ -389,7 +401,7 @@ export class Standing {
   }
 }
 
-/** Rights that the signer of an end, or of an operator's record, must have. */
+/** Returns the permissions required to sign a revocation or an operator record. */
 function needsOf(
   signer: Signer,
   record: RemovalRecord | OperatorRecord,
@@ -398,7 +410,7 @@ function needsOf(
   const admin = { right: 'admin', env: null } as const;
   if (record.kind === 'operator') {
     const rights = record.rights ?? [];
-    // Operators may renew their own record: it holds a new passphrase.
+    // Operators may replace their own record, for example to change their passphrase.
     if (rights.length === 0 && hex(record.publicKey) === signer.operator) return [];
     if (rights.length === 0) return [admin];
     return rights.map(({ env }) => ({ right: 'admin', env: env ?? null }));
@@ -455,7 +467,7 @@ function namesIn(bytes: Uint8Array): ReadonlySet<string> {
   return names;
 }
 
-/** For `knew`: names of records, put together. */
+/** Packs shortened record hashes for a revocation's `knew` field. */
 export function namesOf(hashes: readonly Hash[]): Uint8Array {
   return unhex(hashes.map((hash) => hash.slice(0, nameChars)).join('')) ?? new Uint8Array();
 }

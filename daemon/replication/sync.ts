@@ -1,14 +1,14 @@
 /**
- * How records spread: rumours are a hint, anti-entropy is what is trusted.
+ * Replicates records between hosts. Gossip is a best-effort fast path, and anti-entropy guarantees delivery.
  *
- * A new record is pushed at once to a few peers, who push it on if it was new to them. Records that get lost on the way are
- * found by comparing digests: on connect and every few seconds with one random peer. If the digests differ, both sides list
- * their records, plane by plane, and each pushes the ones that the other lacks. That exchange alone can rebuild everything, in
- * the order roster, cluster document, other documents, facts, plans.
+ * A new record is pushed immediately to a few peers, which forward it if it is new to them. Lost records are found by
+ * comparing digests, on connect and every few seconds with one random peer. If the digests differ, both sides list
+ * their records by category and push what the other is missing. This exchange alone can rebuild all state, in the order
+ * roster, cluster document, other documents, facts, plans.
  *
- * Changed from push-pull gossip as usually described: no re-broadcast on merge (a record that was known is silent), exchanges
- * are bounded per frame and continue while `more` is set, and digests are exact (a hash over versions) rather than
- * probabilistic, since a cluster has thousands of records, not millions.
+ * Differences from textbook push-pull gossip: known records are not rebroadcast, exchanges are limited per frame and
+ * continue while `more` is set, and digests are exact (a hash over versions) instead of probabilistic, since a cluster
+ * has thousands of records, not millions.
  */
 import { compareText, encode } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -24,13 +24,16 @@ import type { Roster } from './roster.ts';
 import { encodeMessage } from './wire.ts';
 import type { DetailMessage, Message, PushMessage, SummaryMessage } from './wire.ts';
 
-/** An operator waits for the answer; asking more often would only be traffic. */
+/** The minimum interval between polls of a peer while an operator is waiting. Polling faster would only add traffic. */
 const askIntervalMs = 100;
-/** Payload of one push frame; several frames answer one detail message. The receiver applies each frame in one go. */
+/**
+ * The maximum payload of one push frame, which the receiver applies in a single step. A detail message may be answered
+ * with several frames.
+ */
 const pushBytesMax = 64 << 10;
 const pushFramesMax = 64;
 const rumourBytesMax = 512 << 10;
-/** How long a peer's last summary is believed. */
+/** How long a peer's last summary is considered current. */
 const summaryFreshMs = 60_000;
 
 export interface SyncOptions {
@@ -43,11 +46,11 @@ export interface SyncOptions {
   readonly documents: Documents;
   readonly facts: Facts;
   readonly plans: Plans;
-  /** Applies what a peer pushed; returns what was new here, to be passed on. */
+  /** Applies the records that a peer pushed, and returns the new ones for forwarding. */
   take(from: NodeId, push: PushMessage): Rumour;
 }
 
-/** New records, to be told to others. */
+/** New records to gossip to peers. */
 export interface Rumour {
   readonly r?: readonly SignedBytes[];
   readonly e?: readonly Entry[];
@@ -57,7 +60,7 @@ export interface Rumour {
 
 export class Sync {
   readonly #options: SyncOptions;
-  /** Newest summary of each peer: tells how far an edit has spread without asking. */
+  /** The latest summary from each peer, which shows how far an edit has been replicated without polling. */
   readonly #summaries = new Map<
     NodeId,
     { readonly docs: Record<string, Hash>; readonly atMs: number }
@@ -69,7 +72,7 @@ export class Sync {
     this.#options = options;
   }
 
-  /** Starts a round when it is due; returns when to call again. */
+  /** Starts an anti-entropy round if one is due, and returns when to call again. */
   tick(nowMs: number): number {
     if (nowMs >= this.#nextRoundMs) {
       const peers = this.#options.network.connected().toSorted(compareText);
@@ -99,7 +102,7 @@ export class Sync {
     }
   }
 
-  /** Tells new records to others; never back to `except`. */
+  /** Gossips new records to peers other than `except`. */
   spread(rumour: Rumour, nowMs: number, except: NodeId | null): void {
     const push: PushMessage = {
       t: 'push',
@@ -110,7 +113,7 @@ export class Sync {
     };
     if (Object.keys(push).length === 1) return;
     const frame = encodeMessage(this.#options.clusterId, push);
-    // Too large for a rumour: anti-entropy brings it in pieces.
+    // If the records are too large to gossip, send a summary so that anti-entropy transfers them in pieces.
     const targets = this.#targets(except);
     if (frame.length > rumourBytesMax) for (const peer of targets) this.#send(peer, this.summary());
     else for (const peer of targets) this.#options.network.send(peer, frame);
@@ -121,7 +124,8 @@ export class Sync {
       case 'push': {
         const news = this.#options.take(from, message);
         this.spread(news, nowMs, from);
-        // A peer that brought nothing new would send the same again at once, and so for ever; the next round is soon enough.
+        // Ask for more only after progress. Otherwise the peer would resend the same records in an endless loop, and
+        // the next round is soon enough.
         if (message.more === true && hasNews(news)) this.#send(from, this.summary());
         this.#askForPlanBlobs([from]);
         return;
@@ -147,14 +151,16 @@ export class Sync {
     }
   }
 
-  /** Does this peer have everything of a document that we have? Null: not heard lately. */
+  /**
+   * Whether the peer has the same version of a document as this host, or null if there is no recent summary from it.
+   */
   hasDocument(peer: NodeId, doc: string, nowMs: number): boolean | null {
     const summary = this.#summaries.get(peer);
     if (summary === undefined || nowMs - summary.atMs > summaryFreshMs) return null;
     return summary.docs[doc] === this.#docDigest(doc);
   }
 
-  /** Asks these peers for their state now (`--wait`), each at most every `askIntervalMs`. */
+  /** Polls these peers for their state (for `--wait`), each at most once per `askIntervalMs`. */
   ask(peers: readonly NodeId[], nowMs: number): void {
     for (const peer of peers) {
       if (nowMs - (this.#askedMs.get(peer) ?? -Infinity) < askIntervalMs) continue;
@@ -172,23 +178,23 @@ export class Sync {
     const docs: Record<string, Hash> = {};
     for (const doc of documents.names()) {
       const heads = documents.chainHeads(doc);
-      // A document without edits is left out: it exists only because somebody on this host has looked for it.
+      // Omit documents without edits, which exist only because something on this host looked them up.
       if (Object.keys(heads).length > 0) docs[doc] = digestOf(heads, this.#options.crypto);
     }
     return { t: 'sum', r: roster.digest(), d: docs, f: facts.digest(), p: plans.heads() };
   }
 
-  // ---- Answers ------------------------------------------------------------------------------------------------
+  // ---- Responses ----------------------------------------------------------------------------------------------
 
   #onSummary(from: NodeId, theirs: SummaryMessage, nowMs: number): void {
     this.#summaries.set(from, { docs: theirs.d, atMs: nowMs });
-    // Equal summaries need no answer, unless the sender has asked for one.
+    // Matching summaries need no response unless the sender requested one.
     if (theirs.ask === true) this.#send(from, this.summary());
     const detail = this.#detail(theirs, false);
     if (detail !== null) this.#send(from, detail);
   }
 
-  /** Records of this host on every plane that differs from `theirs`; null when all agree. */
+  /** Lists this host's records in every category whose digest differs from the peer's. Returns null if all match. */
   #detail(theirs: SummaryMessage, back: boolean): DetailMessage | null {
     const { roster, documents, facts, plans } = this.#options;
     const mine = this.summary();
@@ -208,7 +214,7 @@ export class Sync {
     };
   }
 
-  /** Pushes what the sender lacks; asks in kind for what we lack. */
+  /** Pushes the records that the sender is missing, and requests those that this host is missing. */
   #onDetail(from: NodeId, theirs: DetailMessage, nowMs: number): void {
     const { roster, documents, facts, plans } = this.#options;
     const packer = new Packer((push) => this.#send(from, push));
@@ -235,7 +241,10 @@ export class Sync {
     if (!theirs.back) this.#answerInKind(from, theirs);
   }
 
-  /** Lists the records of this host on the planes that the sender said differ, so that it can push the missing ones. */
+  /**
+   * Lists this host's records in the categories that the sender reported as different, so that it can push the missing
+   * ones.
+   */
   #answerInKind(from: NodeId, theirs: DetailMessage): void {
     const { roster, documents, facts, plans } = this.#options;
     const docs = Object.keys(theirs.d ?? {}).slice(0, 64);
@@ -259,9 +268,9 @@ export class Sync {
   }
 
   /**
-   * Peers to tell of a new record. In a small cluster its maker tells everyone, and peers that heard it tell a few all the
-   * same, because the maker may not reach all. In a larger one each tells a few: the neighbour in the ring, so that nobody is
-   * left out for long, and others at random.
+   * Selects the peers to gossip a new record to. In a small cluster, the originator sends to every peer, and receivers
+   * still forward to a few in case it cannot reach them all. In a larger cluster, each host sends to its ring neighbor,
+   * so that no host is missed for long, and to a few random peers.
    */
   #targets(except: NodeId | null): readonly NodeId[] {
     const { network, config, random } = this.#options;
@@ -282,7 +291,7 @@ export class Sync {
     return [...chosen];
   }
 
-  /** Sends rivals of the plan in force, because digests do not name them. */
+  /** Sends the plans that are concurrent with the active plan, because digests do not cover them. */
   #tellRivals(peer: NodeId): void {
     const rivals = this.#options.plans.rivals();
     if (rivals.length > 0) this.#send(peer, { t: 'push', p: rivals });
@@ -301,7 +310,7 @@ function hasNews(rumour: Rumour): boolean {
   return [rumour.r, rumour.e, rumour.f, rumour.p].some((plane) => (plane?.length ?? 0) > 0);
 }
 
-/** Fills push frames up to their size; the last one says whether anything was left out. */
+/** Packs records into push frames up to the size limit. The last frame indicates whether any records were left out. */
 class Packer {
   readonly #send: (push: PushMessage) => void;
   #bytes = 0;

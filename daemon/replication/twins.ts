@@ -1,7 +1,7 @@
 /**
- * Two different edits under one number of one session. Either two processes have its key, or its host was set back with its
- * memory (a snapshot of a virtual machine) and gave numbers out again. Such a host takes back the edits that it made since, and
- * peers send it the first ones for that.
+ * Handles two different edits with the same session and sequence number. Either two processes share the session key, or
+ * its host was restored from a virtual machine snapshot and reused numbers. A restored host reverts its newer edits
+ * once peers send it the originals.
  */
 import type { Hash, NodeId, SessionId } from '../../crdt/ids.ts';
 import type { Entry } from './chain-entry.ts';
@@ -9,13 +9,13 @@ import { changeOf } from './replica-options.ts';
 import type { ReplicaOptions } from './replica-options.ts';
 import type { Roster } from './roster.ts';
 
-/** Edits that are named for people, of any number. */
+/** The maximum number of edits listed in a message. */
 const namedMax = 5;
 
 export class Twins {
   readonly #roster: Roster;
   readonly #options: Pick<ReplicaOptions, 'signer' | 'onEvent' | 'onChange'>;
-  /** Edits of which another came under the same number, since they were last asked for. */
+  /** The local edits for which a conflicting duplicate has arrived since they were last retrieved. */
   readonly #met: Entry[] = [];
 
   constructor(roster: Roster, options: Pick<ReplicaOptions, 'signer' | 'onEvent' | 'onChange'>) {
@@ -23,7 +23,7 @@ export class Twins {
     this.#options = options;
   }
 
-  /** Was the session made on this host? */
+  /** Whether the session was created on the given node. */
   isOf(session: SessionId, node: NodeId): boolean {
     const host = this.#roster.anySession(session)?.host;
     return host !== undefined && host === this.#roster.memberEver(node)?.host;
@@ -36,7 +36,10 @@ export class Twins {
     if (isFirst) this.#options.onEvent('session.equivocation', 'alarm', text, { session, doc });
   }
 
-  /** The first edits under numbers that sessions of this node have given out twice: the node has to hear of them. */
+  /**
+   * Returns the original edits whose sequence numbers were reused by the given node's sessions, so that they can be
+   * sent to that node.
+   */
   of(node: NodeId): readonly Entry[] {
     return this.#met.splice(0).filter(({ session }) => this.isOf(session, node));
   }
@@ -54,8 +57,8 @@ export class Twins {
 }
 
 /**
- * Reads a log in which edits were taken back later: of two under one number the later one stands, and edits that were built on
- * the other are gone.
+ * Removes reverted edits from a log. Of two edits with the same sequence number the later one wins, and edits that
+ * depend on the other are dropped.
  */
 export function withoutTakenBack(entries: readonly Entry[]): readonly Entry[] {
   const placeOf = ({ doc, session, seq }: Entry): string => `${doc} ${session} ${seq}`;

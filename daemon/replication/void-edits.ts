@@ -1,8 +1,8 @@
 /**
- * Edits that do not count, because their author's login had ended or their author was removed, and the end does not name them.
+ * Filters out edits whose author's login was revoked or who was removed, unless the revocation lists them.
  *
- * They are left out of the document unless an edit that counts was built on them, since Automerge cannot apply a change without
- * its causes. So any arrival may change the worth of an edit: an end, or an edit that rests on it.
+ * Such an edit is still applied if a valid edit depends on it, because Automerge cannot apply a change without its
+ * dependencies. A new revocation or a new dependent edit can therefore change whether an edit is included.
  */
 import type { Hash } from '../../crdt/ids.ts';
 
@@ -11,7 +11,10 @@ export interface Judged {
   readonly deps: readonly Hash[];
 }
 
-/** `all` in order: causes before what is built on them. Both answers keep that order. */
+/**
+ * Splits edits into those to apply and those to leave out. `all` must be in dependency order, which both results
+ * preserve.
+ */
 export function withoutVoid<T extends Judged>(
   all: readonly T[],
   counts: (one: T) => boolean,

@@ -1,8 +1,9 @@
 /**
- * Frames between members: `{v, c, t, ...}` in CBOR. `c` is the cluster id, `t` the type.
+ * The wire format between members: CBOR frames of the form `{v, c, t, ...}`, where `c` is the cluster ID and `t` the
+ * message type.
  *
- * Bytes from peers are values and never throw: a frame that does not parse is counted and dropped. Unknown types are ignored,
- * so that a newer peer can speak more; unknown fields of known types too. Golden bytes in `test/fixtures/` hold every type.
+ * Invalid input from a peer never throws; a frame that does not parse is counted and dropped. Unknown types and unknown
+ * fields are ignored, so that newer peers can extend the protocol. `test/fixtures/` has golden bytes for every type.
  */
 import { decodeFrame, encode } from '../../crdt/codec.ts';
 import { unhex } from '../../crdt/ids.ts';
@@ -14,7 +15,7 @@ import type { FactVersion } from './facts.ts';
 
 export const wireVersion = 1;
 
-/** A fact and its age in milliseconds at the moment of sending. */
+/** A status fact and its age in milliseconds when it was sent. */
 export type AgedFact = readonly [SignedBytes, number];
 
 export interface PushMessage {
@@ -23,37 +24,37 @@ export interface PushMessage {
   readonly e?: readonly SignedBytes[];
   readonly f?: readonly AgedFact[];
   readonly p?: readonly SignedBytes[];
-  /** More records are left than fitted: the receiver asks again at once. */
+  /** Whether more records remain than fit in this exchange. The receiver then asks again immediately. */
   readonly more?: boolean;
 }
 
-/** Digests of everything: equal ones end the exchange. */
+/** Digests of all replicated state. If they match the receiver's, the exchange ends. */
 export interface SummaryMessage {
   readonly t: 'sum';
   readonly r: Hash;
   readonly d: Record<string, Hash>;
   readonly f: Hash;
-  /** Newest plan by environment. */
+  /** The hash of the latest plan, by environment. */
   readonly p: Record<string, Hash>;
-  /** The sender waits for the other's summary, also when it says the same. */
+  /** Whether the sender wants a summary in response even if the digests match. */
   readonly ask?: boolean;
 }
 
 /**
- * Records that the sender has, for the planes that differ. The other side pushes those that it lacks and, unless `back`,
- * answers in kind.
+ * Lists the sender's records in the categories that differ. The receiver pushes the records that the sender is missing
+ * and, unless `back` is set, responds with its own list.
  */
 export interface DetailMessage {
   readonly t: 'det';
   readonly back: boolean;
-  /** First 8 bytes of every record's hash, concatenated. */
+  /** The first 8 bytes of each roster record's hash, concatenated. */
   readonly r?: Uint8Array;
   readonly d?: Record<string, ChainHeads>;
   readonly f?: Record<string, Record<string, FactVersion>>;
   readonly p?: Record<string, Hash>;
 }
 
-/** Asks for a piece of a plan blob, from offset `o`. */
+/** Requests a chunk of a plan blob, starting at offset `o`. */
 export interface WantMessage {
   readonly t: 'want';
   readonly h: Hash;
@@ -64,12 +65,12 @@ export interface PartMessage {
   readonly t: 'part';
   readonly h: Hash;
   readonly o: number;
-  /** Total bytes. */
+  /** The total size of the blob in bytes. */
   readonly n: number;
   readonly b: Uint8Array;
 }
 
-/** A message of membership, opaque here. */
+/** A membership protocol message, which this module treats as opaque. */
 export interface SwimMessage {
   readonly t: 'swim';
   readonly b: unknown;
