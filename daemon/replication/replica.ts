@@ -74,7 +74,7 @@ export class Replica {
       onVoid: (edits) => this.late.ofEdits(edits),
       isAdmin: ({ session, doc }) => isAdminSession(this.roster, session, doc.replace('env/', '')),
       onForbidden: ({ session }, [privilege]) => {
-        const text = `an edit signed as ${operatorName(this.roster, session)} is ignored, because only an admin may grant this: ${privilege}`;
+        const text = `ignored a configuration change signed as ${operatorName(this.roster, session)}, because only an admin may grant this privilege: ${privilege}`;
         options.onEvent('edit.forbidden', 'alarm', text, { session });
       },
       onAdded: (entries, touched) => this.#onEnvelopes(entries, touched),

@@ -113,11 +113,12 @@ export class Roster {
   }
 
   #acceptOne(signed: SignedBytes): OneOutcome {
-    if (signed.length > recordBytesMax) return { kind: 'rejected', reason: 'too large' };
+    if (signed.length > recordBytesMax)
+      return { kind: 'rejected', reason: 'the record is too large' };
     const opened = open(signed);
-    if (opened === null) return { kind: 'rejected', reason: 'no record' };
+    if (opened === null) return { kind: 'rejected', reason: 'not a valid record' };
     if (opened.record.clusterId !== this.clusterId)
-      return { kind: 'rejected', reason: 'foreign cluster' };
+      return { kind: 'rejected', reason: 'the record belongs to another cluster' };
     const hash = this.hashOf(opened.payload);
     if (this.#records.has(hash)) return { kind: 'known' };
     if (!this.#hasRoomFor(opened)) {
@@ -159,7 +160,7 @@ export class Roster {
   meet(signed: SignedBytes, { isGuest }: { readonly isGuest: boolean }): RosterOutcome {
     const opened = openAs('session', signed);
     if (opened?.record.clusterId !== this.clusterId)
-      return { kind: 'rejected', reason: 'no session of this cluster' };
+      return { kind: 'rejected', reason: 'not a session of this cluster' };
     const id = sessionIdOf(opened.record.sessionKey, this.#crypto);
     if (this.anySession(id) !== null) return { kind: 'known' };
     const verdict = this.#verifier.verify(opened);
@@ -354,7 +355,7 @@ export class Roster {
       case 'fact':
       case 'plan':
       case 'call':
-        throw new Error(`invariant broken: ${record.kind} is no roster record`);
+        throw new Error(`invariant broken: ${record.kind} is not a roster record`);
     }
   }
 

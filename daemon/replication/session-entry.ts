@@ -25,7 +25,7 @@ export function sessionIdOf(sessionKey: Uint8Array, crypto: Crypto): SessionId {
 /** Builds a session entry from a record that has already been verified. */
 export function sessionEntryOf(id: SessionId, { record, signed }: Opened<'session'>): SessionEntry {
   const login = openAs('login', record.login);
-  invariant(login !== null, 'a verified session carries its login');
+  invariant(login !== null, 'a verified session must contain its login');
   const { operator, loginKey, expiresAt } = login.record;
   return {
     id,

@@ -32,7 +32,7 @@ export class Twins {
   note(mine: Entry, isFirst: boolean): void {
     this.#met.push(mine);
     const { session, doc } = mine;
-    const text = `session ${session} wrote two different edits under one number`;
+    const text = `session ${session} signed two different configuration changes with the same sequence number`;
     if (isFirst) this.#options.onEvent('session.equivocation', 'alarm', text, { session, doc });
   }
 
@@ -48,8 +48,8 @@ export class Twins {
     const { signer, onEvent, onChange } = this.#options;
     for (const { session } of gone) signer.retire(session);
     const named = gone.slice(0, namedMax).map(({ message }) => message);
-    const more = gone.length > named.length ? '; and others' : '';
-    const text = `this host was set back to an earlier state; changes made on it before it heard of that are taken back, make them again: ${named.join('; ')}${more}`;
+    const more = gone.length > named.length ? '; and more' : '';
+    const text = `this host was restored to an earlier state; changes made on it before this was detected have been reverted and must be made again: ${named.join('; ')}${more}`;
     onEvent('session.set-back', 'alarm', text, { edits: gone.length });
     for (const doc of new Set(gone.map((entry) => entry.doc)))
       onChange(changeOf(doc), undefined, doc);

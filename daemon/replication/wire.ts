@@ -86,7 +86,7 @@ export type Message =
 
 export function encodeMessage(clusterId: ClusterId, message: Message): Uint8Array {
   const cluster = unhex(clusterId);
-  invariant(cluster !== null, 'a cluster id is hex');
+  invariant(cluster !== null, 'a cluster ID must be hexadecimal');
   return encode({ v: wireVersion, c: cluster, ...message });
 }
 
