@@ -1,6 +1,6 @@
 /**
- * Content-addressed bytes of this host: `blobs/sha256/ab/<hash>`. A file appears under its hash only when its bytes have
- * been hashed and fsynced, so what is here is whole. Parts of fetches that were interrupted wait in `blobs/parts/`.
+ * This host's content-addressed blob store, at `blobs/sha256/ab/<hash>`. A file gets its final name only after it has
+ * been hashed and fsynced, so every stored blob is complete. Interrupted downloads are kept in `blobs/parts/`.
  */
 import { createReadStream, mkdirSync, readdirSync, rmSync, statSync, utimesSync } from 'node:fs';
 import { open, rename, rm, statfs } from 'node:fs/promises';
@@ -15,18 +15,18 @@ import type { Log } from '../ports.ts';
 import { isAbsent, privateDirMode, privateFileMode, syncDirectory } from './durable.ts';
 
 const hashPattern = /^[0-9a-f]{64}$/;
-/** The floor is looked at again after so much has been written. */
+/** Free disk space is checked again each time this many bytes have been written. */
 const floorCheckBytes = 16 << 20;
 
 export interface BlobStoreOptions {
-  /** `blobsDir` of the store. */
+  /** The blob directory (`blobsDir` of the store). */
   readonly dir: string;
-  /** Writes that would leave less on the disk are refused. */
+  /** The minimum free disk space. Writes that would leave less are rejected. */
   readonly diskFloorBytes: number;
-  /** Size of the pieces that `read` gives. */
+  /** The size of the chunks that `read` yields. */
   readonly chunkBytes: number;
   readonly log: Log;
-  /** Bytes that an unprivileged writer may still use; for tests. */
+  /** Overrides how the disk space available to unprivileged users is measured, for tests. */
   readonly freeBytes?: () => Promise<number>;
 }
 
@@ -39,7 +39,7 @@ export class BlobStore {
   readonly #options: BlobStoreOptions;
   readonly #sizes = new Map<Hash, number>();
 
-  /** Sync, at start: lists what is here and removes what a crash left half-written. */
+  /** Indexes the stored blobs and removes temporary files left by a crash. Runs synchronously at startup. */
   constructor(options: BlobStoreOptions) {
     this.#options = options;
     rmSync(this.#temporary(), { recursive: true, force: true });
@@ -58,7 +58,7 @@ export class BlobStore {
     return this.#sizes.has(hash);
   }
 
-  /** Bytes, null when not here. */
+  /** Returns a blob's size in bytes, or null if it is not stored here. */
   size(hash: Hash): number | null {
     return this.#sizes.get(hash) ?? null;
   }
@@ -71,7 +71,9 @@ export class BlobStore {
     return [...this.#sizes].map(([hash, sizeBytes]) => ({ hash, sizeBytes }));
   }
 
-  /** From `offset` to the end, in pieces of `chunkBytes`. Throws BLOB_UNAVAILABLE when it is not here (any more). */
+  /**
+   * Streams a blob from `offset` to its end in chunks of `chunkBytes`. Throws BLOB_UNAVAILABLE if the blob is missing.
+   */
   async *read(hash: Hash, offset: number): AsyncIterable<Uint8Array> {
     if (!this.#sizes.has(hash)) throw new ClusterError('BLOB_UNAVAILABLE', { hash });
     const { chunkBytes } = this.#options;
@@ -83,13 +85,13 @@ export class BlobStore {
       for await (const chunk of stream) yield chunk as Uint8Array;
     } catch (error) {
       if (!isAbsent(error)) throw error;
-      // Somebody removed the file behind our back: it can be fetched again.
+      // The file was deleted externally. Forget it so that it can be fetched again.
       this.#sizes.delete(hash);
       throw new ClusterError('BLOB_UNAVAILABLE', { hash }, error);
     }
   }
 
-  /** Hashes what is on the disk; a blob that is no longer what its name says is removed, so that it can be fetched again. */
+  /** Checks a stored blob against its hash. A corrupt blob is removed so that it can be fetched again. */
   async verify(hash: Hash): Promise<boolean> {
     const sum = startSha256();
     for await (const chunk of this.read(hash, 0)) sum.update(chunk);
@@ -99,7 +101,10 @@ export class BlobStore {
     return false;
   }
 
-  /** Idempotent: bytes that are here already are kept as they are and count as new for `collect`. Rejects DISK_FULL. */
+  /**
+   * Stores a blob. If it already exists, it is kept and its grace period for `collect` restarts. Rejects with DISK_FULL
+   * if there is not enough space.
+   */
   async put(
     bytes: AsyncIterable<Uint8Array> | Uint8Array,
   ): Promise<{ hash: Hash; sizeBytes: number }> {
@@ -130,7 +135,7 @@ export class BlobStore {
     }
   }
 
-  /** Continues the part of `hash` that is here. Rejects DISK_FULL when `sizeBytes` would not leave the floor. */
+  /** Opens or resumes the partial download of a blob. Rejects with DISK_FULL if the disk is full. */
   async openPart(hash: Hash): Promise<BlobPart> {
     const path = join(this.#parts(), `${hash}.part`);
     try {
@@ -145,8 +150,8 @@ export class BlobStore {
   }
 
   /**
-   * Removes blobs that nobody refers to and that have been here for `graceMs` (what was just stored may not be referred
-   * to yet), and parts of unwanted blobs. Files that are being read stay readable.
+   * Removes unreferenced blobs and partial downloads that are older than `graceMs`, since a new blob may not be
+   * referenced yet. Files that are open for reading remain readable.
    */
   async collect(isReferenced: (hash: Hash) => boolean, graceMs: number): Promise<Collected> {
     let removed = 0;
@@ -168,13 +173,16 @@ export class BlobStore {
     return { removed, freedBytes };
   }
 
-  /** For a blob whose bytes turned out not to be what its name says. */
+  /** Removes a blob whose content does not match its hash. */
   async discard(hash: Hash): Promise<void> {
     this.#sizes.delete(hash);
     await rm(this.#file(hash), { force: true });
   }
 
-  /** Rejects DISK_FULL when writing `moreBytes` would not leave the floor. Looks at the disk now and then only. */
+  /**
+   * Rejects with DISK_FULL if writing `moreBytes` would leave less than the minimum free space. The disk is checked
+   * only periodically.
+   */
   async checkFloor(doneBytes: number, moreBytes: number): Promise<void> {
     const isDue =
       doneBytes === 0 ||
@@ -197,7 +205,7 @@ export class BlobStore {
         await rm(from, { force: true });
         return;
       } catch (error) {
-        // Somebody removed the file behind our back: then this copy takes its place.
+        // If the existing file was deleted externally, replace it with this copy.
         if (!isAbsent(error)) throw error;
       }
     }
@@ -237,7 +245,10 @@ interface PartHost {
   diskError(error: unknown): unknown;
 }
 
-/** The bytes of a blob that have arrived so far. Hashed as they come; what an earlier run left is hashed from disk. */
+/**
+ * A partially downloaded blob. Bytes are hashed as they arrive, and bytes from an earlier attempt are rehashed from
+ * disk.
+ */
 export class BlobPart {
   readonly #path: string;
   readonly #hash: Hash;
@@ -267,7 +278,7 @@ export class BlobPart {
     return this.#size;
   }
 
-  /** Rejects DISK_FULL. */
+  /** Checks that there is enough disk space for the rest of the blob, and rejects with DISK_FULL if not. */
   async reserve(totalBytes: number): Promise<void> {
     await this.#host.checkFloor(0, Math.max(0, totalBytes - this.#size));
   }
@@ -284,7 +295,10 @@ export class BlobPart {
     this.#size += chunk.length;
   }
 
-  /** All bytes are here: true and in place when they are the blob, else false and the part is empty again. */
+  /**
+   * Completes the download. If the hash matches, moves the blob into the store and returns true. Otherwise discards the
+   * bytes and returns false.
+   */
   async finish(): Promise<boolean> {
     if (hex(this.#sum.digest()) !== this.#hash) {
       this.#sum = startSha256();
@@ -302,14 +316,14 @@ export class BlobPart {
     }
   }
 
-  /** Begins again at 0. */
+  /** Discards the downloaded bytes and restarts from offset 0. */
   async reset(): Promise<void> {
     await this.#file.truncate(0);
     this.#sum = startSha256();
     this.#size = 0;
   }
 
-  /** Keeps what has arrived for another try, unless `isWanted` is false. */
+  /** Closes the file. The downloaded bytes are kept for another attempt unless `isWanted` is false. */
   async close(isWanted: boolean): Promise<void> {
     await this.#file.close();
     if (!isWanted) await rm(this.#path, { force: true });

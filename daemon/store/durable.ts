@@ -1,6 +1,6 @@
 /**
- * Small file operations that survive a power cut: nothing exists until it is fsynced under its final name, and the
- * directory entry is fsynced too. Errors of the disk become DISK_FULL, the one thing a caller can say about them.
+ * File operations that survive a power failure: each file is fsynced and renamed into place, and its directory is
+ * fsynced too. Disk errors are reported as DISK_FULL, the only cause that a caller can act on.
  */
 import {
   closeSync,
@@ -20,10 +20,10 @@ import { ClusterError, reasonOf } from '../errors.ts';
 export const privateDirMode = 0o700;
 export const privateFileMode = 0o600;
 
-/** Copies of damaged files kept per name; the oldest goes first. */
+/** The maximum number of damaged copies kept per file. The oldest is deleted first. */
 const damagedFilesMax = 4;
 
-/** Replaces `path` as a whole. Throws DISK_FULL; then `path` is as it was. */
+/** Atomically replaces a file. On failure, throws DISK_FULL and leaves the file unchanged. */
 export function writeFileDurablySync(path: string, bytes: Uint8Array): void {
   const temporary = `${path}.tmp`;
   try {
@@ -43,8 +43,8 @@ export function writeFileDurablySync(path: string, bytes: Uint8Array): void {
 }
 
 /**
- * In place, where a full file system has no room for a second copy: a reader may meet half of it, and nothing is synced. For
- * short files that are there already, and read again soon. Throws what the file system says.
+ * Overwrites a file in place, for when the file system is too full for a temporary copy. The write is neither atomic
+ * nor synced, so use it only for short, existing files that are reread soon. Throws file system errors unchanged.
  */
 export function overwriteSync(path: string, text: string): void {
   const fd = openSync(path, 'r+');
@@ -57,7 +57,7 @@ export function overwriteSync(path: string, text: string): void {
   }
 }
 
-/** As `writeFileDurablySync`, without blocking the event loop. One call per path at a time. */
+/** The asynchronous version of `writeFileDurablySync`. Calls for the same path must not overlap. */
 export async function writeFileDurably(path: string, chunks: readonly Uint8Array[]): Promise<void> {
   const temporary = `${path}.tmp`;
   try {
@@ -117,7 +117,7 @@ function damagedNumbers(path: string): number[] {
     .toSorted((a, b) => a - b);
 }
 
-/** Any name as one file name: 'env/prod' becomes 'env%2Fprod'. */
+/** Encodes an arbitrary name as a single file name. For example, 'env/prod' becomes 'env%2Fprod'. */
 export function fileNameOf(directory: string, name: string, suffix = ''): string {
   return join(directory, encodeURIComponent(name).replaceAll('.', '%2E') + suffix);
 }

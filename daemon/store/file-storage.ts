@@ -1,6 +1,6 @@
 /**
- * The Storage port on files: `logs/<name>.log` and `files/<name>`. Names that have ever been written are listed in a log
- * of their own, so that a file that vanished is reported as missing instead of looking new.
+ * Implements the `Storage` port with files at `logs/<name>.log` and `files/<name>`. An index log records every name
+ * ever written, so that a deleted file is reported as missing instead of being treated as new.
  */
 import { mkdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -23,7 +23,7 @@ const fileHeaderBytes = fileMagic.length + sumBytes;
 type Synced = (error?: Error) => void;
 
 interface FileWrites {
-  /** Latest value that no write has taken yet, with everybody who waits for it. */
+  /** The latest content that has not been written yet, and the callbacks waiting for it. */
   waiting: { bytes: Uint8Array; callbacks: Synced[] } | null;
   running: Promise<void> | null;
 }
@@ -89,7 +89,7 @@ export class FileStorage implements Storage {
     writes.running ??= this.#writeWaiting(name, writes);
   }
 
-  /** Waits for everything written so far. Nothing may be written afterwards. */
+  /** Waits for all pending writes and closes the storage. No writes are allowed afterward. */
   async close(): Promise<void> {
     for (const { running } of this.#writes.values()) await running;
     for (const log of this.#logs.values()) await log.close();
@@ -111,7 +111,7 @@ export class FileStorage implements Storage {
         for (const synced of next.callbacks) synced(failure);
       }
     } finally {
-      // Cleared in the same turn as the last look at the queue: a later write starts a new round.
+      // Clear this in the same tick as the last queue check, so that a later write starts a new loop.
       writes.running = null;
     }
   }
@@ -125,7 +125,10 @@ export class FileStorage implements Storage {
     return file;
   }
 
-  /** Lists the name after its first durable write. Losing that entry only loses the report that it went missing. */
+  /**
+   * Wraps a callback to add the name to the index after its first durable write. Losing the index entry only means that
+   * a missing file would go unreported.
+   */
   #remembering(entry: string, synced: Synced): Synced {
     if (this.#known.has(entry)) return synced;
     return (failure) => {

@@ -15,7 +15,7 @@ import { crc32 } from 'node:zlib';
 export const logVersion = 1;
 export const headerBytes = 16;
 export const frameOverheadBytes = 12;
-/** A frame that claims more is damage. */
+/** The maximum record size. A frame with a larger length is treated as corrupt. */
 export const recordBytesMax = 256 << 20;
 
 const magic = Buffer.from('TRLSLOG\n', 'latin1');
@@ -23,11 +23,11 @@ const marker = Buffer.from([0xf5, 0x54, 0x52, 0x31]);
 
 export interface Scan {
   readonly records: Uint8Array[];
-  /** 'newer': written by a later version, nothing was read. */
+  /** The state of the file. 'newer' means that a later release wrote it and nothing was read. */
   readonly kind: 'clean' | 'torn-tail' | 'corrupt' | 'newer';
-  /** End of the last whole frame. */
+  /** The offset at which the last intact frame ends. */
   readonly goodBytes: number;
-  /** Bytes that belong to no whole frame. */
+  /** The number of bytes that are not part of any intact frame. */
   readonly badBytes: number;
   readonly version: number;
 }
@@ -49,7 +49,7 @@ export function encodeFrame(record: Uint8Array): Uint8Array {
   return out;
 }
 
-/** Never throws. Records are copies. */
+/** Parses a log file and returns copies of its intact records. Never throws. */
 export function scanLog(file: Uint8Array): Scan {
   const bytes = Buffer.from(file.buffer, file.byteOffset, file.byteLength);
   const version = readHeader(bytes);
@@ -87,7 +87,7 @@ function readHeader(bytes: Buffer): number | null {
   return bytes.readUInt32LE(8);
 }
 
-/** Offset behind the frame at `offset`, null when there is no whole, intact one. */
+/** Returns the end offset of the frame at `offset`, or null if there is no complete, intact frame there. */
 function frameEnd(bytes: Buffer, offset: number): number | null {
   const payload = offset + frameOverheadBytes;
   if (payload > bytes.length || bytes.compare(marker, 0, 4, offset, offset + 4) !== 0) return null;
@@ -107,7 +107,10 @@ function nextFrame(bytes: Buffer, from: number): number | null {
   return null;
 }
 
-/** A last frame with all its bytes and a wrong sum was not torn by a crash: it was changed afterwards. */
+/**
+ * Whether the last frame is complete but has a wrong checksum. That indicates later corruption, not a write interrupted
+ * by a crash.
+ */
 function isWholeButWrong(bytes: Buffer, offset: number): boolean {
   if (offset + frameOverheadBytes > bytes.length) return false;
   if (bytes.compare(marker, 0, 4, offset, offset + 4) !== 0) return false;

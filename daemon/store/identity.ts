@@ -1,7 +1,7 @@
 /**
- * The identity of this host, in three files made once: the seed of its Ed25519 key (`host.key`), its host id (`host.id`, which
- * survives a change of key) and the number of its current run (`incarnation`). Key and id carry a check word, because a
- * flipped bit would otherwise turn the host silently into a stranger, and are kept twice, because nobody else has them.
+ * Stores this host's identity in three files: the seed of its Ed25519 key (`host.key`), its host ID (`host.id`, which
+ * survives a key change) and its run number (`incarnation`). The key and ID have a checksum, because a flipped bit
+ * would silently change the host's identity, and are stored twice, because no other host has them.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,18 +14,21 @@ import { isAbsent, writeFileDurablySync } from './durable.ts';
 import { readTwice, writeTwice } from './kept-twice.ts';
 
 export interface Identity {
-  /** 32 secret bytes. */
+  /** The 32-byte secret seed of the host key. */
   readonly seed: Uint8Array;
   readonly keyPair: KeyPair;
   readonly nodeId: NodeId;
   readonly hostId: HostId;
-  /** Greater than in every earlier run of this state directory. */
+  /** The run number, which is higher than in any earlier run with this state directory. */
   readonly incarnation: number;
-  /** Names of files that came back from their copies. */
+  /** The names of the files that were restored from their backup copies. */
   readonly mended: readonly string[];
 }
 
-/** Sync, at start. Throws IDENTITY_DAMAGED (never replaces a key), DISK_FULL. */
+/**
+ * Loads or creates the host identity synchronously at startup. Throws DISK_FULL, or IDENTITY_DAMAGED because a damaged
+ * key is never replaced.
+ */
 export function openIdentity(
   stateDir: string,
   { random, clock }: { readonly random: Random; readonly clock: Clock },
@@ -76,8 +79,8 @@ function checkWord(bytes: Uint8Array): string {
 }
 
 /**
- * Counts runs. When the counter is lost (or unreadable) it goes on from the wall clock in seconds, which no counter of
- * runs reaches: peers must never see an incarnation twice.
+ * Increments the run counter. If the counter is lost or unreadable, it restarts from the wall clock time in seconds,
+ * which no run count reaches, because peers must never see the same incarnation twice.
  */
 function nextIncarnation(stateDir: string, whenLost: number): number {
   const path = join(stateDir, 'incarnation');

@@ -1,6 +1,6 @@
 /**
- * Small files without which a host is lost: kept as `<name>` and `<name>.copy`, each with a check of its own. What one of
- * them lost comes back from the other; a value is never made up.
+ * Stores small, critical files twice, as `<name>` and `<name>.copy`, each with its own checksum. A damaged file is
+ * restored from the other copy, and its value is never guessed.
  */
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
@@ -8,24 +8,24 @@ import { isAbsent, writeFileDurablySync } from './durable.ts';
 
 export type Found<T> =
   | { readonly kind: 'found'; readonly value: T }
-  /** Neither file is there. */
+  /** Neither file exists. */
   | { readonly kind: 'absent' }
-  /** Something is there, and nothing of it is good. */
+  /** At least one file exists, but neither is valid. */
   | { readonly kind: 'damaged' };
 
 export function copyPathOf(path: string): string {
   return `${path}.copy`;
 }
 
-/** Throws DISK_FULL; then what was there may be replaced in one of the two. */
+/** Writes both copies. On failure, throws DISK_FULL, and one of the two may already have been replaced. */
 export function writeTwice(path: string, bytes: Uint8Array): void {
   writeFileDurablySync(path, bytes);
   writeFileDurablySync(copyPathOf(path), bytes);
 }
 
 /**
- * `parse` gives null for bytes that are not what was written. A missing or outdated copy is made again in silence; for a
- * file that came back from its copy its name is added to `mended`.
+ * Reads a file and repairs it from its copy if necessary. `parse` must return null for corrupt content. A missing or
+ * outdated copy is silently rewritten; if the main file had to be restored, its name is added to `mended`.
  */
 export function readTwice<T>(
   path: string,

@@ -1,6 +1,6 @@
 /**
- * A file of which only the newest content counts. Nobody waits for the disk: what it refuses is said once, and tried again
- * when `keepAgain` is called, which is to be done now and then.
+ * A file for which only the latest content matters. Writes happen in the background. A failed write is logged once and
+ * retried by `keepAgain`, which should be called periodically.
  */
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
@@ -10,9 +10,9 @@ import { isAbsent, writeFileDurably } from './durable.ts';
 
 export class LatestFile {
   readonly #path: string;
-  /** Text that is on disk; null: nothing was read or written yet. */
+  /** The content on disk, or null if nothing has been read or written yet. */
   #text: string | null = null;
-  /** The newest that was to be kept. */
+  /** The latest content to be saved. */
   #wanted: string | null = null;
   #writing: Promise<void> | null = null;
   #hasFailed = false;
@@ -21,13 +21,13 @@ export class LatestFile {
     this.#path = path;
   }
 
-  /** Null: there is none. */
+  /** Returns the file's content, or null if it does not exist. */
   read(): string | null {
     this.#text = readText(this.#path);
     return this.#text;
   }
 
-  /** Only when it differs from what is there. */
+  /** Saves the text in the background if it differs from the file's content. */
   keep(text: string, log: Log): void {
     this.#wanted = text;
     this.keepAgain(log);
@@ -37,7 +37,7 @@ export class LatestFile {
     if (this.#writing === null && this.#isBehind()) this.#writing = this.#write(log);
   }
 
-  /** Resolves when the newest text is on disk, or could not be written. */
+  /** Resolves once the latest content is on disk or the write has failed. */
   async settled(): Promise<void> {
     await this.#writing;
   }
@@ -64,7 +64,7 @@ export class LatestFile {
   }
 }
 
-/** Null: there is none. */
+/** Returns a file's text, or null if the file does not exist. */
 export function readText(path: string): string | null {
   try {
     return readFileSync(path, 'utf8');

@@ -1,8 +1,8 @@
 /**
- * One daemon per state directory. The lock is a kernel `flock` on an open file, so it ends with the process however
- * that ends, and it also works between containers that share the directory. Node has no flock call: the `flock` program
- * of util-linux (or busybox) takes the lock on our inherited descriptor, and the lock stays with the open file after
- * that program has exited. Without the program, a pid with its start time from /proc decides.
+ * Ensures that only one daemon uses a state directory. The lock is a kernel `flock` on an open file, so it is released
+ * however the process exits and also works between containers that share the directory. Node has no flock call, so the
+ * `flock` program from util-linux or BusyBox locks an inherited descriptor, and the lock stays on the open file after
+ * that program exits. If the program is missing, the PID and its start time from /proc are used instead.
  */
 import { spawnSync } from 'node:child_process';
 import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs';
@@ -14,7 +14,7 @@ export interface StateLock {
   release(): void;
 }
 
-/** Throws STATE_LOCKED with the pid of the owner. */
+/** Locks the state directory. Throws STATE_LOCKED with the owner's PID if it is already locked. */
 export function lockStateDir(stateDir: string): StateLock {
   const fd = openSync(join(stateDir, 'lock'), 'a+', privateFileMode);
   try {
@@ -43,13 +43,16 @@ function tryLock(fd: number, owner: string): boolean {
   return startTimeOf(Number(pid)) !== startTime;
 }
 
-/** Clock ticks since boot at which the process started: a pid that was given out again has another. */
+/**
+ * Returns a process's start time in clock ticks since boot, which distinguishes it from a later process with the same
+ * PID.
+ */
 function startTimeOf(pid: number): string | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
     return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? null;
   } catch {
-    // No such process: its lock is stale.
+    // The process does not exist, so its lock is stale.
     return null;
   }
 }

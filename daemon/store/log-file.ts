@@ -1,9 +1,9 @@
 /**
- * One append-only log on disk with group commit: what is appended while an fdatasync runs shares the next one.
+ * An append-only log file with group commit: records appended during one fdatasync share the next one.
  *
- * A failed write (full disk) leaves nothing behind: the file is cut back to its last durable byte, and every record of
- * that batch gets the error. After a failed fdatasync the kernel may have dropped the pages, so the file is cut back
- * too; if even that fails, the log refuses everything until it is rewritten.
+ * If a write fails, for example on a full disk, the file is truncated to its last durable byte and every record in the
+ * batch gets the error. The same happens after a failed fdatasync, because the kernel may have dropped the pages. If
+ * truncating also fails, the log rejects all appends until it is rewritten.
  */
 import { closeSync, existsSync, ftruncateSync, fsyncSync, openSync, readFileSync } from 'node:fs';
 import { open, unlink } from 'node:fs/promises';
@@ -22,9 +22,9 @@ import {
 import { encodeFrame, encodeHeader, headerBytes, logVersion, scanLog } from './framing.ts';
 import type { Scan } from './framing.ts';
 
-/** Appended but not yet durable; beyond it appends are refused. */
+/** The maximum number of queued bytes that are not durable yet. Further appends are rejected. */
 const queuedBytesMax = 256 << 20;
-/** One write call. */
+/** The maximum size of one write call. */
 const batchBytesMax = 8 << 20;
 
 type Synced = (error?: Error) => void;
@@ -40,7 +40,7 @@ export class LogFile {
   #queuedBytes = 0;
   #draining: Promise<void> | null = null;
   #file: FileHandle | null = null;
-  /** Null: not looked at yet in this run. */
+  /** The durable length of the file, or null if this process has not read it yet. */
   #durableBytes: number | null = null;
   #fault: Error | null = null;
 
@@ -53,7 +53,7 @@ export class LogFile {
     return this.#durableBytes !== null || existsSync(this.#path);
   }
 
-  /** Repairs the file the first time; later it only reads what is durable. */
+  /** Reads the log. The first call also repairs any damage; later calls return only durable records. */
   read(): { records: Uint8Array[]; damage: Damage | null } {
     if (!existsSync(this.#path)) return { records: [], damage: null };
     const bytes = readFileSync(this.#path);
@@ -83,7 +83,7 @@ export class LogFile {
     this.#enqueue({ kind: 'rewrite', frames: records.map(encodeFrame), synced });
   }
 
-  /** Waits for everything queued so far, then closes the file. */
+  /** Waits for all queued operations and then closes the file. */
   async close(): Promise<void> {
     while (this.#draining !== null) await this.#draining;
     await this.#file?.close();
@@ -96,7 +96,7 @@ export class LogFile {
   }
 
   async #drain(): Promise<void> {
-    // Callers may rely on `synced` not firing inside their call.
+    // Yield first, so that `synced` is never called synchronously.
     await Promise.resolve();
     try {
       while (this.#queue.length > 0) {
@@ -110,12 +110,12 @@ export class LogFile {
         for (const operation of batch) operation.synced(failure);
       }
     } finally {
-      // Cleared in the same turn as the last look at the queue: a later append starts a new round.
+      // Clear this in the same tick as the last queue check, so that a later append starts a new loop.
       this.#draining = null;
     }
   }
 
-  /** One rewrite or refusal, or as many consecutive appends as fit one write. */
+  /** Dequeues one rewrite or rejection, or as many consecutive appends as fit in one write. */
   #takeBatch(): Operation[] {
     const batch: Operation[] = [];
     let bytes = 0;
@@ -223,7 +223,7 @@ export class LogFile {
     return { name: this.#name, kind: 'torn-tail', setAside: null, detail };
   }
 
-  /** Damage in the middle, or an interrupted creation: keep the whole frames in a new file. */
+  /** Copies the intact frames to a new file, after corruption in the middle of the log or an interrupted creation. */
   #rebuild(scan: Scan): Damage | null {
     const isCorrupt = scan.kind === 'corrupt';
     const aside = isCorrupt ? setAside(this.#path) : null;

@@ -26,15 +26,15 @@ export interface Store {
   readonly storage: FileStorage;
   readonly identity: Identity;
   readonly blobsDir: string;
-  /** Made on demand, 0700; survives restarts. */
+  /** Returns a plugin's persistent directory, creating it with mode 0700 if necessary. */
   pluginDir(plugin: string): string;
-  /** Waits until everything written is durable, then lets another daemon in. */
+  /** Waits until all writes are durable and then releases the state directory lock. */
   close(): Promise<void>;
 }
 
 /**
- * Opens (and makes, 0700) the state directory and takes its lock. Throws STATE_LOCKED, STATE_NEWER, DISK_FULL,
- * IDENTITY_DAMAGED. The incarnation in `identity` is one more than in any earlier run.
+ * Opens and locks the state directory, creating it with mode 0700 if necessary, and increments the incarnation in
+ * `identity`. Throws STATE_LOCKED, STATE_NEWER, DISK_FULL or IDENTITY_DAMAGED.
  */
 export function openStore(
   stateDir: string,
@@ -85,7 +85,7 @@ function checkFormat(stateDir: string): void {
     return;
   }
   const found = /^trellis-state (\d+)\n$/.exec(text)?.[1];
-  // An unreadable file says nothing; every other file carries its own version and checksum.
+  // An unreadable format file can safely be rewritten, because every other file has its own version and checksum.
   if (found === undefined)
     writeFileDurablySync(path, Buffer.from(`trellis-state ${stateFormat}\n`));
   else if (Number(found) > stateFormat) {
