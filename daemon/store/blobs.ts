@@ -192,7 +192,7 @@ export class BlobStore {
     const { dir, diskFloorBytes } = this.#options;
     const free = await (this.#options.freeBytes?.() ?? freeBytesOf(dir));
     if (free - moreBytes >= diskFloorBytes) return;
-    const reason = `${free} bytes are free and ${diskFloorBytes} must stay free`;
+    const reason = `only ${free} bytes are free, and at least ${diskFloorBytes} must remain free`;
     throw new ClusterError('DISK_FULL', { dir, reason });
   }
 

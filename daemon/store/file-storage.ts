@@ -74,7 +74,7 @@ export class FileStorage implements Storage {
     const bytes = openFile(stored);
     if (bytes !== null) return { bytes, damage: null };
     const aside = basename(setAside(path));
-    const detail = `the checksum of its ${stored.length} bytes does not match`;
+    const detail = `checksum mismatch (${stored.length} bytes)`;
     return { bytes: null, damage: { name, kind: 'corrupt', setAside: aside, detail } };
   }
 
@@ -163,5 +163,10 @@ function checksum(bytes: Uint8Array): Uint8Array {
 }
 
 function missing(name: string): Damage {
-  return { name, kind: 'missing', setAside: null, detail: 'it was written before and is gone' };
+  return {
+    name,
+    kind: 'missing',
+    setAside: null,
+    detail: 'the file was written earlier but is now missing',
+  };
 }

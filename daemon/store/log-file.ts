@@ -70,7 +70,7 @@ export class LogFile {
     if (this.#queuedBytes + frame.length > queuedBytesMax) {
       const error = diskError(
         this.#path,
-        new Error(`${this.#queuedBytes} bytes are still unwritten`),
+        new Error(`the write queue is full (${this.#queuedBytes} bytes pending)`),
       );
       this.#enqueue({ kind: 'refuse', error, synced });
       return;
@@ -219,7 +219,7 @@ export class LogFile {
       closeSync(fd);
     }
     this.#durableBytes = scan.goodBytes;
-    const detail = `cut off ${scan.badBytes} bytes of an unfinished write`;
+    const detail = `truncated ${scan.badBytes} bytes left by an incomplete write`;
     return { name: this.#name, kind: 'torn-tail', setAside: null, detail };
   }
 
