@@ -1,7 +1,7 @@
 /**
- * A real database on four hosts: its storage is active on one of them and copied to the others, the server runs where the
- * storage is active, and a client that inserts rows all the time finds it by its name. What the client was told to be
- * committed is compared with what is there.
+ * Tests a real database on four hosts. Its storage is active on one host and replicated to the others, and the server
+ * runs where the storage is active. A client finds the server by name and inserts rows continuously. The rows that the
+ * server reported as committed are compared with the rows that actually exist.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { ServiceDetails } from '../../daemon/operations/services/service-answers.ts';
@@ -44,16 +44,19 @@ const report: Record<string, unknown> = {};
 let cluster: TestCluster;
 let server: { name: string; port: number };
 let loop: InsertLoop | null = null;
-/** Tenures by host and epoch. Read after each step: a host that may not have the service any more removes its container with the output. */
+/**
+ * The periods in which each host ran the database, keyed by host and epoch. They are collected after each test, because
+ * a host that may no longer run the service removes its container, and the log with it.
+ */
 const known = new Map<string, Tenure>();
-/** Where rows are inserted from. */
+/** Index of the host that the client inserts rows from. */
 let client = 0;
-/** Rows up to this number may be gone: their host lost its power. */
+/** Rows up to this number may be lost, because their host lost power. */
 let forgetBefore = 0;
-/** Longest time between two looks of the active host at its files, on a busy machine. */
+/** The longest interval between two scans of the files by the primary, on a busy machine. */
 const lookMsMax = 4_500;
 const partitionMs = 6_000;
-/** Longer than a takeover takes. */
+/** Longer than a failover takes. */
 const staleMs = 6_000;
 const wrapBtrfs = 'cp /usr/bin/btrfs /usr/bin/btrfs.real && mount --bind /run/btrfs /usr/bin/btrfs';
 const failingReceive = '#!/bin/sh\n[ "$1" != receive ] && exec btrfs.real "$@"\n';
@@ -109,7 +112,7 @@ async function holder(withinMs = 30_000): Promise<{ index: number; epoch: number
   );
 }
 
-/** Hosts on which its container runs. */
+/** Returns the hosts on which the database container is running. */
 async function running(): Promise<number[]> {
   const found = await Promise.all(
     live().map(async (index) => {
@@ -141,7 +144,7 @@ async function waitInSync(withinMs = 60_000): Promise<StorageRow> {
   );
 }
 
-/** Numbers that were committed for the client and are not there. */
+/** Returns the inserts that were reported as committed but are missing from the database. */
 async function lostOf(inserts: readonly Insert[], from: number): Promise<readonly Insert[]> {
   const there = await eventually(() => rowsIn(cluster.bed.host(from), server), {
     withinMs: 30_000,
@@ -161,7 +164,7 @@ async function waitRunningOn(index: number): Promise<void> {
   });
 }
 
-/** Name of the directory with data that nobody else has, set aside on this host. */
+/** Returns the name of the directory that holds quarantined data on this host. */
 async function asideOn(index: number): Promise<string> {
   const host = cluster.bed.host(index);
   return (await host.mustExec('cd /srv/.db.trellis && ls -d aside-* 2>/dev/null || true')).trim();
@@ -176,7 +179,7 @@ async function restore(index: number): Promise<void> {
   await cluster.waitReady(4);
 }
 
-/** Moves the database away from the client's host: that one must not be lost. */
+/** Moves the database off the client's host, because that host must stay up. */
 async function moveFromClient(): Promise<void> {
   const { index } = await holder();
   if (index !== client) return;
@@ -185,7 +188,7 @@ async function moveFromClient(): Promise<void> {
   await waitInSync();
 }
 
-/** The client commits again. */
+/** Waits until the client commits a row after the given time. */
 async function waitCommitted(sinceMs: number, withinMs = 40_000): Promise<void> {
   await eventually(() => loop!.inserts().findLast(({ isOk }) => isOk)!.atMs > sinceMs, {
     withinMs,
@@ -194,8 +197,8 @@ async function waitCommitted(sinceMs: number, withinMs = 40_000): Promise<void> 
   });
 }
 
-describe('a database on storage that follows its lease', { timeout: 240_000 }, () => {
-  it('runs on exactly one of four hosts, and the others have copies', async () => {
+describe('a database on replicated storage', { timeout: 240_000 }, () => {
+  it('runs on exactly one of four hosts, and the others have replicas', async () => {
     const beganMs = performance.now();
     await cluster.mustApply(0, desired, []);
     const { index } = await holder(60_000);
@@ -213,19 +216,19 @@ describe('a database on storage that follows its lease', { timeout: 240_000 }, (
     expect(row).toMatchObject({ driver: 'sync', active: nameOf(index), lease: 'storage dbdata' });
     for (const other of indexes.filter((one) => one !== index))
       expect(copyOf(row, other)).toMatchObject({ state: 'replica', isInSync: true, reason: null });
-    // A passive host shows nothing under the path, so that nothing can be started on it by mistake.
+    // The path is empty on a standby, so that nothing can be started on the data by mistake.
     const passive = cluster.bed.host((index + 1) % 4);
     expect(await passive.mustExec('ls -A /srv/db')).toBe('');
   });
 
-  it('copies keep up while rows are inserted all the time, and their lag is shown', async () => {
+  it('keeps its replicas up to date during continuous inserts, and shows their lag', async () => {
     const { index } = await holder();
     client = (index + 3) % 4;
     await cluster.login(client);
     loop = await insertLoop(cluster.bed.host(client), server);
     const beganMs = Date.now();
     await waitCommitted(beganMs);
-    // Each copy is replaced by newer ones, of single moments, again and again.
+    // Each replica is repeatedly replaced by a newer point-in-time snapshot.
     const first = await storage(client);
     const lags: number[] = [];
     await eventually(
@@ -252,7 +255,7 @@ describe('a database on storage that follows its lease', { timeout: 240_000 }, (
     expect(failed).toBe(0);
   });
 
-  it('a switch loses no committed row, and the client reconnects by itself', async () => {
+  it('loses no committed row in a switchover, and the client reconnects automatically', async () => {
     await cluster.waitVoters(3);
     await waitInSync();
     const before = await holder();
@@ -268,11 +271,11 @@ describe('a database on storage that follows its lease', { timeout: 240_000 }, (
     await waitRunningOn(to);
     expect(await lostOf(loop!.inserts(), client)).toEqual([]);
     await waitInSync();
-    // The former active host is the first copy: nothing of it had to be set aside.
+    // The previous primary becomes a replica, and none of its data has to be quarantined.
     expect(await asideOn(before.index)).toBe('');
   });
 
-  it('after a power cut a copy in sync takes over, and no more is lost than the lag that was shown', async () => {
+  it('fails over to an in-sync replica after a power cut, and loses no more than the reported lag', async () => {
     await waitInSync();
     await moveFromClient();
     const before = await holder();
@@ -287,7 +290,7 @@ describe('a database on storage that follows its lease', { timeout: 240_000 }, (
     const inserts = loop!.inserts();
     const lost = await lostOf(inserts, client);
     const lagMs = copyOf(shown, after.index)?.lagMs ?? Number.NaN;
-    // The connection ended with its host: what was committed after the first failure was committed elsewhere.
+    // The connection died with its host, so any row committed after the first failure was committed on the new primary.
     const failed = inserts.find(({ isOk, number }) => !isOk && number > cutAfter);
     const isOld = ({ isOk, number }: Insert): boolean => isOk && number < (failed?.number ?? 0);
     const lastMs = inserts.findLast(isOld)?.atMs ?? cutMs;
@@ -299,7 +302,8 @@ describe('a database on storage that follows its lease', { timeout: 240_000 }, (
       shownLagMs: lagMs,
       shownBeforeMs: cutMs - shownAtMs,
     };
-    // Rows are lost from one moment on, and that is no older than what was shown, plus the time since.
+    // The lost rows are all rows after one point in time. That point is no older than the reported lag plus the time
+    // since the report.
     const isTail = ({ number }: Insert): boolean => number >= (lost[0]?.number ?? Infinity);
     expect(lost).toEqual(inserts.filter((one) => isOld(one) && isTail(one)));
     expect(lostMs).toBeLessThanOrEqual(lagMs + (cutMs - shownAtMs) + lookMsMax);
@@ -310,7 +314,7 @@ describe('a database on storage that follows its lease', { timeout: 240_000 }, (
     forgetBefore = inserts.at(-1)?.number ?? 0;
   });
 
-  it('a partition of two and two hosts never leads to two databases', async () => {
+  it('never runs twice when the network splits into two pairs of hosts', async () => {
     await waitInSync();
     const before = await holder();
     await cluster.bed.switch.partition([
@@ -338,14 +342,15 @@ describe('a database on storage that follows its lease', { timeout: 240_000 }, (
     await waitInSync(90_000);
   });
 
-  it('a stale copy takes over only after an operator has confirmed it twice', async () => {
+  it('fails over to a stale replica only after an operator confirms twice', async () => {
     await waitInSync();
     await moveFromClient();
     const before = await holder();
     const others = indexes.filter((index) => index !== before.index);
     const stale = others.find((index) => index !== client) ?? 0;
     const rest = others.filter((index) => index !== stale);
-    // Without `btrfs receive` this host cannot copy any more, and the others are drained: nobody may take over.
+    // This host cannot replicate without `btrfs receive`, and the others are drained, so no host is eligible to take
+    // over.
     cluster.bed.host(stale).writeFile('/run/btrfs', failingReceive, 0o755);
     await cluster.bed.host(stale).mustExec(wrapBtrfs);
     for (const index of rest) await cluster.json(client, ['host', 'drain', nameOf(index), '--yes']);
@@ -389,7 +394,7 @@ describe('a database on storage that follows its lease', { timeout: 240_000 }, (
     expect(once.stdout + once.stderr).toContain('CONFIRMATION_NEEDED');
     const answer = await cluster.json<MoveAnswer>(client, [...force, '--confirm', 'database']);
     expect(answer.to).toBe(nameOf(stale));
-    // Not because it came to think better of its copy.
+    // Check that the takeover was forced, and did not happen because the host came to consider its replica in sync.
     await eventually(
       async () => {
         const after = await cluster.json<LeaseDetails>(stale, ['lease', 'show', 'database']);
@@ -411,7 +416,7 @@ describe('a database on storage that follows its lease', { timeout: 240_000 }, (
     expect(await asideOn(before.index)).toContain(`aside-${before.epoch}`);
   });
 
-  it('two databases never ran at the same time', () => {
+  it('never ran on two hosts at the same time', () => {
     const tenures = [...known.values()].toSorted((a, b) => a.firstMs - b.firstMs);
     report['tenures'] = tenures.map(({ host, epoch }) => `${host}@${epoch}`).join(' ');
     expect(tenures.length).toBeGreaterThanOrEqual(4);

@@ -1,4 +1,4 @@
-/** `trellis dev` as people use it: through the command, as another process that ends. */
+/** Tests `trellis dev` as users run it: as a separate CLI process that exits. */
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -8,7 +8,7 @@ import { isRunning, processId } from '../../bootstrap/local-cluster/process-id.t
 import { runCommand } from '../../bootstrap/local-cluster/run-command.ts';
 import { eventually } from '../await.ts';
 
-// Not the place of a local cluster that somebody may be using on this machine.
+// Use a temporary directory, so that the test does not touch a local cluster that is in use on this machine.
 const place = mkdtempSync(join(tmpdir(), 'trellis-dev-test-'));
 const trellis = resolve(import.meta.dirname, '../../bootstrap/trellis.mjs');
 
@@ -29,7 +29,7 @@ afterAll(async () => {
 });
 
 it(
-  '`dev up` makes a ready cluster that outlives the command, and `dev down` leaves nothing',
+  '`dev up` creates a ready cluster that outlives the command, and `dev down` leaves nothing behind',
   { timeout: 180_000 },
   async () => {
     expect((await run(['dev', 'status'])).code).toBe(1);
@@ -60,21 +60,21 @@ it(
       ['h1', 'ready'],
       ['h2', 'ready'],
     ]);
-    // Logged in on every host: an edit from the second one.
+    // The operator is logged in on every host, so an edit from the second host works.
     expect((await run(['role', 'create', 'web'], socket)).code).toBe(0);
 
     const again = await run(['dev', 'up', '--json']);
     expect(again.code).toBe(3);
     expect(again.stderr).toContain('CONFLICT');
 
-    // A host that lost its power is started by the same command.
+    // Running `dev up` again starts a host that has lost power.
     process.kill(Number(/-t (\d+)/.exec(hosts[1]?.enter ?? '')?.[1]), 'SIGKILL');
     const isOff = async (): Promise<boolean> =>
       (JSON.parse((await run(['dev', 'status', '--json'])).stdout) as DevStatus).hosts.some(
         ({ isOn }) => !isOn,
       );
     await eventually(isOff, { withinMs: 10_000 });
-    // A cluster that cannot come up whole is switched off again, and the same command works once the cause is mended.
+    // If the cluster cannot start completely, it is shut down again. The same command succeeds once the cause is fixed.
     const settings = join(place, 'dev/h2/upper/etc/docker/daemon.json');
     const good = readFileSync(settings);
     writeFileSync(settings, 'no settings');
@@ -94,7 +94,7 @@ it(
 
     const pids = all.map(({ enter }) => processId(Number(/-t (\d+)/.exec(enter ?? '')?.[1])));
     expect(pids.every((id) => id !== null && isRunning(id))).toBe(true);
-    // The second host tries its gate about now.
+    // At about this time, the second host is testing its cgroup gate.
     const down = await run(['dev', 'down']);
     expect(down.code, down.stderr).toBe(0);
     await eventually(() => pids.every((id) => id === null || !isRunning(id)), { withinMs: 10_000 });

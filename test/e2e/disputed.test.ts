@@ -1,4 +1,7 @@
-/** Two admins who remove each other on two sides of a cut: both are out, and the recovery key decides who counts. */
+/**
+ * Two admins remove each other on opposite sides of a network partition. Both lose access, and the recovery key decides
+ * whose changes are valid.
+ */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { OperatorRow } from '../../daemon/operations/operators/operator-answers.ts';
 import type { RoleRow } from '../../daemon/operations/hosts/host-answers.ts';
@@ -23,7 +26,7 @@ afterAll(() => cluster?.destroy());
 const roles = async (index: number): Promise<string[]> =>
   (await cluster.json<RoleRow[]>(index, ['role', 'ls'])).map(({ name }) => name).toSorted();
 
-it('when two admins removed each other, the recovery key decides whose later changes count on both hosts', async () => {
+it('when two admins remove each other, the recovery key decides whose later changes are valid on both hosts', async () => {
   const { code } = await cluster.json<{ code: string }>(0, [
     'operator',
     'add',
@@ -71,7 +74,7 @@ it('when two admins removed each other, the recovery key decides whose later cha
       withinMs: 60_000,
       what: `h${index + 1} has what counts`,
     });
-  // The other host too may say so until its next look.
+  // The other host may keep reporting the alert until its next check.
   await eventually(async () => !(await isDisputed()), {
     withinMs: 10_000,
     what: 'nobody says any more that it has to be decided',

@@ -1,6 +1,7 @@
 /**
- * A host is emptied, and a service gets fewer instances, while every host sends requests: new connections, one that is kept, and one
- * request of 20 s after the other. None is lost, although the program has no health check and each place has a single instance.
+ * Drains a host and scales a service down while every host sends requests: on new connections, on a keep-alive
+ * connection, and as consecutive 20 s requests. No request may be lost, even though the service has no health check and
+ * each host runs only one instance.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { DrainAnswer } from '../../daemon/operations/hosts/host-answers.ts';
@@ -41,7 +42,7 @@ async function load(): Promise<Load> {
   return await Load.on(cluster.bed.hosts, { url });
 }
 
-it('no request is lost while the only instance of a service leaves a drained host', async () => {
+it('no request is lost while the only instance of a service moves off a drained host', async () => {
   await cluster.mustApply(0, file(1), ['--wait']);
   const [home = ''] = await homes();
   const requests = await load();
@@ -57,7 +58,7 @@ it('no request is lost while the only instance of a service leaves a drained hos
   expect(after).not.toContain(home);
 }, 300_000);
 
-it('no request is lost while a service gets fewer instances', async () => {
+it('no request is lost while a service is scaled down', async () => {
   await cluster.mustApply(0, file(3), ['--wait']);
   const requests = await load();
   await cluster.mustApply(0, file(1), ['--wait']);
@@ -68,7 +69,7 @@ it('no request is lost while a service gets fewer instances', async () => {
   expect(after).toHaveLength(1);
 }, 300_000);
 
-it('undrain calls off a move whose successor does not serve, and the old instance serves on', async () => {
+it('undrain cancels a move whose new instance never becomes ready, and the old instance keeps serving', async () => {
   const names = ['h1', 'h2', 'h3'];
   for (const name of names) await cluster.json(0, ['host', 'set', name, 'conduct=serves']);
   const picky = `${file(1)}  picky:

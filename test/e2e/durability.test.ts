@@ -1,6 +1,6 @@
 /**
- * Acknowledged edits stay: daemons are killed at random moments while people edit, state directories are damaged in every way that a
- * disk knows, and a disk is full.
+ * Tests that acknowledged edits are durable when daemons are killed at random times during edits, when state
+ * directories suffer typical disk damage, and when a disk is full.
  */
 import {
   copyFileSync,
@@ -33,7 +33,7 @@ function stateFile(cluster: TestCluster, host: number, path: string): string {
   return join(cluster.bed.host(host).rootPath, stateDir, path);
 }
 
-/** Puts metadata on h1: every edit has a key of its own, so that none hides another. */
+/** Sets metadata on h1. Each edit uses a different key, so that no edit overwrites another. */
 async function edit(cluster: TestCluster, from: number, key: string): Promise<Edit> {
   const args = ['host', 'set', 'h1', `${key}=${key}-value`];
   const answer = await cluster.json<EditAnswer>(from, args);
@@ -50,7 +50,7 @@ async function missing(cluster: TestCluster, from: number, edits: readonly Edit[
     .map(({ key }) => key);
 }
 
-/** Expects edits by hash and by content, on each of these hosts. */
+/** Expects each of these hosts to have all the edits, checking both hash and content. */
 async function expectAll(
   cluster: TestCluster,
   hosts: readonly number[],
@@ -86,7 +86,7 @@ function flipInMiddle(path: string): void {
   writeFileSync(path, bytes);
 }
 
-/** The same byte in both copies of a log: nothing on this disk can mend it. */
+/** Corrupts the same byte in both copies of a log, so that it cannot be repaired from this disk. */
 function flipInBoth(file: (name: string) => string): void {
   flipInMiddle(file('logs/envelopes.log'));
   copyFileSync(file('logs/envelopes.log'), file('logs/envelopes-copy.log'));
@@ -110,7 +110,7 @@ describe('three hosts', { timeout: 120_000 }, () => {
     console.log('durability:', timings);
   });
 
-  it('kill -9 at random moments during edits loses no acknowledged edit on any host', async () => {
+  it('kill -9 at random times during edits loses no acknowledged edit on any host', async () => {
     const host = cluster.bed.host(1);
     const script = `n=0; while [ ! -e /run/enough ]; do n=$((n+1));
       out=$(trellis host set h1 $1$n=$1$n-value --json 2>/dev/null) && echo "$1$n $out" | tr -d '\\n' >> /run/acked-$1 && echo >> /run/acked-$1; done`;
@@ -146,7 +146,7 @@ describe('three hosts', { timeout: 120_000 }, () => {
     await expectAll(cluster, [0, 1, 2], acknowledged);
   });
 
-  /** Stops the daemon of h3, damages its state, starts it: everything must be there again. */
+  /** Stops the daemon on h3, damages its state, restarts it, and expects all edits to be restored. */
   async function survives(
     how: 'TERM' | 'KILL',
     damage: (path: (name: string) => string) => void,
@@ -157,7 +157,7 @@ describe('three hosts', { timeout: 120_000 }, () => {
     await cluster.signalDaemon(2, how);
     damage((name) => stateFile(cluster, 2, name));
     await cluster.startDaemon(2);
-    // Damage that only peers can mend is reported once they have mended it.
+    // Damage that can only be repaired from peers is reported after the repair.
     await eventually(
       async () => {
         expect(await damagesTold(cluster, 2)).toContainEqual(expect.stringMatching(told));
@@ -171,7 +171,7 @@ describe('three hosts', { timeout: 120_000 }, () => {
     await expectAll(cluster, [0, 1, 2], acknowledged.slice(-1));
   }
 
-  it('the torn end of a log is fetched again from peers, even when both copies lost it', async () => {
+  it('the truncated end of a log is fetched again from peers, even when both copies lost it', async () => {
     await survives(
       'KILL',
       (path) => {
@@ -182,7 +182,7 @@ describe('three hosts', { timeout: 120_000 }, () => {
     );
   });
 
-  it('a flipped byte in both copies of a log is repaired from a peer, and reported', async () => {
+  it('a corrupted byte in both copies of a log is repaired from a peer and reported', async () => {
     await survives('KILL', flipInBoth, /^envelopes: .*edits wait for lost ones/);
     expect(await doctorsState(cluster, 2)).toMatchObject({
       result: 'warn',
@@ -195,7 +195,7 @@ describe('three hosts', { timeout: 120_000 }, () => {
       .filter((name) => name.startsWith('document-'))
       .map((name) => path(`files/${name}`));
 
-  it('a missing or damaged snapshot is built again from the log', async () => {
+  it('a missing or damaged snapshot is rebuilt from the log', async () => {
     await survives(
       'TERM',
       (path) => {
@@ -213,7 +213,7 @@ describe('three hosts', { timeout: 120_000 }, () => {
     );
   });
 
-  it('a missing roster comes back from its copy, and from a peer when both are gone', async () => {
+  it('a missing roster is restored from its copy, or from a peer if both are missing', async () => {
     await survives('KILL', (path) => rmSync(path('logs/roster.log')), /^roster: .*from its copy/);
     await survives(
       'KILL',
@@ -225,7 +225,7 @@ describe('three hosts', { timeout: 120_000 }, () => {
     expect(await doctorsState(cluster, 2)).toMatchObject({ result: 'warn' });
   });
 
-  it('a full disk refuses an edit, keeps nothing of it anywhere, and takes edits again once there is room', async () => {
+  it('a host with a full disk rejects an edit without keeping any of it, and accepts edits again once space is freed', async () => {
     const host = cluster.bed.host(1);
     await cluster.signalDaemon(1, 'TERM');
     await host.mustExec(`
@@ -237,7 +237,7 @@ describe('three hosts', { timeout: 120_000 }, () => {
     await host.exec(
       `dd if=/dev/zero of=${stateDir}/filler bs=64k; dd if=/dev/zero of=${stateDir}/filler2 bs=1`,
     );
-    // The last page of the log has room for a few.
+    // The last page of the log still has space for a few edits.
     let refused: CliResult | null = null;
     for (let n = 0; n < 20 && refused === null; n++) {
       const args = ['host', 'set', 'h1', `full${n}=full${n}-value`, '--json'];
@@ -247,7 +247,8 @@ describe('three hosts', { timeout: 120_000 }, () => {
     }
     expect(refused).toMatchObject({ code: 1, data: { error: { code: 'DISK_FULL' } } });
     const kept = acknowledged.filter(({ key }) => key.startsWith('full')).length;
-    // Edits of h2 reach the others in order: if the refused one were under way, it would show with the next.
+    // Edits from h2 reach the other hosts in order, so if the rejected edit had been sent, it would arrive with the
+    // next one.
     acknowledged.push(await edit(cluster, 0, 'elsewhere'));
     await expectAll(cluster, [0, 1, 2], acknowledged);
     await host.mustExec(`rm ${stateDir}/filler ${stateDir}/filler2`);
@@ -266,7 +267,7 @@ describe('three hosts', { timeout: 120_000 }, () => {
   });
 });
 
-describe('a cluster of one', { timeout: 120_000 }, () => {
+describe('a single-host cluster', { timeout: 120_000 }, () => {
   let cluster: TestCluster;
   const edits: Edit[] = [];
   const file = (name: string): string => stateFile(cluster, 0, name);
@@ -297,7 +298,7 @@ describe('a cluster of one', { timeout: 120_000 }, () => {
     }
   });
 
-  it('names what is lost when both copies are damaged, keeps everything before it, and goes on', async () => {
+  it('reports what was lost when both copies are damaged, keeps all earlier edits, and keeps working', async () => {
     await cluster.signalDaemon(0, 'KILL');
     flipInBoth(file);
     await cluster.startDaemon(0);

@@ -1,6 +1,7 @@
 /**
- * A running service that becomes exclusive, or comes under another lease: what ran before has ended everywhere before the new
- * right is used. The workload writes down itself when it was active, on a disk that all hosts see.
+ * Tests a running service that becomes exclusive or switches to a different lease. The previous instances must have
+ * stopped on all hosts before the new lease is used. The workload logs when it was active to a disk that all hosts
+ * share.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { join } from 'node:path';
@@ -13,7 +14,10 @@ let cluster: TestCluster;
 let file: string;
 const timings: Record<string, number> = {};
 
-/** '<epoch, 0 without a lease> <monotonic ns> <host>/<its start>', about every 20 ms; it takes three seconds to end. */
+/**
+ * Appends '<epoch, or 0 without a lease> <monotonic ns> <host>/<process start time>' about every 20 ms. The script
+ * takes three seconds to exit.
+ */
 const write = `#!/bin/sh
 trap 'ending=yes' TERM
 read -r born rest < /proc/uptime
@@ -60,11 +64,14 @@ afterAll(async () => {
   await cluster?.destroy();
 });
 
-/** Tenures in which something was written lately. */
+/** Returns the tenures (runs on one host under one epoch) that have written recently. */
 const writing = (withinMs = 500): readonly Tenure[] =>
   proofOf(file).tenures.filter(({ lastMs }) => lastMs > monotonicMs() - withinMs);
 
-/** Waits until the service writes under a lease, alone, with every earlier writer silent when it began. Resolves to that tenure. */
+/**
+ * Waits until exactly one instance is writing under a lease, and checks that all earlier writers had stopped before it
+ * started. Returns that instance's tenure.
+ */
 async function becomesTheOnlyOne(sinceMs: number): Promise<Tenure> {
   const only = await eventually(
     () => {
@@ -83,7 +90,7 @@ async function becomesTheOnlyOne(sinceMs: number): Promise<Tenure> {
 }
 
 describe('a running service', { timeout: 120_000 }, () => {
-  it('that becomes exclusive has ended on every host before the exclusive instance starts', async () => {
+  it('that becomes exclusive stops on every host before the exclusive instance starts', async () => {
     await cluster.mustApply(0, yaml('count: { perHost: { min: 1, max: 1 } }', 'false'));
     await eventually(() => writing().length === 3, { withinMs: 30_000, what: 'three write' });
     const sinceMs = monotonicMs();
@@ -91,7 +98,7 @@ describe('a running service', { timeout: 120_000 }, () => {
     await becomesTheOnlyOne(sinceMs);
   });
 
-  it('that gets another lease has ended before it starts under the new one', async () => {
+  it('that switches to a different lease stops before it starts under the new one', async () => {
     for (const storage of ['false', 'true']) {
       const sinceMs = monotonicMs();
       await cluster.mustApply(0, yaml('exclusive: true', storage), []);

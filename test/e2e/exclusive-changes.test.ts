@@ -1,6 +1,6 @@
 /**
- * Operators change an exclusive service while it runs: they make it anew, stop it, drain its host, take it away. On one host it does
- * not come up.
+ * Tests operator actions on a running exclusive service: restarting it, stopping it, draining its host and removing it.
+ * Also tests a host on which the service fails to start.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
@@ -25,7 +25,7 @@ services:
     stopGrace: 5s
 `;
 
-/** Ends at once where it is told to; otherwise exits with 0 when it is stopped in order. */
+/** Exits immediately if BROKEN is set. Otherwise it runs until it is stopped gracefully, and then exits with 0. */
 const serve = `#!/bin/sh
 [ -z "$BROKEN" ] || exit 3
 trap 'exit 0' TERM
@@ -46,7 +46,7 @@ afterAll(async () => {
   console.log('changes of exclusive work, ms:', timings);
 });
 
-/** 'running <id>'; null: there is no container. */
+/** Returns the container's state and ID, such as 'running <id>', or null if there is no container. */
 async function containerOn(index: number): Promise<string | null> {
   const filter = ['--no-trunc', '--filter', 'label=trellis.service=one'];
   const { stdout } = await cluster.bed
@@ -69,7 +69,10 @@ async function runningOn(): Promise<{ index: number; epoch: number; id: string }
   );
 }
 
-/** 0: it was stopped in order; 137: it was killed. The engine remembers its events longer than its containers. */
+/**
+ * Returns the container's exit code: 0 after a graceful stop, or 137 if it was killed. Reads Docker's events, which
+ * outlive the container.
+ */
 async function endOf(index: number, id: string): Promise<string> {
   const script = `docker events --since 10m --until $(($(date +%s) + 1)) --filter container=${id} --filter event=die \
     --format '{{.Actor.Attributes.exitCode}}' | tail -n 1`;
@@ -77,7 +80,7 @@ async function endOf(index: number, id: string): Promise<string> {
 }
 
 describe('an exclusive service', { timeout: 120_000 }, () => {
-  it('is recreated on the same host, under the same lease', async () => {
+  it('is recreated on the same host under the same lease', async () => {
     const before = await runningOn();
     await cluster.json(0, ['service', 'restart', 'one', '--yes', '--wait']);
     await eventually(async () => (await containerOn(before.index)) !== `running ${before.id}`, {
@@ -86,7 +89,7 @@ describe('an exclusive service', { timeout: 120_000 }, () => {
     expect(await runningOn()).toMatchObject({ index: before.index, epoch: before.epoch });
   });
 
-  it('is started again by the daemon when its program ends', async () => {
+  it('is restarted by the daemon when its process exits', async () => {
     const before = await runningOn();
     await cluster.bed.host(before.index).mustExec(`docker kill ${before.id}`);
     await eventually(async () => (await containerOn(before.index)) === `running ${before.id}`, {
@@ -95,7 +98,7 @@ describe('an exclusive service', { timeout: 120_000 }, () => {
     expect(await runningOn()).toEqual(before);
   });
 
-  it('releases its lease when it is stopped, and takes one again when it is started', async () => {
+  it('releases its lease when it is stopped, and acquires a new one when it is started', async () => {
     const before = await runningOn();
     await cluster.json(0, ['service', 'stop', 'one', '--yes']);
     await eventually(async () => (await cluster.holders('service one')).length === 0, {
@@ -106,7 +109,7 @@ describe('an exclusive service', { timeout: 120_000 }, () => {
     expect((await runningOn()).epoch).toBeGreaterThan(before.epoch);
   });
 
-  it('moves away from a drained host in order', async () => {
+  it('moves off a drained host gracefully', async () => {
     const before = await runningOn();
     const name = `h${before.index + 1}`;
     await cluster.json(0, ['host', 'drain', name, '--yes']);
@@ -116,7 +119,7 @@ describe('an exclusive service', { timeout: 120_000 }, () => {
     await eventually(async () => (await containerOn(before.index)) !== null, { withinMs: 20_000 });
   });
 
-  it('moves to another host when it does not come up for half a minute, and does not return', async () => {
+  it('moves to another host if it fails to start for 30 seconds, and does not move back', async () => {
     const before = await runningOn();
     const beganMs = performance.now();
     await cluster.json(0, ['host', 'set', `h${before.index + 1}`, 'broken=yes']);
@@ -129,7 +132,7 @@ describe('an exclusive service', { timeout: 120_000 }, () => {
     expect(lease?.why).toContain('did not start here');
   });
 
-  it('that comes up on no host stays on the last one, and an alert says why until it is corrected', async () => {
+  it('stays on the last host if it starts on none, and an alert gives the reason until it is fixed', async () => {
     const last = await runningOn();
     const alert = async (): Promise<AlertRow | null> => {
       const rows = await cluster.json<AlertRow[]>(0, ['alert', 'ls']);
@@ -155,7 +158,7 @@ describe('an exclusive service', { timeout: 120_000 }, () => {
     });
   });
 
-  it('stops in order when it is removed, and leaves no cgroup behind', async () => {
+  it('stops gracefully when it is removed, and leaves no cgroup behind', async () => {
     const before = await runningOn();
     const gates = `ls -d /sys/fs/cgroup/freezer/trellis-x-*-$(head -c 6 /var/lib/trellis/host.id)`;
     expect((await cluster.bed.host(before.index).exec(gates)).code).toBe(0);

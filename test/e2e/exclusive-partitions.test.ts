@@ -1,4 +1,6 @@
-/** Five hosts with five voters, cut apart: whichever side has the majority has the workload, and never both. */
+/**
+ * Partitions five hosts that are all voters. The workload runs on the side with the quorum, and never on both sides.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../await.ts';
 import { monotonicMs } from '../testbed/exclusive-proof.ts';
@@ -6,7 +8,7 @@ import { ExclusiveRig } from '../testbed/exclusive-rig.ts';
 
 let rig: ExclusiveRig;
 const all = [0, 1, 2, 3, 4] as const;
-/** Two seconds, and what a machine that is busy with five hosts adds. */
+/** A failover takes two seconds. The rest is a margin for a machine that is busy running five hosts. */
 const takeoverMsMax = 10_000;
 
 beforeAll(async () => {
@@ -19,20 +21,20 @@ afterAll(async () => {
 
 const nameOf = (index: number): string => rig.cluster.bed.host(index).name;
 
-/** The side on which the writer writes, some time after the cut; [] for none. */
+/** Heals the partition, and checks that exactly one workload ran at any time and that it keeps running. */
 async function healed(): Promise<void> {
   await rig.cluster.bed.switch.healAll();
   await rig.cluster.waitReady(5);
   await rig.waitReady();
   rig.expectNeverTwo();
   const { host, epoch } = await rig.waitWriting();
-  // After the cut there is still one workload, and it was not started anew.
+  // After the partition there is still only one workload, and it has not been restarted.
   const later = await rig.waitWriting();
   expect([later.host, later.epoch]).toEqual([host, epoch]);
 }
 
 describe('a power cut', { timeout: 240_000 }, () => {
-  it('of the holder moves the workload elsewhere, where it stays when the host returns', async () => {
+  it('on the lease holder moves the workload to another host, where it stays when the first host returns', async () => {
     const index = await rig.holder();
     const cutMs = monotonicMs();
     await rig.cluster.bed.host(index).powerCut();
@@ -47,7 +49,7 @@ describe('a power cut', { timeout: 240_000 }, () => {
 });
 
 describe('a partition of five hosts', { timeout: 240_000 }, () => {
-  it('three to two, with the holder in the minority: the majority takes over', async () => {
+  it('into three and two, with the holder in the minority, makes the majority take over', async () => {
     const index = await rig.holder();
     const [first = 0, ...others] = all.filter((one) => one !== index);
     const cutMs = monotonicMs();
@@ -57,7 +59,7 @@ describe('a partition of five hosts', { timeout: 240_000 }, () => {
     await healed();
   });
 
-  it('three to two, with the holder in the majority: nothing moves', async () => {
+  it('into three and two, with the holder in the majority, moves nothing', async () => {
     const index = await rig.holder();
     const { epoch } = await rig.waitWriting();
     const others = all.filter((one) => one !== index);
@@ -73,7 +75,7 @@ describe('a partition of five hosts', { timeout: 240_000 }, () => {
     expect((await rig.waitWriting()).epoch).toBe(epoch);
   });
 
-  it('two to two, with a fifth host that hears both sides: only one side ever runs the workload', async () => {
+  it('into two and two, with a fifth host that reaches both sides, never runs the workload on both sides', async () => {
     const index = await rig.holder();
     const others = all.filter((one) => one !== index);
     const [here, ...rest] = others;
@@ -99,7 +101,7 @@ describe('a partition of five hosts', { timeout: 240_000 }, () => {
     await healed();
   });
 
-  it('that comes and goes in the rhythm of renewals never leads to two workloads', async () => {
+  it('that comes and goes at the rate of lease renewals never results in two workloads', async () => {
     const index = await rig.holder();
     for (let round = 0; round < 12; round++) {
       const turn = monotonicMs();

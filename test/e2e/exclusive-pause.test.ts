@@ -1,6 +1,6 @@
 /**
- * The holder's processes stop for ten seconds, all of them, and go on as if nothing had happened: what they then write under
- * their old epoch must reach nobody. A host without the role keeps the resource that everybody writes to.
+ * Pauses all processes on the lease holder for ten seconds and then resumes them. Anything they then write under their
+ * old epoch must not arrive. A host without the role runs the shared resource that all hosts write to.
  */
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -41,8 +41,8 @@ afterAll(async () => {
   await rig?.cluster.destroy();
 });
 
-describe('a holder whose processes all stood still', { timeout: 120_000 }, () => {
-  it('changes nothing with late writes when it wakes up after another host took over', async () => {
+describe('a lease holder whose processes were all paused', { timeout: 120_000 }, () => {
+  it('cannot change anything with late writes when it resumes after another host has taken over', async () => {
     const index = await rig.holder();
     const host = rig.cluster.bed.host(index);
     const before = await rig.waitWriting();
@@ -53,9 +53,10 @@ describe('a holder whose processes all stood still', { timeout: 120_000 }, () =>
     await eventually(() => monotonicMs() - stoppedMs >= pausedMs, { withinMs: 2 * pausedMs });
     await eventually(() => probe().highest === next.epoch, { withinMs: 5_000 });
     const wokenMs = monotonicMs();
-    // The workload first: it must not be its guard that happens to be quicker.
+    // Resume the workload first, so that the test does not pass merely because the guard process was quicker.
     signalAll(pids.toReversed(), 'SIGCONT');
-    // Processes outside that had entered the host stopped together with those inside, and would outlive it.
+    // Processes that entered the host from outside were stopped along with those inside. Resume them too, or they would
+    // outlive the host.
     signalAll(keepersOf(host.initPid ?? 0), 'SIGCONT');
     await rig.cluster.waitReady(4);
     await rig.waitReady();
@@ -65,7 +66,7 @@ describe('a holder whose processes all stood still', { timeout: 120_000 }, () =>
     const windowMs = Math.max(0, (stale?.lastMs ?? 0) - wokenMs);
     console.log('paused:', { windowMs: Math.round(windowMs), probe: probe() });
     expect(probe().fell).toBe(0);
-    // The kernel's own gate: it needs nobody to wake up first.
+    // The traffic gate is enforced by the kernel, so it works before any process has resumed.
     expect(probe().refusedFrom[host.name] ?? 0).toBe(0);
     expect((await rig.waitWriting()).epoch).toBe(next.epoch);
     expect(windowMs).toBeLessThan(5_000);

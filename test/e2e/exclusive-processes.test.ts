@@ -1,7 +1,8 @@
 /**
- * Daemon, guard and engine of the holder end, hang and are replaced, alone and together: the workload is never twice, and what
- * needs not move does not. At the end every combination is killed in turn, three of them, in the full run each one twice; only the
- * moment within the period of renewals is left to chance.
+ * Kills, hangs and replaces the daemon, guard process and container engine on the lease holder, separately and
+ * together. The workload must never run twice, and must not move unnecessarily. The last test kills combinations of
+ * them in a fixed order: three normally, and each one twice in the longest run. Only the timing within the renewal
+ * period is random.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../await.ts';
@@ -14,7 +15,7 @@ type Part = 'daemon' | 'guard' | 'engine';
 
 let rig: ExclusiveRig;
 const rounds = extent({ quick: 3, full: 3, soak: 12 });
-/** Some eight seconds, where nothing else keeps the machine busy. */
+/** A round takes about eight seconds on an otherwise idle machine. */
 const roundMsMax = 60_000;
 const report: Record<string, number> = { rounds, moves: 0 };
 
@@ -40,7 +41,7 @@ async function replace(index: number, part: Part): Promise<void> {
   else if (part === 'engine') await rig.cluster.bed.host(index).startEngine();
 }
 
-/** Kills these parts on the holder's host, starts them again, and waits until everything is as it was. */
+/** Kills the given components on the holder's host, restarts them, and waits until everything has recovered. */
 async function round(parts: readonly Part[]): Promise<{ isSame: boolean }> {
   const index = await rig.holder();
   const before = await rig.waitWriting();
@@ -56,9 +57,10 @@ async function round(parts: readonly Part[]): Promise<{ isSame: boolean }> {
   return { isSame: after.epoch === before.epoch };
 }
 
-describe('on the host of the holder', { timeout: 600_000 }, () => {
-  // The first, because what fails moves a workload only three times an hour, however it came to where it is.
-  it('the engine hangs: the workload is stopped without it and started on another host', async () => {
+describe("on the lease holder's host", { timeout: 600_000 }, () => {
+  // This test must run first, because failures may move a workload only three times per hour, whatever caused the
+  // earlier moves.
+  it('if the engine hangs, the workload is stopped without it and started on another host', async () => {
     const index = await rig.holder();
     const { name } = rig.cluster.bed.host(index);
     const before = await rig.waitWriting();
@@ -72,7 +74,7 @@ describe('on the host of the holder', { timeout: 600_000 }, () => {
       await rig.cluster.signalEngine(index, 'CONT');
     }
     await rig.waitReady();
-    // The engine works again: the workload can start on this host as before.
+    // Once the engine works again, the workload can start on this host as before.
     await rig.cluster.login(index);
     const back = ['lease', 'switch', 'writer-disk', '--to', name, '--yes'];
     await rig.cluster.json(index, back);
@@ -81,15 +83,15 @@ describe('on the host of the holder', { timeout: 600_000 }, () => {
     rig.expectNeverTwo();
   });
 
-  it('the daemon dies: the workload neither moves nor restarts', async () => {
+  it('if the daemon dies, the workload neither moves nor restarts', async () => {
     expect(await round(['daemon'])).toEqual({ isSame: true });
   });
 
-  it('the guard dies and returns: two workloads never run at once', async () => {
+  it('if the guard dies and restarts, two workloads never run at once', async () => {
     await round(['guard']);
   });
 
-  it('the guard dies while the daemon is stopped: it returns alone, and two workloads never run at once', async () => {
+  it('if the guard dies while the daemon is paused, it restarts on its own and two workloads never run at once', async () => {
     const index = await rig.holder();
     const before = await rig.cluster.guardPid(index);
     const offset = rig.size;
@@ -110,12 +112,12 @@ describe('on the host of the holder', { timeout: 600_000 }, () => {
     rig.expectNeverTwo();
   });
 
-  it('daemon and guard die together: two workloads never run at once', async () => {
+  it('if the daemon and the guard die together, two workloads never run at once', async () => {
     await round(['daemon', 'guard']);
     await round(['guard', 'daemon']);
   });
 
-  it('the engine hangs and the host is cut off: the guard ends the workload without the engine, and it runs elsewhere', async () => {
+  it('if the engine hangs and the host is disconnected, the guard stops the workload without the engine and it runs elsewhere', async () => {
     const index = await rig.holder();
     const before = await rig.waitWriting();
     await rig.cluster.signalEngine(index, 'STOP');
@@ -135,7 +137,7 @@ describe('on the host of the holder', { timeout: 600_000 }, () => {
   });
 
   it(
-    `daemon, guard and engine die in turn, ${rounds} times: two workloads never run at once`,
+    `if the daemon, guard and engine die in ${rounds} combinations, two workloads never run at once`,
     { timeout: rounds * roundMsMax },
     async () => {
       const subsets: readonly (readonly Part[])[] = [
@@ -149,7 +151,7 @@ describe('on the host of the holder', { timeout: 600_000 }, () => {
       for (let count = 0; count < rounds; count++) {
         const parts = subsets[count % subsets.length] ?? all;
         const { isSame } = await round(parts);
-        // The guard renews the lease: only its death may move the service.
+        // The guard process renews the lease, so only its death may move the service.
         if (!parts.includes('guard')) expect(isSame, `${parts.join(' and ')} killed`).toBe(true);
       }
     },
@@ -157,7 +159,7 @@ describe('on the host of the holder', { timeout: 600_000 }, () => {
 });
 
 describe('on all hosts', { timeout: 600_000 }, () => {
-  it('daemons and guards are replaced one after the other: no failover, no restart', async () => {
+  it('replacing the daemons and guards one at a time causes no failover or restart', async () => {
     for (const index of [0, 1, 2]) {
       const before = await rig.waitWriting();
       const isHolder = before.host === rig.cluster.bed.host(index).name;
@@ -177,10 +179,10 @@ describe('on all hosts', { timeout: 600_000 }, () => {
     rig.expectNeverTwo();
   });
 
-  it('daemons and guards are stopped after the lease was parked: the workload runs on, and nobody takes over', async () => {
+  it('stopping the daemons and guards with the lease parked leaves the workload running, and no host takes over', async () => {
     const before = await rig.waitWriting();
     const index = await rig.holder();
-    // The guard was replaced a moment ago, and takes up again what it had.
+    // The guard process has just been replaced and is still resuming its leases.
     await eventually(
       async () => {
         const { leases } = await rig.cluster.leaseStatus(index);
@@ -193,7 +195,7 @@ describe('on all hosts', { timeout: 600_000 }, () => {
       await rig.cluster.signalDaemon(one, 'TERM');
       await rig.cluster.signalGuard(one, 'TERM');
     }
-    // Far longer than any lease lives.
+    // Wait much longer than any lease lasts.
     const stoppedAt = before.lastMs;
     const later = await eventually(
       () => {

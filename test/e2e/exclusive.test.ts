@@ -1,6 +1,6 @@
 /**
- * One exclusive service on three hosts with real engines and real guards: it runs on one of them, is ready on the others,
- * survives its daemon, and is elsewhere soon after its host's power is gone.
+ * Tests one exclusive service on three hosts with real container engines and guard processes. It runs on one host, is
+ * on standby on the others, survives the loss of its daemon, and fails over soon after its host loses power.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { DoctorAnswer } from '../../daemon/operations/doctor/doctor-answers.ts';
@@ -27,7 +27,7 @@ services:
     stopGrace: 2s
 `;
 
-/** Answers with the epoch under which it was started, which it reads once. */
+/** Serves the lease epoch under which it was started. It reads the epoch only once. */
 const serve = `#!/bin/sh
 cp /run/trellis/lease/epoch /www/index.html
 httpd -f -p 80 -h /www &
@@ -50,7 +50,7 @@ afterAll(async () => {
 
 const indexes = [0, 1, 2] as const;
 
-/** 'created', 'running', 'exited'; null: not there. */
+/** Returns the container's state ('created', 'running' or 'exited'), or null if there is no container. */
 async function stateOn(index: number): Promise<string | null> {
   const { stdout } = await cluster.bed
     .host(index)
@@ -65,7 +65,7 @@ async function startedOn(index: number): Promise<string> {
     .mustExec(`docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(${filter})`);
 }
 
-/** The epoch that the service answers with under its name; null: no answer. */
+/** Requests the service by name and returns the epoch in its response, or null if it does not respond. */
 async function epochFrom(index: number): Promise<number | null> {
   const { code, stdout } = await cluster.bed
     .host(index)
@@ -85,7 +85,7 @@ async function holder(): Promise<{ index: number; epoch: number }> {
 }
 
 describe('an exclusive service', { timeout: 180_000 }, () => {
-  it('runs on exactly one host and is ready on the others', async () => {
+  it('runs on exactly one host and is on standby on the others', async () => {
     await cluster.mustApply(0, desired, []);
     const { index, epoch } = await holder();
     for (const other of indexes) {
@@ -106,7 +106,7 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
       });
   });
 
-  it('stays where it is when its daemon is killed, and the next daemon adopts it', async () => {
+  it('keeps running when its daemon is killed, and the next daemon adopts it', async () => {
     const before = await holder();
     const started = await startedOn(before.index);
     await cluster.signalDaemon(before.index, 'KILL');
@@ -128,7 +128,7 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
     });
   });
 
-  it('survives its guard: the next guard continues it, or another host runs it when that takes too long', async () => {
+  it('keeps running under a new guard when its guard is killed, or fails over if the restart takes too long', async () => {
     const before = await holder();
     const started = await startedOn(before.index);
     const pid = await cluster.guardPid(before.index);
@@ -143,7 +143,7 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
     );
     const backMs = performance.now() - beganMs;
     timings['until the next guard answers'] = Math.round(backMs);
-    // A new guard may still report a lease that it could not renew in time.
+    // A new guard process may still report a lease that it failed to renew in time.
     await eventually(
       async () => {
         const { leases, hasQuorum } = await cluster.leaseStatus(before.index);
@@ -160,7 +160,7 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
       },
       { withinMs: 10_000, everyMs: 100, what: 'it runs where it is held' },
     );
-    // On a busy machine a guard from sources may start more slowly than a lease runs out.
+    // On a busy machine, a guard that runs from source may take longer to start than the lease lasts.
     if (backMs <= guardBackMsMax && after.epoch === before.epoch)
       expect(await startedOn(before.index)).toBe(started);
     timings['epochs spent on it'] = after.epoch - before.epoch;
@@ -168,7 +168,7 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
       await eventually(async () => (await stateOn(other)) !== 'running', { withinMs: 10_000 });
   });
 
-  it('never runs when somebody starts its container on a standby host, which stays ready to take over', async () => {
+  it('does not run when its container is started manually on a standby host, which remains able to take over', async () => {
     const { index, epoch } = await holder();
     const passive = (index + 1) % 3;
     const running = await startedOn(index);
@@ -186,13 +186,13 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
     expect(await stateOn(passive)).not.toBe('running');
     expect(await holder()).toMatchObject({ index, epoch });
     expect(await startedOn(index)).toBe(running);
-    // The next test hands it over to that host.
+    // The next test hands the service over to this standby host.
   });
 
-  it('moves in order on request', async () => {
+  it('moves gracefully on request', async () => {
     await cluster.waitVoters(3);
     const before = await holder();
-    // The guard was replaced a moment ago: its daemon must have found the new one.
+    // The guard process has just been replaced, so wait until its daemon has connected to the new one.
     await eventually(
       async () => {
         const { checks } = (await cluster.trellis(before.index, ['doctor', '--json']))
@@ -207,13 +207,13 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
     timings['switch'] = Math.round(performance.now() - beganMs);
     const after = await holder();
     expect(after.index).toBe(to);
-    // An attempt that a busy voter answered too late has used up one more.
+    // The epoch may rise by more than one, because an attempt that a busy voter answers too late also uses one up.
     expect(after.epoch).toBeGreaterThan(before.epoch);
     await eventually(async () => (await stateOn(to)) === 'running', { withinMs: 10_000 });
     expect(await stateOn(before.index)).toBe('exited');
   });
 
-  it('runs elsewhere under a higher epoch after a power cut', async () => {
+  it('fails over with a higher epoch after a power cut', async () => {
     const growingMs = performance.now();
     await cluster.waitVoters(3);
     timings['still to three voters'] = Math.round(performance.now() - growingMs);
@@ -234,7 +234,7 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
     const after = await holder();
     expect(after.index).not.toBe(before.index);
     expect(after.epoch).toBe(epoch);
-    // The host comes back and is ready to take over again; its old container does not run.
+    // The host comes back as a standby, and its old container does not run.
     await cluster.bed.host(before.index).boot();
     await cluster.bed.host(before.index).startEngine();
     await cluster.startDaemon(before.index);
@@ -243,7 +243,7 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
     expect(await stateOn(before.index)).toBe('exited');
   });
 
-  it('is handed over by a host that leaves the cluster, which leaves nothing behind', async () => {
+  it('is handed over when its host leaves the cluster, and nothing is left on that host', async () => {
     const before = await holder();
     const leaving = cluster.bed.host(before.index);
     const id = (await leaving.mustExec('cat /var/lib/trellis/host.id')).slice(0, 6);
@@ -264,7 +264,8 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
       withinMs: 10_000,
       what: 'its guard has ended',
     });
-    // With two hosts left one of them votes until somebody chooses; on the way there both do.
+    // With two hosts left, only one of them votes until an operator chooses otherwise. During the transition, both
+    // vote.
     const left = await eventually(
       async () => {
         const status = await cluster.leaseStatus(after.index);
@@ -277,8 +278,8 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
   });
 });
 
-describe('a guard', { timeout: 120_000 }, () => {
-  it('ends with the daemon of a cluster of one, and stays where other hosts may need it', async () => {
+describe('a guard process', { timeout: 120_000 }, () => {
+  it('exits with the daemon in a single-host cluster, but keeps running if other hosts may need it', async () => {
     const pair = await TestCluster.create({ hosts: 2, engines: false });
     try {
       const guards = async (index: number): Promise<string> =>
@@ -290,7 +291,7 @@ describe('a guard', { timeout: 120_000 }, () => {
       await pair.json(1, ['leave', '--yes']);
       await eventually(async () => (await pair.hosts(0)).length === 1, { withinMs: 20_000 });
       await pair.signalDaemon(0, 'TERM');
-      // The guard was told to end before its daemon was; it writes down what it knows first.
+      // The guard was told to exit before its daemon stopped, but it saves its state first.
       await eventually(async () => (await guards(0)) === '', {
         withinMs: 10_000,
         what: 'the guard has ended',
